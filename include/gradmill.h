@@ -1,12 +1,12 @@
 /* libgradmill: train, generate, buy training from a broker and run a worker, inside your process.
    docs/reference/library.md lists the options, results and events of each function.
 
-   A function that can fail takes a context and returns a status. The context then has the error's
-   message or the result. It also carries the callback for progress, and cancels.
+   A function that can fail takes a context and returns a status. The context then holds the error's
+   message or the result. It also carries the progress callback, and is used to cancel a call.
 
    Options are a list of "name=value", or "name" for a switch, that ends with NULL; NULL is an empty
-   list. They are those of the verb of the same name without the dashes, and have the same defaults
-   and environment variables.
+   list. A function takes the options of the `gradmill` command of the same name, without the
+   dashes, and with the same defaults and environment variables.
 
    Calls block. Use a context for one call at a time; calls with different contexts may run in
    different threads. Nothing that is passed in has to outlive the call. The library prints nothing,
@@ -43,7 +43,7 @@ typedef enum gradmill_status {
     GRADMILL_STALE = 16,
     GRADMILL_DIVERGED = 17,
     GRADMILL_CANCELLED = 18,
-    GRADMILL_UNAVAILABLE = 19, /* no such device or feature here */
+    GRADMILL_UNAVAILABLE = 19, /* this machine lacks the device or feature */
     GRADMILL_PREEMPTED = 20,
 } gradmill_status;
 
@@ -54,20 +54,22 @@ typedef struct gradmill_model gradmill_model;
 typedef struct gradmill_broker gradmill_broker;
 typedef struct gradmill_worker gradmill_worker;
 
-const char *gradmill_version(void);                       /* "0.1.0" */
-const char *gradmill_status_name(gradmill_status status); /* "NOT_FOUND" */
+const char *gradmill_version(void); /* Returns the library's version, such as "0.1.0". */
+/* Returns the name of a status, such as "NOT_FOUND". */
+const char *gradmill_status_name(gradmill_status status);
 
 /* ---- contexts ---- */
 
-/* The event's field "event" says what it is: "log" has "level" and "text", and "step" has "step",
-   "steps" and "loss". Ignore those that you do not know. It is called for one event at a time, from
-   any thread, and only until the call returns. It may cancel, and read the event until it returns.
- */
+/* Receives progress events. The field "event" gives the kind: "log" has "level" and "text", and
+   "step" has "step", "steps" and "loss". Ignore kinds that you do not know. The callback gets one
+   event at a time, from any thread, and only until the library call returns. It may cancel the
+   context. The event is valid until the callback returns. */
 typedef void gradmill_callback(void *user, const gradmill_record *event);
 
-/* `callback` may be NULL. Returns NULL without memory. */
+/* `callback` may be NULL. Returns NULL if memory runs out. */
 gradmill_context *gradmill_context_new(gradmill_callback *callback, void *user);
-void gradmill_context_free(gradmill_context *context); /* as all that free or close, takes NULL */
+/* Like every function here that frees or closes something, this one accepts NULL. */
+void gradmill_context_free(gradmill_context *context);
 
 /* Sets a reward for each of the `count` answers of a step of GRPO. The batch has a list "answers",
    each with its "completion", its "tokens", and the "row" of the data that has its prompt. It runs
@@ -75,12 +77,14 @@ void gradmill_context_free(gradmill_context *context); /* as all that free or cl
    stops the run at that step. */
 typedef gradmill_status gradmill_reward(void *user, const gradmill_record *batch, double *rewards,
                                         size_t count);
-#define GRADMILL_REWARD_NONE (-1e308) /* the answer cannot be scored, and teaches nothing */
-/* It gets the context's `user`. NULL: there is none. */
+/* Give this reward to an answer that cannot be scored; the model then learns nothing from it. */
+#define GRADMILL_REWARD_NONE (-1e308)
+/* Sets the reward function, which is called with the context's `user`. NULL removes it. */
 void gradmill_context_set_reward(gradmill_context *context, gradmill_reward *reward);
-/* Has that function stand for several, which are logged by name and added up with the job's
-   "reward_weights". It then sets `count` rewards for the first name, `count` for the second, and so
-   on. The names differ, end with NULL, and are not copied. NULL: it is one again. */
+/* Lets the reward function compute several named rewards, which are logged by name and added up
+   with the job's "reward_weights". The function then sets `count` rewards for the first name,
+   `count` for the second, and so on. The names must be distinct and end with NULL, and are not
+   copied. Pass NULL to return to a single reward. */
 void gradmill_context_set_reward_names(gradmill_context *context, const char *const *names);
 
 /* Runs the `count` tool calls in the batch's list "calls", in any order or side by side, and sets a
@@ -90,9 +94,10 @@ void gradmill_context_set_reward_names(gradmill_context *context, const char *co
 typedef struct gradmill_tool_results gradmill_tool_results;
 typedef gradmill_status gradmill_tools(void *user, const gradmill_record *batch,
                                        gradmill_tool_results *results, size_t count);
-/* It gets the context's `user`. NULL: there is none. */
+/* Sets the function that runs tool calls, which gets the context's `user`. NULL removes it. */
 void gradmill_context_set_tools(gradmill_context *context, gradmill_tools *tools);
-/* Copies the text that the model will read. If `failed` is not 0, the logs count a failure. */
+/* Sets the result of tool call `index` to a copy of `text`, which the model will read. If `failed`
+   is not 0, the logs count a failure. */
 void gradmill_tool_result_set(gradmill_tool_results *results, size_t index, const char *text,
                               int failed);
 
@@ -101,19 +106,22 @@ void gradmill_tool_result_set(gradmill_tool_results *results, size_t index, cons
    and from a signal handler. */
 void gradmill_context_cancel(gradmill_context *context);
 
-/* Of the last call, until the next one. Neither is ever NULL. */
+/* These return the error message and the result of the last call, which stay valid until the next
+   call. Neither is ever NULL. */
 const char *gradmill_context_error(const gradmill_context *context); /* "" after success */
 const gradmill_record *gradmill_context_result(const gradmill_context *context);
 
 /* ---- records ---- */
 
 /* A path names a field, with dots between the levels: "loss", "devices.0.name". Strings are UTF-8,
-   and live as long as the record. */
-const char *gradmill_record_text(const gradmill_record *record, const char *path); /* or "" */
+   and live as long as the record. A missing text is "", and a missing number is NaN. */
+const char *gradmill_record_text(const gradmill_record *record, const char *path);
 double gradmill_record_number(const gradmill_record *record,
-                              const char *path);                               /* or NaN; true: 1 */
-size_t gradmill_record_count(const gradmill_record *record, const char *path); /* of an array */
-const char *gradmill_record_json(const gradmill_record *record);               /* one line */
+                              const char *path); /* true reads as 1, false as 0 */
+/* Returns the length of the array at `path`. */
+size_t gradmill_record_count(const gradmill_record *record, const char *path);
+/* Returns the whole record as one line of JSON. */
+const char *gradmill_record_json(const gradmill_record *record);
 
 /* ---- this machine ---- */
 
@@ -124,29 +132,30 @@ gradmill_status gradmill_bench(gradmill_context *context, gradmill_options optio
 gradmill_status gradmill_pull(gradmill_context *context, const char *model,
                               gradmill_options options);
 /* Writes a new job file, named by the option "out", that fine-tunes `base` on the files of `data`.
-   It suits the broker's devices, or this machine if `broker` is NULL. */
+   The settings are chosen for the broker's devices, or for this machine if `broker` is NULL. */
 gradmill_status gradmill_init(gradmill_context *context, gradmill_broker *broker, const char *base,
                               const char *data, gradmill_options options);
-/* Trains the job of a job file, into the folder of the option "out". */
+/* Trains the job that `job_file` describes, and writes the result to the folder in option "out". */
 gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
                                gradmill_options options);
-/* Writes the loss and the gradients of one batch of a job, into the file of the option "out". */
+/* Writes the loss and the gradients of one batch of a job to the file in option "out". */
 gradmill_status gradmill_grad(gradmill_context *context, const char *job_file,
                               gradmill_options options);
-/* Compares a model, named as for gradmill_model_open, with its base on the files of `data`. If the
-   context has a reward function, that judges the greedy answers of both. */
+/* Compares a model with its base model on the files of `data`. `model` is a folder or a name, as
+   for gradmill_model_open. If the context has a reward function, it scores both models' greedy
+   answers. */
 gradmill_status gradmill_eval(gradmill_context *context, const char *model, const char *data,
                               gradmill_options options);
-/* Merges a LoRA adapter into its base, and writes that model into the folder of the option "out".
- */
+/* Merges a LoRA adapter into its base model, and writes the result to the folder "out". */
 gradmill_status gradmill_merge(gradmill_context *context, const char *adapter,
                                gradmill_options options);
 /* Answers every prompt in the file of the option "prompts" with a model, named as for
    gradmill_model_open. Each answer is an event "answer", and a line in the file "out". */
 gradmill_status gradmill_generate(gradmill_context *context, const char *model,
                                   gradmill_options options);
-/* Checks a result against its provenance.json, a fraud proof, a token, a benchmark report or a
-   folder of receipts. A result's replay sends the events of gradmill_train. */
+/* Verifies the file or folder at `path`: a training result (against its provenance.json), a fraud
+   proof, a signed token, a benchmark report or a folder of receipts. Replaying a result sends the
+   same events as gradmill_train. */
 gradmill_status gradmill_verify(gradmill_context *context, const char *path,
                                 gradmill_options options);
 
@@ -155,7 +164,7 @@ gradmill_status gradmill_verify(gradmill_context *context, const char *path,
 /* `name` is a folder with a model or an adapter, or the name of a model that has been pulled. */
 gradmill_status gradmill_model_open(gradmill_context *context, const char *name,
                                     gradmill_options options, gradmill_model **model);
-/* Continues the prompt. Each piece of the text is also an event "token". */
+/* Continues the prompt. Each piece of the new text is also sent as a "token" event. */
 gradmill_status gradmill_model_generate(gradmill_context *context, gradmill_model *model,
                                         const char *prompt, gradmill_options options);
 /* Answers a conversation: a JSON array of objects with "role" and "content". */
@@ -163,27 +172,30 @@ gradmill_status gradmill_model_chat(gradmill_context *context, gradmill_model *m
                                     const char *messages_json, gradmill_options options);
 void gradmill_model_close(gradmill_model *model);
 
-/* ---- buying: several threads may share a broker ---- */
+/* ---- buying training: several threads may share one broker handle ---- */
 
-/* `line` is an invitation or "broker KEY at tcp://HOST:7700". With NULL, the options, the
-   environment or `gradmill join` name the broker. */
+/* Opens a broker. `line` is an invitation or "broker KEY at tcp://HOST:7700". If it is NULL, the
+   broker comes from the options, the environment or an earlier `gradmill join`. */
 gradmill_status gradmill_broker_open(gradmill_context *context, const char *line,
                                      gradmill_options options, gradmill_broker **broker);
-/* Redeems `line`, and remembers the broker and the key in the config file. */
+/* Joins the broker of `line` (redeeming it if it is an invitation), and saves the broker and your
+   key in the config file. */
 gradmill_status gradmill_join(gradmill_context *context, const char *line,
                               gradmill_options options);
 gradmill_status gradmill_broker_terms(gradmill_context *context, gradmill_broker *broker,
                                       gradmill_options options);
 gradmill_status gradmill_broker_account(gradmill_context *context, gradmill_broker *broker);
 gradmill_status gradmill_broker_jobs(gradmill_context *context, gradmill_broker *broker);
-/* The result is a list of the same name. Only the broker's own key is shown workers. */
+/* These three return a list in the result's field "offers", "shares" or "workers". Listing the
+   workers requires the broker's own key. */
 gradmill_status gradmill_broker_offers(gradmill_context *context, gradmill_broker *broker);
 gradmill_status gradmill_broker_shares(gradmill_context *context, gradmill_broker *broker);
 gradmill_status gradmill_broker_workers(gradmill_context *context, gradmill_broker *broker);
 /* The result's "text" says why a job waits, a lease is unpaid, or a worker's key gets no work. */
 gradmill_status gradmill_broker_explain(gradmill_context *context, gradmill_broker *broker,
                                         const char *what);
-/* Cancels all of the key's running jobs, or all with this name. Each is an event "cancelled". */
+/* Cancels all of your key's running jobs, or only those called `name`. Sends a "cancelled" event
+   for each. */
 gradmill_status gradmill_broker_cancel(gradmill_context *context, gradmill_broker *broker,
                                        const char *name);
 /* The result's "job" is the new job's id. With the option "dry-run" the result is a quote. With
@@ -192,7 +204,7 @@ gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broke
                                        const char *job_file, gradmill_options options);
 void gradmill_broker_close(gradmill_broker *broker);
 
-/* `job` is an id, the start of one, or a name. */
+/* `job` is a job's id, a prefix of its id, or its name. */
 gradmill_status gradmill_job_status(gradmill_context *context, gradmill_broker *broker,
                                     const char *job);
 /* Reports progress until the job ends; GRADMILL_OK if it is done. Cancelling the context leaves the
@@ -203,34 +215,36 @@ gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *b
                                    const char *job, gradmill_options options);
 gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *broker,
                                     const char *job);
-/* Adds credits to the job's budget, such as "2.5"; "0" changes only the limits in the options. */
+/* Adds `credits`, such as "2.5", to the job's budget. With "0", only the limits given in the
+   options change. */
 gradmill_status gradmill_job_budget(gradmill_context *context, gradmill_broker *broker,
                                     const char *job, const char *credits, gradmill_options options);
-/* From "0" to "1000": among the key's own jobs, the highest goes first. */
+/* Sets a job's priority, from "0" to "1000". Among your own jobs, the highest priority runs
+   first. */
 gradmill_status gradmill_job_priority(gradmill_context *context, gradmill_broker *broker,
                                       const char *job, const char *priority);
-/* Reports how the job was checked. With "replay=N" it recomputes results here, which takes as long
-   as their tasks do. GRADMILL_UNTRUSTED still has the result. */
+/* Reports how the job's results were checked. With "replay=N" it recomputes results on this
+   machine, which takes as long as their tasks do. The result is also set on GRADMILL_UNTRUSTED. */
 gradmill_status gradmill_job_verify(gradmill_context *context, gradmill_broker *broker,
                                     const char *job, gradmill_options options);
-/* Recomputes the steps that are in doubt. With "wait", GRADMILL_UNTRUSTED if some still are. */
+/* Has the broker recompute the job's doubtful steps, such as those of a worker later caught
+   cheating. With the option "wait", returns GRADMILL_UNTRUSTED if some remain doubtful. */
 gradmill_status gradmill_job_recheck(gradmill_context *context, gradmill_broker *broker,
                                      const char *job, gradmill_options options);
 
 /* ---- credits and members ---- */
 
-/* The result is the balance of `key` (NULL: your own). Each ledger entry is an event "entry".
- */
+/* Gets the balance of `key`, or your own if it is NULL. Sends an "entry" event per ledger entry. */
 gradmill_status gradmill_broker_ledger(gradmill_context *context, gradmill_broker *broker,
                                        const char *key, gradmill_options options);
-/* Stakes credits, such as "2.5", or with the option "back" asks for them back. */
+/* Stakes `credits`, such as "2.5", at the broker. With the option "back", asks to unstake them. */
 gradmill_status gradmill_broker_bond(gradmill_context *context, gradmill_broker *broker,
                                      const char *credits, gradmill_options options);
-/* Names the blockchain address that receives the key's pay. */
+/* Sets the blockchain address that receives your key's pay. */
 gradmill_status gradmill_broker_payout(gradmill_context *context, gradmill_broker *broker,
                                        const char *address, gradmill_options options);
 
-/* The rest of this part needs the broker's own key. */
+/* The remaining functions of this section are for the operator, and need the broker's own key. */
 gradmill_status gradmill_broker_credit(gradmill_context *context, gradmill_broker *broker,
                                        const char *key, const char *credits,
                                        gradmill_options options);
@@ -239,11 +253,11 @@ gradmill_status gradmill_broker_debit(gradmill_context *context, gradmill_broker
                                       gradmill_options options);
 gradmill_status gradmill_broker_settle(gradmill_context *context, gradmill_broker *broker,
                                        gradmill_options options);
-/* The result's "rows.0.line" is the invitation. */
+/* Creates an invitation, and returns its text in the result's field "rows.0.line". */
 gradmill_status gradmill_broker_invite(gradmill_context *context, gradmill_broker *broker,
                                        gradmill_options options);
-/* `action` is a word of `gradmill members`, such as "ban". "list" and "invitations" take NULL for
-   `who`. The result's "rows" are the members or invitations. */
+/* `action` is a subcommand of `gradmill members`, such as "ban". "list" and "invitations" take NULL
+   for `who`. The result's "rows" are the members or invitations. */
 gradmill_status gradmill_broker_members(gradmill_context *context, gradmill_broker *broker,
                                         const char *action, const char *who,
                                         gradmill_options options);
@@ -252,16 +266,18 @@ gradmill_status gradmill_broker_members(gradmill_context *context, gradmill_brok
 
 /* Measures the devices, and estimates what they would earn at a broker. No key is needed. */
 gradmill_status gradmill_price(gradmill_context *context, gradmill_options options);
-/* `line` is as for gradmill_broker_open. */
+/* `line` is an invitation, a broker's key and address, or NULL, as for gradmill_broker_open. */
 gradmill_status gradmill_worker_open(gradmill_context *context, const char *line,
                                      gradmill_options options, gradmill_worker **worker);
-/* Computes tasks until the context is cancelled, which is GRADMILL_OK. Call it once. */
+/* Computes tasks until the context is cancelled, and then returns GRADMILL_OK. Call it only
+   once. */
 gradmill_status gradmill_worker_run(gradmill_context *context, gradmill_worker *worker);
 gradmill_status gradmill_worker_status(gradmill_context *context, gradmill_worker *worker);
-/* Gives tasks back without a penalty, and takes no others until it is resumed. */
+/* Returns the worker's tasks to the broker without a penalty, and takes no more until resumed. */
 void gradmill_worker_pause(gradmill_worker *worker);
 void gradmill_worker_resume(gradmill_worker *worker);
-void gradmill_worker_close(gradmill_worker *worker); /* not while it runs */
+/* Do not close a worker while gradmill_worker_run is running. */
+void gradmill_worker_close(gradmill_worker *worker);
 
 #pragma GCC visibility pop
 

@@ -1,4 +1,4 @@
-/* The library's functions for credits and terms. */
+/* The library's functions for credits, payouts and a broker's billing terms. */
 #include "api/market_options.h"
 #include "billing/calls.h"
 #include "buyer/calls.h"

@@ -1,4 +1,4 @@
-/* The library's functions for joining a broker, its members and what it offers. */
+/* The library's functions for joining a broker, managing its members and listing its offers. */
 #include "api/market_options.h"
 #include "buyer/calls.h"
 #include "pool/calls.h"

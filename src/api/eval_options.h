@@ -1,4 +1,4 @@
-/* The options of an evaluation, which the library and the verb share. */
+/* The options of an evaluation, which gradmill_eval and the `eval` command share. */
 #ifndef GM_API_EVAL_OPTIONS_H
 #define GM_API_EVAL_OPTIONS_H
 
@@ -31,7 +31,7 @@
     {"--precision", "P", "f32, bf16 or a profile, as in a job", "f32"},                            \
     GM_DEVICE_OPTIONS
 
-/* The verb lacks these, because it has no functions to call. */
+/* Only the library has these options, since the command line has no reward or tool callbacks. */
 #define GM_EVAL_TOOL_OPTIONS                                                                       \
     {"--reward-weights", "JSON", "a list with the weight of each reward function", NULL},          \
     {"--tools", "JSON", "the tools' schemas, instead of those that were trained", NULL},           \

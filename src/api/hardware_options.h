@@ -1,4 +1,4 @@
-/* The options of gradmill_devices and gradmill_bench, which the verbs share. */
+/* The options of gradmill_devices and gradmill_bench, shared with the command line. */
 #ifndef GM_API_HARDWARE_OPTIONS_H
 #define GM_API_HARDWARE_OPTIONS_H
 

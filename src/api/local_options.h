@@ -1,5 +1,4 @@
-/* The options of training, merging, pulling and generating, which the library and the verbs share.
- */
+/* The options for training, merging, pulling and generating, shared with the command line. */
 #ifndef GM_API_LOCAL_OPTIONS_H
 #define GM_API_LOCAL_OPTIONS_H
 

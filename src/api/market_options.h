@@ -1,4 +1,4 @@
-/* The options of the functions that talk to a broker, which the command line's verbs share. */
+/* The options of the library functions that talk to a broker, shared with the command line. */
 #ifndef GM_API_MARKET_OPTIONS_H
 #define GM_API_MARKET_OPTIONS_H
 
@@ -45,7 +45,8 @@
     GM_MARKET_OPTIONS, GM_DEVICES_OPTIONS, GM_ENERGY_OPTIONS
 /* clang-format on */
 
-/* Of the functions with the same last word. */
+/* Each table belongs to the library function whose name ends in the same word, such as
+   gm_bond_options to gradmill_broker_bond. gm_account_options is for gradmill_broker_ledger. */
 extern const struct gm_option gm_budget_options[], gm_account_options[], gm_bond_options[],
     gm_credit_options[], gm_payout_options[], gm_settle_options[], gm_terms_options[],
     gm_invite_options[], gm_join_options[], gm_price_options[];

@@ -1,4 +1,4 @@
-/* The options of gradmill_verify, which the verb shares. */
+/* The options of gradmill_verify, shared with the `verify` command. */
 #ifndef GM_API_VERIFY_OPTIONS_H
 #define GM_API_VERIFY_OPTIONS_H
 

@@ -1,4 +1,5 @@
-/* The options of gradmill_worker_open, in two parts since the verb has --json between them. */
+/* The options of gradmill_worker_open. They come in two parts, because the `worker` command lists
+   --json between them. */
 #ifndef GM_API_WORKER_OPTIONS_H
 #define GM_API_WORKER_OPTIONS_H
 

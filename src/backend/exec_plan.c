@@ -1,4 +1,5 @@
-/* Chooses the plan of a program for a device, whose overhead the planner of core/ does not know. */
+/* Chooses a program's memory plan for a device. The planner in core/ does not know how much extra
+   memory a backend needs, so that overhead is accounted for here. */
 #include "backend/exec.h"
 #include "base/mem.h"
 
@@ -17,14 +18,16 @@ struct gm_exec_memory gm_exec_plan_memory(const struct gm_device *device,
     };
     memory.workspace_bytes = memory.arena_bytes + memory.overhead_bytes -
                              device->ops->unshared_bytes(device, plan, profile);
-    for (uint32_t c = 0; c < program->carry_count; c++) /* these have a second buffer */
+    /* Outputs that are carried to the next iteration are double-buffered. */
+    for (uint32_t c = 0; c < program->carry_count; c++)
         memory.overhead_bytes += gm_tensor_size_bytes(
             &program->values[program->outputs[program->carries[c].output].value]);
     return memory;
 }
 
-/* The overhead depends on the plan, if only a little: it is taken off the limit until both fit. So
-   is the part of the workspace that exceeds the device's largest buffer, unless the caller has set
+/* Finds a plan that fits the memory limit together with the backend's overhead. The overhead
+   depends slightly on the plan, so it is subtracted from the limit and planning is repeated. Any
+   part of the workspace beyond the device's largest buffer is subtracted too, unless the caller set
    no limit because it needs the plain plan. */
 static enum gm_status plan_fit(const struct gm_device *device, const struct gm_program *program,
                                enum gm_profile profile, enum gm_trace trace,
@@ -58,8 +61,9 @@ static enum gm_status plan_fit(const struct gm_device *device, const struct gm_p
     }
 }
 
-/* Fused launches save a fifth of a step's time or more, and may need more memory than the plan's
-   own layout. That is worth recomputing a little more, but no transfers to the host. */
+/* Chooses between plans with and without spare memory for fused kernels. Fusion saves a fifth of a
+   step's time or more, but may need more memory than the plan's own layout. That is worth a little
+   more recomputation, but not offloading to the host. */
 static enum gm_status plan_choose(const struct gm_device *device, const struct gm_program *program,
                                   enum gm_profile profile, enum gm_trace trace,
                                   struct gm_plan_limits limits, struct gm_plan **out,
@@ -89,7 +93,8 @@ static enum gm_status plan_choose(const struct gm_device *device, const struct g
     return GM_OK;
 }
 
-/* Plans with host memory are not fused, which in a small job can cost more memory than it saves. */
+/* Plans that offload to host memory are not fused, so in a small job offloading can cost more
+   device memory than it saves. If such a plan does not fit, one without offloading is tried too. */
 enum gm_status gm_exec_plan_within(const struct gm_device *device, const struct gm_program *program,
                                    enum gm_profile profile, enum gm_trace trace,
                                    struct gm_plan_limits limits, struct gm_plan **out,

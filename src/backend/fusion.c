@@ -20,7 +20,7 @@ bool gm_fusion_overlap(const struct gm_plan *plan, gm_value a, gm_value b)
            y < x + size_bytes(plan, a);
 }
 
-/* Apart, or element on element. */
+/* Whether two values are either disjoint or occupy exactly the same bytes. */
 static bool are_aligned(const struct gm_plan *plan, gm_value a, gm_value b)
 {
     return !gm_fusion_overlap(plan, a, b) ||
@@ -28,7 +28,7 @@ static bool are_aligned(const struct gm_plan *plan, gm_value a, gm_value b)
             size_bytes(plan, a) == size_bytes(plan, b));
 }
 
-/* A band of a committed value has an origin, but no commit bit. */
+/* The origin is checked too, because a row range of a committed tensor has no commit bit itself. */
 bool gm_fusion_is_observed(const struct gm_plan *plan, const struct gm_node *node, uint32_t output)
 {
     return plan->trace != GM_TRACE_NONE &&
@@ -36,7 +36,7 @@ bool gm_fusion_is_observed(const struct gm_plan *plan, const struct gm_node *nod
             plan->values[node->output_first + output].origin != GM_VALUE_NONE);
 }
 
-/* ---- a matmul and a sum ---- */
+/* ---- fusing a matmul with an addition ---- */
 
 gm_value gm_fusion_addend(const struct gm_node *product)
 {
@@ -44,7 +44,8 @@ gm_value gm_fusion_addend(const struct gm_node *product)
     return terms[0] == product->output_first ? terms[1] : terms[0];
 }
 
-/* `reads`: how often each value is an operand. */
+/* Whether node n is a matmul that can be fused with the addition after it. reads[v] counts the uses
+   of value v as an operand. */
 static bool is_product_sum(const struct gm_plan *plan, const uint32_t *reads, uint32_t n)
 {
     enum { BATCHED = 2 };
@@ -63,7 +64,7 @@ static bool is_product_sum(const struct gm_plan *plan, const uint32_t *reads, ui
     return are_aligned(plan, gm_fusion_addend(node), add->output_first);
 }
 
-/* ---- around an activation ---- */
+/* ---- fusing elementwise operations around an activation ---- */
 
 static bool is_activation(enum gm_op op)
 {
@@ -71,7 +72,8 @@ static bool is_activation(enum gm_op op)
            op == GM_OP_GELU_TANH_GRAD;
 }
 
-/* Whether `node` writes nothing that `earlier` needs for another element, or that is observed. */
+/* Whether `node` can be fused after `earlier` without overwriting data that is still needed: other
+   elements of the earlier node's operands and output, or an output that is hashed or tapped. */
 static bool spares(const struct gm_plan *plan, const struct gm_node *node,
                    const struct gm_node *earlier)
 {
@@ -84,7 +86,7 @@ static bool spares(const struct gm_plan *plan, const struct gm_node *node,
                : are_aligned(plan, written, earlier->output_first);
 }
 
-/* Whether `node` may join the group that reaches from `first` up to it. */
+/* Whether `node` may be appended to the fused group of nodes [first, node). */
 static bool joins(const struct gm_plan *plan, const struct gm_node *first,
                   const struct gm_node *node)
 {

@@ -1,6 +1,7 @@
-/* Which neighbouring operations of a plan a device may run as one, so that memory sees fewer
-   passes. The plan stays as it is: a group is formed only where its places allow it, and where the
-   trace and the taps still find every value of theirs once the whole group is done. Pure. */
+/* Finds adjacent operations of a memory plan that a device may fuse into one kernel, to save passes
+   over memory. The plan is not changed: a group is formed only if the addresses of its values allow
+   it, and if every value that is hashed for the trace or read by a tap (tap.h) is still intact
+   after the whole group has run. The functions here are pure. */
 #ifndef GM_BACKEND_FUSION_H
 #define GM_BACKEND_FUSION_H
 
@@ -10,31 +11,36 @@ enum { GM_FUSION_NODES_MAX = 8 };
 
 enum gm_fusion_kind {
     GM_FUSION_NONE,
-    /* An unbatched matmul and the addition that alone reads its result, which need not be stored.
-       The sum lies apart from the factors, and apart from the addend or exactly in its place. */
+    /* An unbatched matmul and the addition that is the only reader of its result, so that the
+       result need not be stored. The sum does not overlap the matmul's operands, and is either
+       disjoint from the addend or at exactly the same address. */
     GM_FUSION_PRODUCT_SUM,
-    /* An activation or its gradient, and the f32 sums and products of elements around it. Any
-       elements may go through all of them, in order, before the others; every value is stored as
-       planned. */
+    /* An activation or its gradient, with the elementwise f32 additions and multiplications around
+       it. Any subset of the elements may pass through all these operations, in order, before the
+       rest do. Every value is stored as planned. */
     GM_FUSION_ACTIVATION,
 };
 
-/* Consecutive nodes. All that they write lies in the arena. */
+/* A group of consecutive nodes that can be fused. All their outputs are in the device's arena. */
 struct gm_fusion {
     enum gm_fusion_kind kind;
     uint32_t node_count;
-    uint32_t lead; /* which of them, from 0, does the others on its way */
+    /* The index, within the group, of the node whose kernel also does the work of the other
+       nodes. */
+    uint32_t lead;
 };
 
-/* out[n] is the longest group that begins with node n, so a device may decline one and still take
-   the next. `out` has room for the plan's program's node_count. GM_NO_MEMORY. */
+/* Sets out[n] to the longest fusable group that begins with node n, so a device may decline one
+   group and still take the next. `out` has an entry for each node of the plan's program. Can fail
+   with GM_NO_MEMORY. */
 enum gm_status gm_fusions_find(const struct gm_plan *plan, struct gm_fusion *out) GM_MUST_USE;
 
-/* The other operand of the addition after `product`, which begins a GM_FUSION_PRODUCT_SUM. */
+/* `product` is the matmul of a GM_FUSION_PRODUCT_SUM. Returns the value that is added to it. */
 gm_value gm_fusion_addend(const struct gm_node *product);
 /* Whether two values lie in the arena and have a byte in common. */
 bool gm_fusion_overlap(const struct gm_plan *plan, gm_value a, gm_value b);
-/* Whether the trace or a tap reads this output of a node as soon as it has been written. */
+/* Whether this output of a node is read as soon as it is written, to be hashed for the trace or
+   passed to a tap (tap.h). */
 bool gm_fusion_is_observed(const struct gm_plan *plan, const struct gm_node *node, uint32_t output);
 
 #endif

@@ -1,4 +1,4 @@
-/* The account of a device's host buffers, which is the same for every backend. */
+/* Tracks how much host memory a device's buffers use, in the same way for every backend. */
 #ifndef GM_BACKEND_HOST_MEMORY_H
 #define GM_BACKEND_HOST_MEMORY_H
 

@@ -3,7 +3,8 @@
 #include "base/mem.h"
 #include "trust/merkle/tile.h"
 
-/* Small enough to be hashed out of the cache, large enough to hide a GPU's latency. */
+/* A piece is small enough to be hashed from the CPU's cache, and large enough to hide GPU
+   latency. */
 enum { PIECE_BYTES = 1 << 20 };
 
 static uint64_t piece_bytes(const struct gm_tile_layout *layout)
@@ -47,7 +48,8 @@ enum gm_status gm_tap_feed(const struct gm_tap *tap, const struct gm_program *pr
     return status;
 }
 
-/* `value` is numbered as in the plan's program. */
+/* Passes a value that was just written to the tap, if the tap wants it. `value` is its number in
+   the plan's program, not in the task's original one. */
 static enum gm_status value_written(struct gm_tapping *tapping, gm_value value)
 {
     const struct gm_tap *tap = tapping->tap;

@@ -1,59 +1,64 @@
-/* Hands committed values to a reader in bounded pieces: from wherever they are kept, or during a
-   run, each one as soon as it has been written. Such a run takes no more device memory than any
-   other. */
+/* A tap passes committed tensors (those whose hashes are part of a task's result) to a reader, in
+   pieces of bounded size. It reads them either from where they are stored, or during a run as soon
+   as each is written. A tapped run needs no more device memory than any other. */
 #ifndef GM_BACKEND_TAP_H
 #define GM_BACKEND_TAP_H
 
 #include "backend/exec.h"
 
-/* Bytes of a committed value, row-major. The pieces of one value come in order, and those of a
-   tiled value (trust/merkle/tile.h) are whole bands of 16 rows but for the last. Pieces of
-   different values may alternate. */
+/* A piece of a tensor's bytes, in row-major order. The pieces of one tensor arrive in order. For a
+   tiled tensor (trust/merkle/tile.h), each piece but the last consists of whole bands of 16 rows.
+   Pieces of different tensors may be interleaved. */
 struct gm_tap_piece {
     uint64_t iteration;
-    gm_value value; /* of the task's program, whatever the plan made of it */
+    /* The tensor's number in the task's original program, before the memory plan rewrote it. */
+    gm_value value;
     uint64_t offset_bytes;
-    struct gm_bytes bytes; /* valid during the call */
+    struct gm_bytes bytes; /* valid only during the `take` callback */
 };
 
 struct gm_tap {
     void *ctx;
-    /* May be asked about a value any number of times. */
+    /* Returns whether the reader wants this value. It may be called many times for one value. */
     bool (*wants)(void *ctx, uint64_t iteration, gm_value value);
     enum gm_status (*take)(void *ctx, const struct gm_tap_piece *piece, struct gm_error *err);
 };
 
-/* A value, or a band of its rows, that can be read now. */
+/* A tensor, or a range of its rows (a band), that is ready to be read from the device. */
 struct gm_tap_source {
     uint64_t iteration;
     gm_value value;
-    uint64_t offset_bytes; /* of the band in the value */
-    uint64_t size_bytes;   /* of the band */
+    uint64_t offset_bytes; /* where the band starts within the tensor */
+    uint64_t size_bytes;   /* the band's size */
     struct gm_device *device;
-    /* Where it lies: a buffer of its own, else value `at` in the arena of `prepared`. */
+    /* The data is in `buffer` if that is set. Otherwise it is value `at` in the arena of
+       `prepared`. */
     struct gm_buffer *buffer;
     struct gm_prepared *prepared;
     gm_value at;
 };
 
-/* Gives the tap all of the source. `program` is the task's. GM_CANCELLED: the device was stopped.
- */
+/* Passes all of the source's bytes to the tap's reader. `program` is the task's original program.
+   Returns GM_CANCELLED if the device was stopped. */
 enum gm_status gm_tap_feed(const struct gm_tap *tap, const struct gm_program *program,
                            const struct gm_tap_source *source, struct gm_error *err) GM_MUST_USE;
 
-/* A tap on the runs of a traced exec. */
+/* The state of a tap while it is attached to the runs of a traced gm_exec. */
 struct gm_tapping {
     struct gm_device_watch watch;
-    const struct gm_device_watch *outer; /* the device's own, which is told as before */
+    /* The watch that the device had before the tap was attached. It is still notified. */
+    const struct gm_device_watch *outer;
     const struct gm_tap *tap;
     const struct gm_program *program;
     struct gm_exec *exec;
     struct gm_device *device;
-    enum gm_status status; /* the first failure, after which the run goes on without the tap */
+    /* The tap's first error. After an error, the run continues without the tap. */
+    enum gm_status status;
     struct gm_error err;
 };
 
-/* Until gm_tapping_end the device runs nothing but `exec`, which was made for `program`. */
+/* Attaches the tap. Until gm_tapping_end, the device must run only `exec`, which was made for
+   `program`. */
 void gm_tapping_begin(struct gm_tapping *tapping, const struct gm_tap *tap,
                       const struct gm_program *program, struct gm_exec *exec,
                       struct gm_device *device);

@@ -1,10 +1,11 @@
-/* Sums as tensor cores add them (kernels/num/tc.h) for a tile of 16 columns at once, as C for the
-   CPU's vectors: the same bits, some hundred times as fast. Compiled by whoever includes it,
-   for the instructions that its file is compiled for.
+/* Emulates the summation of tensor cores (kernels/num/tc.h) with CPU vectors, for a tile of 16
+   columns at once. It gives the same bits as the scalar code, some hundred times as fast. The code
+   is inline, so it is compiled for the instruction set of the file that includes it.
 
-   A product of two operands is exact in an f32. Times 2^(fraction - top) it is a number whose whole
-   part is what the step keeps of it. That holds while the largest exponent is ordinary; lanes where
-   it is not, and those with infinities or NaN, go through the plain form. */
+   The product of two bf16 operands is exact in an f32. After scaling by 2^(fraction - top), its
+   integer part is what a tensor core step keeps of it. This holds while the largest exponent,
+   `top`, is in a moderate range. Lanes where it is not, or with infinities or NaN, fall back to the
+   scalar code, and are called odd lanes. */
 #ifndef GM_BACKEND_TC_TILE_H
 #define GM_BACKEND_TC_TILE_H
 
@@ -24,7 +25,7 @@
 
 enum {
     GM_TC_COLUMNS = 16,
-    GM_TC_ROWS = 16, /* at most */
+    GM_TC_ROWS = 16, /* the most rows that a tile may have */
 };
 
 struct gm_tc_tile {
@@ -32,13 +33,16 @@ struct gm_tc_tile {
     size_t a_row_stride, a_k_stride;
     const float *b; /* element (k, j) at b[k * b_k_stride + j] */
     size_t b_k_stride;
-    size_t panels;        /* of 16 columns each, side by side */
-    size_t rows, k_count; /* terms from the start of a step, within a segment */
+    size_t panels; /* the number of adjacent panels of 16 columns */
+    /* The k_count terms start at a tensor core step, and stay within one segment of the dot
+       rule. */
+    size_t rows, k_count;
     uint32_t tc;
-    bool a_masked, b_masked; /* some terms do not exist: GM_TC_ABSENT_BITS */
+    /* If set, elements of that operand may be GM_TC_ABSENT_BITS, which marks a term to skip. */
+    bool a_masked, b_masked;
 };
 
-/* Of f32, and of numbers of 16 bits, in a vector. */
+/* A vector holds GM_TC_LANES floats, or GM_TC_SHORTS 16-bit integers. */
 #if defined(__AVX512F__)
 enum { GM_TC_LANES = 16, GM_TC_SHORTS = 16 };
 #elif defined(__AVX2__)
@@ -93,7 +97,7 @@ GM_TC_INLINE int gm_tc_any(gm_tc_i32 mask)
     return any != 0;
 }
 
-/* One number in all lanes. */
+/* Broadcasts *x to all lanes. */
 GM_TC_INLINE gm_tc_f32 gm_tc_all(const float *x)
 {
 #if defined(__AVX512F__)
@@ -105,21 +109,23 @@ GM_TC_INLINE gm_tc_f32 gm_tc_all(const float *x)
 #endif
 }
 
-/* Sixteen operands: their values, +0 for infinities and NaN, and exponents that tell these, absent
-   terms and zeros without an exponent from all others in any sum of two. */
+/* Sixteen operands, as values and exponents. An infinity or NaN has the value +0. The exponents of
+   infinities and NaN, of absent terms, and of zeros that have no exponent are so extreme that they
+   can be recognized even in a sum of two exponents. */
 struct gm_tc_line {
     _Alignas(64) float value[GM_TC_COLUMNS];
     _Alignas(32) int16_t exponent[GM_TC_COLUMNS];
 };
 
-/* The same of a row, whose exponents are read one by one: each is there twice, as vectors take it.
- */
+/* Sixteen operands from a row of A, encoded as in gm_tc_line. Each exponent is stored in both
+   halves of a 32-bit word, so that it can be broadcast to a vector of 16-bit lanes. */
 struct gm_tc_row {
     _Alignas(64) float value[GM_TC_TERMS];
     uint32_t exponent[GM_TC_TERMS];
 };
 
-/* An absent term hides an infinity beside it; a zero does not. */
+/* These exponents mark infinity or NaN, zero, and an absent term. They are chosen so that an
+   infinity is ignored if its other factor is absent, but not if that factor is zero. */
 enum { GM_TC_SPECIAL = 8192, GM_TC_ZERO = -1024, GM_TC_ABSENT = -16384 };
 
 GM_TC_INLINE gm_tc_i32 gm_tc_read(const float *from, uint32_t tc, bool masked, float *value)
@@ -129,7 +135,7 @@ GM_TC_INLINE gm_tc_i32 gm_tc_read(const float *from, uint32_t tc, bool masked, f
     gm_tc_u32 half = (bits >> 16 & 1) + 0x7fff;
     gm_tc_i32 size = (gm_tc_i32)(((bits & 0x7fffffff) + half) >> 16);
     gm_tc_i32 exponent = size >> 7;
-    gm_tc_i32 special = exponent > 254; /* NaN may have become 256 */
+    gm_tc_i32 special = exponent > 254; /* rounding can carry a NaN's exponent to 256 */
     exponent -= exponent == 0;
     exponent += special & GM_TC_SPECIAL;
     exponent += (size == 0) & (gm_tc_zeros_have_exponents(tc) ? 0 : GM_TC_ZERO);
@@ -161,7 +167,7 @@ GM_TC_INLINE void gm_tc_row_read(const float *from, uint32_t tc, bool masked, st
     }
 }
 
-/* One element by the plain form: terms [k, + count) of row and column. */
+/* Adds terms [k, k + count) of one output element to `sum`, with the scalar code. */
 static __attribute__((noinline, unused)) float gm_tc_element(const struct gm_tc_tile *t, size_t row,
                                                              size_t column, size_t k, size_t count,
                                                              float sum)
@@ -179,7 +185,8 @@ static __attribute__((noinline, unused)) float gm_tc_element(const struct gm_tc_
     return count == 16 ? gm_tc_step(a, b, 16, 25, t->tc, sum) : gm_tc_step(a, b, 8, 24, t->tc, sum);
 }
 
-/* Where a lane's largest exponent is low, mostly because of zeros: lanes with anything but them. */
+/* Returns a mask of the lanes that have a nonzero product or running sum. It is used where a lane's
+   largest exponent is very low, which is usually because everything is zero. */
 GM_TC_INLINE gm_tc_i32 gm_tc_nonzero(const struct gm_tc_row *a, const struct gm_tc_line *b,
                                      int first, int count, int v, gm_tc_i32 sum)
 {
@@ -193,7 +200,8 @@ GM_TC_INLINE gm_tc_i32 gm_tc_nonzero(const struct gm_tc_row *a, const struct gm_
     return found;
 }
 
-/* The largest exponents among products [first, + count) of a row and 16 columns. */
+/* Finds, for each of 16 columns, the largest exponent among its products [first, first + count)
+   with one row. */
 GM_TC_INLINE void gm_tc_tops(const struct gm_tc_row *a, const struct gm_tc_line *b, int first,
                              const int count, int16_t tops[GM_TC_COLUMNS])
 {
@@ -211,14 +219,17 @@ GM_TC_INLINE void gm_tc_tops(const struct gm_tc_row *a, const struct gm_tc_line 
     memcpy(tops, top, sizeof top);
 }
 
-/* Lanes of one step whose sum is not there yet, and what it takes. */
+/* The state of one vector's lanes during a tensor core step, before their new sums are known. */
 struct gm_tc_lanes {
     gm_tc_i32 before, top;
-    gm_tc_u32 products; /* their sum, modulo 2^32: of lanes that are odd it means nothing */
+    /* The sum of the scaled products, modulo 2^32. It is meaningless in lanes that fall back to the
+       scalar code. */
+    gm_tc_u32 products;
     gm_tc_f32 scale;
 };
 
-/* The exponents of products count from 254. Those up to 100 either way are no lane's oddity. */
+/* The exponent of a product is biased by 254. The vector code handles exponents within 100 of the
+   bias, and other lanes fall back to the scalar code. */
 enum { GM_TC_LOW = 154, GM_TC_HIGH = 354 };
 
 GM_TC_INLINE void gm_tc_lanes_begin(struct gm_tc_lanes *l, const int16_t *tops, const float *chain,
@@ -228,13 +239,14 @@ GM_TC_INLINE void gm_tc_lanes_begin(struct gm_tc_lanes *l, const int16_t *tops, 
     memcpy(&few, tops, sizeof few);
     memcpy(&l->before, chain, sizeof l->before);
     gm_tc_i32 top = __builtin_convertvector(few, gm_tc_i32);
-    gm_tc_i32 exponent = (l->before >> 23 & 255) + 127; /* of zeros one less than it is */
+    /* For a zero sum, this exponent is one less than the scalar code's. */
+    gm_tc_i32 exponent = (l->before >> 23 & 255) + 127;
     l->top = gm_tc_choose(top > exponent, top, exponent);
     l->scale = (gm_tc_f32)((gm_tc_u32)(127 + 254 + fraction - l->top) << 23);
     l->products = (gm_tc_u32){0};
 }
 
-/* Which lanes are odd. */
+/* Stores the step's new sums in `chain`. Returns a mask of the lanes that need the scalar code. */
 GM_TC_INLINE gm_tc_i32 gm_tc_lanes_end(const struct gm_tc_lanes *l, float *chain,
                                        const int fraction)
 {
@@ -242,17 +254,18 @@ GM_TC_INLINE gm_tc_i32 gm_tc_lanes_end(const struct gm_tc_lanes *l, float *chain
     gm_tc_u32 total = l->products + (gm_tc_u32) __builtin_convertvector(before, gm_tc_i32);
     gm_tc_u32 sign = (gm_tc_u32)((gm_tc_i32)total >> 31);
     gm_tc_u32 size = (total ^ sign) - sign;
-    size &= ~(size >> 24); /* as gm_tc_round */
+    size &= ~(size >> 24); /* truncates to an f32's precision, as gm_tc_round does */
     gm_tc_f32 unit = (gm_tc_f32)((gm_tc_u32)(127 - 254 - fraction + l->top) << 23);
     gm_tc_f32 value = __builtin_convertvector((gm_tc_i32)size, gm_tc_f32) * unit;
     gm_tc_u32 after = (gm_tc_u32)value | (sign & 0x80000000);
     memcpy(chain, &after, sizeof after);
-    /* With the sum so far, a total may be beyond an i32. */
+    /* A lane falls back if its exponent is out of range, or if its products are so large that
+       adding the running sum could overflow an i32. */
     return ((gm_tc_u32)(l->top - GM_TC_LOW) > GM_TC_HIGH - GM_TC_LOW) |
            (l->products + 0x7bffffffu > 2u * 0x7bffffffu);
 }
 
-/* Lanes that are odd, one by one. */
+/* Recomputes the lanes flagged in `odd`, which the vector code cannot handle, one at a time. */
 static __attribute__((noinline, unused)) void gm_tc_row_odd(
     const struct gm_tc_tile *t, size_t row, size_t k, const struct gm_tc_row *a,
     const struct gm_tc_line *b, int first, int count, const struct gm_tc_lanes *lanes,
@@ -274,7 +287,8 @@ static __attribute__((noinline, unused)) void gm_tc_row_odd(
     }
 }
 
-/* One step of a row: terms [first, + count) of a block that begins at term k of the tile. */
+/* Runs one tensor core step for a row. It adds terms [first, first + count) of the block that
+   begins at term k of the tile. */
 GM_TC_INLINE void gm_tc_row_step(const struct gm_tc_tile *t, size_t row, size_t k,
                                  const struct gm_tc_row *a, const struct gm_tc_line *b, int first,
                                  const int count, const int fraction, float chain[GM_TC_COLUMNS])
@@ -306,7 +320,7 @@ GM_TC_INLINE void gm_tc_row_step(const struct gm_tc_tile *t, size_t row, size_t 
         gm_tc_row_odd(t, row, k, a, b, first, count, lanes, odd, chain);
 }
 
-/* Terms [k, + 16) of some rows, absent ones beyond the end. */
+/* Decodes terms [k, k + 16) of each row of A. Terms past the end are marked as absent. */
 GM_TC_INLINE void gm_tc_rows_read(const struct gm_tc_tile *t, size_t k, struct gm_tc_row *rows)
 {
     const size_t count = t->k_count - k < GM_TC_TERMS ? t->k_count - k : GM_TC_TERMS;
@@ -324,7 +338,7 @@ GM_TC_INLINE void gm_tc_rows_read(const struct gm_tc_tile *t, size_t k, struct g
     }
 }
 
-/* The same of 16 columns. */
+/* Decodes terms [k, k + 16) of 16 columns of B. Terms past the end are zeroed. */
 GM_TC_INLINE void gm_tc_lines_read(const struct gm_tc_tile *t, size_t k, struct gm_tc_line *lines)
 {
     const size_t count = t->k_count - k < GM_TC_TERMS ? t->k_count - k : GM_TC_TERMS;
@@ -333,7 +347,7 @@ GM_TC_INLINE void gm_tc_lines_read(const struct gm_tc_tile *t, size_t k, struct 
     memset(lines + count, 0, (GM_TC_TERMS - count) * sizeof *lines);
 }
 
-/* Sixteen terms of all rows. */
+/* Adds 16 terms to the accumulators of all rows of one 16-column panel. */
 GM_TC_INLINE void gm_tc_panel_run(const struct gm_tc_tile *t, size_t k, const struct gm_tc_row *a,
                                   const struct gm_tc_line *b, float (*chain)[GM_TC_COLUMNS])
 {
@@ -347,7 +361,8 @@ GM_TC_INLINE void gm_tc_panel_run(const struct gm_tc_tile *t, size_t k, const st
     }
 }
 
-/* The chains of all rows go on by the tile's terms; those of a panel follow each other. */
+/* Adds all of the tile's terms to the accumulators in `chain`, which holds all rows of the first
+   panel, then all rows of the second, and so on. */
 static __attribute__((noinline, unused)) void gm_tc_tile_run(const struct gm_tc_tile *t,
                                                              float (*chain)[GM_TC_COLUMNS])
 {

@@ -2,7 +2,8 @@
 
 #include "base/mem.h"
 
-/* How many operations a transfer may run ahead or behind. It bounds the search. */
+/* A transfer may start or finish at most this many operations away from its place in the program,
+   which bounds the search for conflicts. */
 enum { WINDOW = 256 };
 
 static bool in_arena(const struct gm_plan_value *at)
@@ -30,8 +31,8 @@ static bool share_bytes(const struct gm_plan *plan, gm_value a, gm_value b)
            y->offset_bytes < x->offset_bytes + gm_tensor_size_bytes(&plan->program->values[a]);
 }
 
-/* The operation writes what the transfer touches, or reads what it writes. Other transfers do not
-   count, as the stream orders them. */
+/* Whether operation `index` writes memory that the transfer touches, or reads what the transfer
+   writes. Other transfers never conflict, because their stream orders them. */
 static bool conflicts(const struct gm_plan *plan, const struct gm_transfer_step *transfer,
                       uint32_t index)
 {
@@ -81,7 +82,7 @@ enum gm_status gm_transfers_find(const struct gm_plan *plan, struct gm_transfer_
         transfers[*count] = transfer_of(plan, n, earliest);
         earliest = transfers[(*count)++].start;
     }
-    /* To wait for one is to wait for all before it. */
+    /* Transfers finish in order, so waiting for one also waits for all earlier ones. */
     for (uint32_t t = total; t > 1; t--) {
         if (transfers[t - 2].due > transfers[t - 1].due)
             transfers[t - 2].due = transfers[t - 1].due;

@@ -8,33 +8,37 @@
 
 #include "backend/backend.h"
 
-/* Something that holds addresses in the block. It starts zeroed. */
+/* Something, such as a prepared program, that holds addresses in the workspace. It starts
+   zeroed. */
 struct gm_workspace_user {
-    struct gm_workspace *workspace; /* NULL: it has not joined one */
+    struct gm_workspace *workspace; /* NULL until the user joins a workspace */
     struct gm_workspace_user *next;
     void (*evict)(void *ctx);
     void *ctx;
 };
 
-/* It starts zeroed but for the device, and ends with gm_workspace_release. */
+/* Initialize a workspace by zeroing it and setting `device`. Free it with gm_workspace_release. */
 struct gm_workspace {
     struct gm_device *device;
-    struct gm_buffer *buffer; /* NULL: none */
+    struct gm_buffer *buffer; /* NULL while no block is allocated */
     struct gm_workspace_user *users;
 };
 
-/* Makes the block at least this large. After a failure there is none. */
+/* Grows the workspace's block to at least this size. After a failure, no block is allocated. */
 enum gm_status gm_workspace_reserve(struct gm_workspace *workspace, uint64_t size_bytes,
                                     struct gm_error *err) GM_MUST_USE;
 /* Frees the block, and returns whether there was one. */
 bool gm_workspace_release(struct gm_workspace *workspace);
 
-/* `evict` must give up the user's addresses, and call gm_workspace_leave. */
+/* Registers a user of the workspace. `evict` is called before the block is freed or replaced, and
+   must drop the user's addresses and call gm_workspace_leave. */
 void gm_workspace_join(struct gm_workspace *workspace, struct gm_workspace_user *user,
                        void (*evict)(void *ctx), void *ctx);
-void gm_workspace_leave(struct gm_workspace_user *user); /* also if it has not joined */
+/* Unregisters a user. It does nothing if the user has not joined a workspace. */
+void gm_workspace_leave(struct gm_workspace_user *user);
 
-/* Whether a device has refused memory, by its owner's limit or for lack of it. */
+/* Whether a status means that a device is out of memory, or has reached its owner's memory
+   limit. */
 static inline bool gm_memory_is_short(enum gm_status status)
 {
     return status == GM_LIMIT || status == GM_NO_MEMORY;

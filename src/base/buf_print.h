@@ -4,7 +4,8 @@
 
 #include "base/bytes.h"
 
-/* Appends the whole text, without a terminator. The buffer's status tells how it went. */
+/* Appends the formatted text, without a terminating NUL. A failure is recorded in the buffer's
+   status. */
 void gm_buf_print(struct gm_buf *buf, const char *format, ...) GM_PRINTF(2, 3);
 
 #endif

@@ -1,5 +1,5 @@
-/* Seeded pseudo-random numbers, for what has to be reproducible. None of them is a secret: those
-   are in trust/random.h. */
+/* Seeded pseudo-random numbers, for anything that must be reproducible. They are not suitable for
+   secrets; use trust/random.h for those. */
 #ifndef GM_BASE_DRAW_H
 #define GM_BASE_DRAW_H
 
@@ -14,7 +14,7 @@ static inline uint64_t gm_draw_next(uint64_t *state)
     return z ^ z >> 31;
 }
 
-/* From 0 to less than 1. */
+/* Returns a uniform random number in [0, 1). */
 static inline double gm_draw_share(uint64_t *state)
 {
     return (double)(gm_draw_next(state) >> 11) / 9007199254740992.0;

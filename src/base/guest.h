@@ -1,5 +1,6 @@
-/* Priority and other courtesies on a provider's machine. They apply to the threads that have
-   entered a guest, which are one worker's own, and to no other thread of the process. */
+/* A worker is a guest on its owner's machine: it can run at idle priority, and be paused. These
+   settings apply only to the threads that have called gm_guest_enter, which are one worker's own,
+   and not to the rest of the process. */
 #ifndef GM_BASE_GUEST_H
 #define GM_BASE_GUEST_H
 
@@ -7,21 +8,27 @@
 #include <stdbool.h>
 
 struct gm_guest {
-    /* Threads that compute have the CPU when nobody else wants it. The others answer as before: a
-       broker takes silence for death. */
+    /* If set, compute threads run only when the CPU is otherwise idle. Other threads keep their
+       priority, because the broker treats a worker that stops responding as dead. */
     bool idle;
-    atomic_bool held;             /* nothing computes from the next piece of work on */
-    const struct gm_guest *whole; /* of one device: the worker's, whose hold counts too; or NULL */
+    atomic_bool held; /* If set, compute threads pause before their next piece of work. */
+    /* For a single device's guest, this is the whole worker's guest, whose pause also applies.
+       Otherwise it is NULL. */
+    const struct gm_guest *whole;
 };
 
-/* The calling thread belongs to `guest`, which outlives it. NULL: to none, as every new thread. */
+/* Applies the priority and pause settings of `guest`, which must outlive the thread, to the calling
+   thread. NULL means none, which is how every thread starts. */
 void gm_guest_enter(const struct gm_guest *guest);
-/* The calling thread's, for the threads that it starts to enter. */
+/* Returns the calling thread's guest, so that the threads it starts can enter the same one. */
 const struct gm_guest *gm_guest_current(void);
-/* Called by each thread that computes, first thing. There is no way back for it. */
+/* Lowers the calling thread to idle priority if its guest asks for that. Each compute thread calls
+   this when it starts, and cannot undo it. */
 void gm_guest_compute(void);
-bool gm_guest_is_held(const struct gm_guest *guest); /* NULL never is */
-/* Called between pieces of work: comes back when nobody holds, or *stop is true. NULL: never is. */
+/* Whether the guest is paused. Returns false for NULL. */
+bool gm_guest_is_held(const struct gm_guest *guest);
+/* Blocks while the calling thread's guest is paused, or until *stop is true. Call it between pieces
+   of work. `stop` may be NULL. */
 void gm_guest_wait(const atomic_bool *stop);
 
 #endif

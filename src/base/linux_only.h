@@ -1,4 +1,4 @@
-/* The refusal of what Gradmill does only on Linux. */
+/* Refuses, on Windows, the features that Gradmill offers only on Linux. */
 #ifndef GM_BASE_LINUX_ONLY_H
 #define GM_BASE_LINUX_ONLY_H
 
@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 
-/* Messages ask this where their advice depends on the shells and tools of the system. */
+/* Error messages use this when their advice depends on the system's shell and tools. */
 bool gm_system_is_windows(void);
 
 /* On Windows, returns GM_UNAVAILABLE with a message that begins with `what` and points to WSL2. */

@@ -1,4 +1,4 @@
-/* A list of names or paths that owns its texts. A zeroed one is empty. */
+/* A growable list of names or paths, which owns its strings. A zeroed list is empty. */
 #ifndef GM_BASE_NAMES_H
 #define GM_BASE_NAMES_H
 

@@ -4,11 +4,13 @@
 
 #include "base/bytes.h"
 
-/* The length of the character that `text` begins with, and its code; 0: none, or not valid. */
+/* Decodes the first character of `text` into *code, and returns its length in bytes. Returns 0 if
+   the text is empty or the character is invalid. */
 size_t gm_utf8_read(struct gm_bytes text, uint32_t *code);
-/* Up to 4 bytes; returns their number. */
+/* Encodes a code point, and returns the number of bytes written, which is at most 4. */
 size_t gm_utf8_write(uint8_t out[static 4], uint32_t code);
-/* How many bytes are valid from the start on; a character that is cut off at the end is not. */
+/* Returns the length of the longest prefix that is valid UTF-8. A character that is cut off at the
+   end does not count. */
 size_t gm_utf8_prefix(struct gm_bytes text);
 bool gm_utf8_valid(struct gm_bytes text);
 

@@ -1,4 +1,5 @@
-/* Orders that move credits: stakes, the operator's deposits and withdrawals, and payouts. */
+/* Requests to a broker that move credits: stakes, the operator's deposits and withdrawals, and
+   payouts. */
 #include <assert.h>
 #include <string.h>
 
@@ -53,9 +54,11 @@ enum gm_status gm_billing_credits_move(struct gm_buyer *buyer, struct gm_error *
                           err);
 }
 
-/* ---- blockchains ---- */
+/* ---- payouts on a blockchain ---- */
 
-/* An address that is a contract on one EVM chain is nobody's wallet on another either. */
+/* Whether the payout address is one of the contracts in the broker's terms. Chains with the same
+   address size count as one, since a contract's address on one EVM chain is nobody's wallet on
+   another either. */
 static bool terms_name(const struct gm_terms *terms, const struct gm_payout_token *payout)
 {
     const size_t size_bytes = gm_chain_address_bytes(payout->chain);
@@ -67,7 +70,8 @@ static bool terms_name(const struct gm_terms *terms, const struct gm_payout_toke
     return false;
 }
 
-/* The broker publishes these addresses, so they are easily pasted in place of one's own. */
+/* Refuses a payout address that is one of the broker's own contracts. The broker publishes those,
+   so a user may easily paste one instead of their wallet's address. */
 static enum gm_status contracts_refuse(struct gm_buyer *buyer, const struct gm_payout_token *payout,
                                        struct gm_error *err)
 {
@@ -120,7 +124,8 @@ struct settling {
     struct gm_payout_list payouts;
 };
 
-/* The first answer says that all was settled; the others go on with the list, or begin it anew. */
+/* Fetches the broker's list of payouts page by page. The first reply means that everything has been
+   settled. Later replies continue the list, or restart it if the day has changed. */
 static enum gm_status settled_get(struct gm_market *market, struct gm_payout_list *payouts,
                                   struct gm_error *err)
 {

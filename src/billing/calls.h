@@ -1,4 +1,4 @@
-/* The work behind the library's functions for credits and terms. */
+/* Implements the library's functions for credits, payouts and a broker's billing terms. */
 #ifndef GM_BILLING_CALLS_H
 #define GM_BILLING_CALLS_H
 

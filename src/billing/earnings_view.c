@@ -65,7 +65,7 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
                                      : json_null());
 }
 
-/* NULL: the object does not have it. */
+/* Formats the amount in the field `name` with its currency, or returns NULL if there is none. */
 static const char *money(char out[static GM_MONEY_CHARS], const json_t *earnings, const char *name)
 {
     const char *text = json_string_value(json_object_get(earnings, name));

@@ -1,5 +1,5 @@
-/* Earnings as `top` and `account` show them: one JSON object (docs/reference/worker.md), and the
-   text that is made of it. */
+/* Formats a worker's earnings for the commands `top` and `account`: as one JSON object
+   (docs/reference/worker.md), and as rows of text made from that object. */
 #ifndef GM_BILLING_EARNINGS_VIEW_H
 #define GM_BILLING_EARNINGS_VIEW_H
 
@@ -7,14 +7,15 @@
 
 #include "client/account/earnings.h"
 
-/* `earned` is NULL if nothing is known. `trouble` says why the figures are missing or old; else "".
- */
+/* Builds the JSON object. `earned` is NULL if nothing is known. `trouble` explains why the numbers
+   are missing or out of date, and is "" otherwise. */
 json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble);
-/* Calls `row` with a short name, which may be "", and a text for each row. */
+/* Calls `row` for each line of the earnings table, with a short label, which may be "", and a
+   text. */
 void gm_earnings_rows(const json_t *earnings,
                       void (*row)(void *ctx, const char *name, const char *text), void *ctx);
 
-/* Only the row about pay that disputes hold, if there is any. */
+/* Emits only the row about pay that is withheld because of disputes, if there is any. */
 void gm_earnings_held_row(const json_t *earnings,
                           void (*row)(void *ctx, const char *name, const char *text), void *ctx);
 

@@ -1,4 +1,5 @@
-/* A key's balance, earnings and ledger entries, over all partitions. */
+/* Reads a key's balance, earnings and ledger entries from all of a market's brokers
+   (partitions). */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,11 +18,11 @@ struct account {
     struct gm_call *call;
     struct gm_key_public key;
     bool is_operator;
-    const char *keep; /* a folder for the tokens; NULL: none */
+    const char *keep; /* the folder in which to save the signed entries, or NULL */
 };
 
-/* What the posting gives the account, less what it takes from there. Pay in escrow counts as the
-   key's. The broker's own key has the operator's account. */
+/* Returns a ledger entry's net effect on the account. Pay in escrow counts as belonging to the key.
+   For the broker's own key, the account is the operator's. */
 static int64_t change_of(const struct account *account, const struct gm_posting_token *posting)
 {
     const struct gm_account own[] = {
@@ -42,7 +43,8 @@ static int64_t change_of(const struct account *account, const struct gm_posting_
     return sum;
 }
 
-/* Each token by itself, as the transparency log names it. */
+/* Saves a signed ledger entry as a file of its own, since the transparency log refers to each entry
+   separately. */
 static enum gm_status posting_keep(const struct account *account, uint64_t number,
                                    struct gm_bytes token, struct gm_error *err)
 {
@@ -82,7 +84,8 @@ static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes 
     return entry != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* As many answers as it takes. */
+/* Sends an event for each of the account's ledger entries, which the broker returns page by
+   page. */
 static enum gm_status entries_tell(struct account *account, struct gm_market *market,
                                    struct gm_error *err)
 {
@@ -103,7 +106,8 @@ static enum gm_status entries_tell(struct account *account, struct gm_market *ma
     }
 }
 
-/* One partition's remark about the account is enough. */
+/* Reports the balance, summed over all partitions. If several of them add a remark about the
+   account, only the last is kept. */
 static enum gm_status balance_tell(const struct account *account, struct gm_market *market,
                                    struct gm_error *err)
 {

@@ -1,4 +1,5 @@
-/* A broker's terms, and the change that its operators have proposed. */
+/* Reads a broker's terms, such as its price and fee, and any change that its operators have
+   proposed. */
 #include "client/terms.h"
 
 #include "billing/calls.h"
@@ -50,7 +51,7 @@ static json_t *terms_json(const struct gm_market_terms *terms, const char *curre
         terms->has_held ? rules_json(&terms->held.terms) : NULL);
 }
 
-/* The same terms, by this key. */
+/* Signs the proposed terms with this key, and sends the signature to the broker as an approval. */
 static enum gm_status terms_sign(struct gm_market *market, struct gm_bytes proposed,
                                  struct gm_error *err)
 {
@@ -97,7 +98,8 @@ enum gm_status gm_billing_terms_get(struct gm_buyer *buyer, struct gm_error *err
     struct gm_reply reply;
     enum gm_status status =
         gm_market_ask(&buyer->market, &request, GM_MESSAGE_PROPOSED, &reply, err);
-    /* A closed broker tells strangers its price, but not what its operators propose. */
+    /* A members-only broker tells non-members its price, but not the terms that its operators
+       propose. */
     if (status == GM_REFUSED && !gm_args_has(&buyer->call->args, "--sign"))
         return terms_report(buyer, &(struct gm_msg_proposed){.lacking = 0}, err);
     GM_TRY(status);

@@ -1,5 +1,5 @@
-/* The defaults of the broker's options. gm_broker_config_init gives them to simulations and tests,
-   and the tables of options spell them with GM_DEFAULT_TEXT, so each must be a plain number. */
+/* The defaults of the broker's options. gm_broker_config_init gives them to simulations and tests.
+   The option tables turn them into strings with GM_DEFAULT_TEXT, so each must be a plain number. */
 #ifndef GM_BROKER_DEFAULTS_H
 #define GM_BROKER_DEFAULTS_H
 
@@ -24,7 +24,8 @@
 #define GM_DEFAULT_UNFUNDED_STAGED_GIB 24
 #define GM_DEFAULT_HALF_LIFE_DAYS      7
 
-/* GM_DEFAULT_TEXT(HEARTBEAT_S, "s") is "2s". */
+/* Makes a string of a default and its unit. For example, GM_DEFAULT_TEXT(HEARTBEAT_S, "s") is
+   "2s". */
 #define GM_DEFAULT_TEXT(NAME, unit) GM_DEFAULT_EXPAND(GM_DEFAULT_##NAME) unit
 #define GM_DEFAULT_EXPAND(number)   GM_DEFAULT_QUOTE(number)
 #define GM_DEFAULT_QUOTE(number)    #number

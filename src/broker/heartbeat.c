@@ -37,7 +37,8 @@ enum gm_status gm_broker_heartbeat(struct gm_broker *broker,
         if (!gm_broker_was_absent(broker, (int64_t)lease->heard_mono_ms))
             GM_TRY(gm_alarm_beat(broker, lease, now - lease->heard_mono_ms));
         peer->slots[lease->slot].heard_mono_ms = now;
-        lease->heard_mono_ms = now; /* late, but nobody else has been given the task yet */
+        /* Even a late heartbeat counts, since the task has not been given to another worker yet. */
+        lease->heard_mono_ms = now;
         reply.heartbeat_ok.deadline_ms = gm_broker_lease_left_ms(broker, lease, now);
         reply.heartbeat_ok.live = reply.heartbeat_ok.deadline_ms > 0;
     }
@@ -49,7 +50,8 @@ static bool release_failed(uint64_t reason)
     return reason == GM_RELEASE_FAILURE || reason == GM_RELEASE_FAULT;
 }
 
-/* A job that the slot could not run rests for this slot, so that others go first. */
+/* After a worker's device has failed to run a job, that job is not offered to the device for a
+   while, so that others go first. The failure's text is kept with the job. */
 static void job_rest(const struct gm_broker *broker, const struct gm_msg_release *release,
                      struct gm_broker_job *job, struct gm_broker_slot *slot)
 {
@@ -61,7 +63,8 @@ static void job_rest(const struct gm_broker *broker, const struct gm_msg_release
     job->failure[size] = '\0';
 }
 
-/* A lease that is returned after its challenge counts as unanswered. */
+/* If a worker gives a lease back after it was challenged for an audit, the challenge counts as
+   unanswered. */
 enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_release *release,
                                  struct gm_broker_peer *peer)
 {

@@ -1,4 +1,5 @@
-/* A worker keeps a lease alive, or gives it back. Internal to this folder. */
+/* Handles a worker's heartbeat, which keeps its lease on a task alive, and its release of a lease.
+   Internal to this folder. */
 #ifndef GM_BROKER_HEARTBEAT_H
 #define GM_BROKER_HEARTBEAT_H
 

@@ -22,7 +22,8 @@ static void text_copy(char *out, size_t size, struct gm_bytes text)
                    text.size_bytes > 0 ? (const char *)text.data : "");
 }
 
-/* Of a key one worker has private data, if any. */
+/* Records the private datasets that a worker offers for federated learning. At most one of a key's
+   workers has any, so a HELLO without them clears the record only if it is from the same slot. */
 static enum gm_status sites_note(struct gm_broker_peer *peer, const struct gm_msg_hello *hello,
                                  uint32_t slot)
 {
@@ -44,20 +45,22 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
     if (gm_broker_slot_assign(broker, peer, hello, &number, &err) != GM_OK)
         return gm_broker_out_error(broker->out, broker->event->handle, err.status, HELLO_AGAIN_MS,
                                    "%s", err.text);
-    /* Its leases stay: those of an earlier process end by their silence. */
+    /* The slot's leases are kept. Those of an earlier worker process expire for lack of
+       heartbeats. */
     struct gm_broker_slot *slot = &peer->slots[number];
     struct gm_broker_cached cached[GM_BROKER_CACHED_JOBS];
     memcpy(cached, slot->cached, sizeof cached);
     GM_TRY(sites_note(peer, hello, number));
     *slot = (struct gm_broker_slot){
-        .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the line is the same */
+        .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the network link has not changed */
         .uplink_mono_ms = slot->uplink_mono_ms,
         .uplink_slow_ms = slot->uplink_slow_ms,
         .upload_cap_bytes_per_s = slot->upload_cap_bytes_per_s,
         .pace = memcmp(slot->device, hello->device, GM_ID_BYTES) == 0
                     ? slot->pace
                     : (struct gm_broker_pace){.flops_per_s = 0},
-        .again = slot->again, /* or HELLO would put off the next challenge */
+        /* kept, or a worker could postpone its next speed test by sending HELLO */
+        .again = slot->again,
         .habits = slot->habits,
         .failures = slot->failures,
         .there = true,
@@ -89,7 +92,8 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-/* While the key has a lease, it may still be fetching a base that it was given. */
+/* Records which base models the worker has cached. The list is left alone while the key has an open
+   lease, since the worker may still be downloading a model that it was given. */
 static void models_note(const struct gm_broker *broker, const struct gm_msg_lease_ask *ask,
                         struct gm_broker_peer *peer)
 {

@@ -1,9 +1,10 @@
-/* The operations of core/op_plan.def. */
+/* Lowers the operations of core/op_plan.def to kernel launches. The memory planner adds most of
+   them to process a tensor in bands of rows. */
 #include "backend/lower/lower_rules.h"
 #include "kernels/num/blake3.h"
 #include "kernels/num/merge.h"
 
-enum { NODE_WORDS = 8, HASH_FAN = 64 }; /* as in kernels/hash.cl */
+enum { NODE_WORDS = 8, HASH_FAN = 64 }; /* These must match kernels/hash.cl. */
 
 void gm_lower_slice_rows(struct gm_lowering *l)
 {

@@ -1,4 +1,5 @@
-/* The operations of decoding and sampling. */
+/* Lowers the operations of token generation to kernel launches: the KV cache, attention over it,
+   and sampling. */
 #include "backend/lower/lower_gpu.h"
 
 #include "kernels/decode.cl"
@@ -27,7 +28,8 @@ static void shape_append(struct gm_lowering *l, uint64_t head_dim)
     gm_lower_attr_u32(l, GM_CACHED_WINDOW);
 }
 
-/* The three kernels, and how many keys or dimensions and heads an item or a group of them takes. */
+/* The three kernels of attention over the KV cache. One thread or thread block handles `tile` keys
+   (or output dimensions) of `heads` heads. */
 struct cached_kernels {
     enum gm_kernel scores, weights, values;
     uint64_t tile, heads;
@@ -69,7 +71,8 @@ void gm_lower_attention_cached(struct gm_lowering *l)
                                             GM_KERNEL_cached_values, 1, 1});
 }
 
-/* Tensor cores get the cache in pieces of 16 bytes. */
+/* The tensor core kernels load the KV cache 16 bytes at a time, so head_dim must be a multiple of
+   8. */
 bool gm_lower_gpu_attention_cached(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const uint64_t head_dim = gm_tensor_cols(l->inputs[Q]) / l->node->attrs[GM_CACHED_HEADS];

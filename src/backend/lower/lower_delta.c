@@ -1,4 +1,4 @@
-/* The operations of a linear attention layer: gates, the causal convolution, the delta rule. */
+/* Lowers the operations of a linear attention layer: gates, causal convolution and delta rule. */
 #include "backend/lower/lower_delta.h"
 
 void gm_lower_sigmoid(struct gm_lowering *l)
@@ -49,7 +49,9 @@ static void conv_sizes(struct gm_lowering *l, uint64_t taps)
 void gm_lower_causal_conv(struct gm_lowering *l)
 {
     const uint64_t n = l->inputs[0]->dims[2], taps = gm_tensor_cols(l->inputs[1]);
-    const uint32_t past = l->node->input_count > 3 ? 3 : 0; /* if there is none, x is not read */
+    /* Input 3 holds earlier tokens. Without it, input 0 is passed as a placeholder that is not
+       read. */
+    const uint32_t past = l->node->input_count > 3 ? 3 : 0;
     gm_lower_launch(l, GM_KERNEL_causal_conv, n, gm_tensor_rows(&l->outputs[0]));
     for (uint32_t i = 0; i < 3; i++)
         gm_lower_in(l, i);
@@ -111,7 +113,7 @@ void gm_lower_delta_args(struct gm_lowering *l)
     const bool forward = l->node->op == GM_OP_DELTA_RULE, has_state = l->node->input_count > 5;
     all_inputs(l);
     if (forward && !has_state)
-        gm_lower_in(l, 0); /* not read */
+        gm_lower_in(l, 0); /* an unread placeholder for the initial state */
     for (uint32_t j = 0; j < gm_op_find(l->node->op)->output_count; j++)
         gm_lower_out(l, j);
     delta_sizes(l);

@@ -1,13 +1,14 @@
-/* What all kernels of the delta rule are launched with. */
+/* The launch arguments that all kernels of the delta rule (linear attention) share. */
 #ifndef GM_BACKEND_LOWER_DELTA_H
 #define GM_BACKEND_LOWER_DELTA_H
 
 #include "backend/lower/lower_rules.h"
 #include "kernels/num/delta.h"
 
-/* Of any of the rule's four operations. */
+/* Returns the dimensions of a delta rule node, which may be the forward pass or any of its three
+   gradients. */
 struct gm_delta gm_delta_of(const struct gm_node *node, const struct gm_tensor_desc *const *inputs);
-/* The arguments of the open launch. */
+/* Appends the node's inputs, outputs and dimensions to the kernel launch that is being built. */
 void gm_lower_delta_args(struct gm_lowering *l);
 
 #endif

@@ -1,4 +1,5 @@
-/* Mixtures of experts, by plain kernels and on GPUs (kernels/groups/experts.h). */
+/* Lowers mixture-of-experts operations to launches of the portable kernels, or of the GPU kernels
+   (kernels/groups/experts.h). */
 #include "backend/lower/lower_gpu.h"
 #include "backend/lower/lower_int8.h"
 
@@ -57,7 +58,8 @@ void gm_lower_weighted_sum_grad_w(struct gm_lowering *l)
 
 /* ---- matmuls ---- */
 
-/* Opens the launch with a and w. Under int8/1, a is quantized first. */
+/* Begins a matmul's launch, with the activations and the weights as its first arguments. Under the
+   profile int8/1, an earlier launch quantizes the activations. */
 static void matmul_begin(const struct gm_tuning *tuning, struct gm_lowering *l,
                          enum gm_kernel kernel, uint64_t count, uint64_t rows)
 {
@@ -132,7 +134,8 @@ bool gm_lower_is_few_rows(const struct gm_tuning *tuning, const struct gm_node *
            segments * gm_tensor_size_bytes(y) <= gm_tuning_scratch_bytes(tuning);
 }
 
-/* Segments go to groups of their own, or the tiles would be too few to fill a device. */
+/* Lowers a matmul with few rows. Each segment of K gets its own thread blocks, since the output
+   tiles alone would be too few to fill the GPU. */
 bool gm_lower_few_rows(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct gm_lower_product p = gm_lower_product(l);
@@ -146,7 +149,7 @@ bool gm_lower_few_rows(const struct gm_tuning *tuning, struct gm_lowering *l)
                                                .bias = p.has_bias};
     matmul_begin(tuning, l, GM_KERNEL_tensor_experts, (p.n + TILE_COLUMNS - 1) / TILE_COLUMNS,
                  segments);
-    gm_lower_scratch(l, totals.part); /* not read */
+    gm_lower_scratch(l, totals.part); /* an unread placeholder for the rows sorted by expert */
     gm_lower_scratch(l, totals.part);
     shape_append(l);
     gm_lower_u32(l, 0);

@@ -1,25 +1,27 @@
-/* Matmuls on tensor cores that give the bits of a tensor profile: both operands are laid down in
-   bf16, then multiplied tile by tile (src/backends/cuda/kernels/tensor.cu). */
+/* Lowers matmuls to tensor core kernels that give exactly the bits of a tensor profile. Both
+   operands are packed in bf16, then multiplied tile by tile
+   (src/backends/cuda/kernels/tensor.cu). */
 #include "backend/lower/lower_gpu.h"
 
 #include "kernels/num/dot.h"
 
 enum {
-    BIAS = 1, /* as in tensor_product_tile.h */
+    BIAS = 1, /* These kernel flags must match tensor_product_tile.h. */
     ONE_LEFT = 2,
     TURNED_LEFT = 4,
     TURNED_RIGHT = 8,
     PADDING = 16,
-    WEIGHTS_WORDS = 1024, /* of a group */
+    WEIGHTS_WORDS = 1024, /* 32-bit words of weights that one thread block converts */
     OPERAND_ROWS = 32,
-    OPERAND_WORDS = 32, /* pairs of terms */
-    BLOCK_TERMS = 32,   /* rows of operands are whole blocks */
-    /* A multiply-add takes about so much less of their time than where lower_gpu_matmul.c counts.
-     */
+    OPERAND_WORDS = 32, /* each word holds two bf16 values along K */
+    BLOCK_TERMS = 32,   /* packed rows are padded to a multiple of this many elements */
+    /* A multiply-add on tensor cores is about this many times as fast as the ordinary one that the
+       cost model of lower_gpu_matmul.c uses as its unit. */
     FASTER = 8,
 };
 
-static const uint64_t SIZE_MAX_EXACT = UINT64_C(1) << 30; /* of m, n, k: they travel as u32 */
+/* The limit on m, n and k, which the kernels receive as u32. */
+static const uint64_t SIZE_MAX_EXACT = UINT64_C(1) << 30;
 
 struct tile {
     uint64_t rows, cols;
@@ -58,7 +60,8 @@ static bool is_allowed(const struct tile *tile, const struct gm_tuning *tuning)
     return tuning->warpgroups != GM_WARPGROUPS_ALWAYS;
 }
 
-/* For `count` matrices of results at a time, each of so many terms. */
+/* Chooses the cheapest tile size for computing `count` result matrices at once, each with K =
+   `terms`. */
 static struct choice choose(const struct gm_lower_gpu_cores *p, const struct gm_tuning *tuning,
                             uint64_t count, uint64_t terms)
 {
@@ -109,7 +112,7 @@ static void launch(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
     else
         gm_lower_scratch(l, p->b);
     gm_lower_gpu_optional(l, p->bias, 2);
-    gm_lower_u64(l, 0); /* no addend */
+    gm_lower_u64(l, 0); /* no tensor is added to the result */
 }
 
 static void append_shape(struct gm_lowering *l, const struct gm_lower_gpu_cores *p, uint32_t flags,
@@ -117,8 +120,8 @@ static void append_shape(struct gm_lowering *l, const struct gm_lower_gpu_cores 
 {
     flags |= (p->turned_a ? TURNED_LEFT : 0) | (p->turned_b ? TURNED_RIGHT : 0);
     flags += PADDING * (uint32_t)(2 * gm_lower_gpu_words(p->k) - p->k);
-    gm_lower_u64(l, 0); /* no copy in bf16 */
-    gm_lower_u64(l, 0); /* no hashes */
+    gm_lower_u64(l, 0); /* no bf16 copy of the result is written */
+    gm_lower_u64(l, 0); /* the result is not hashed */
     gm_lower_u32(l, (uint32_t)p->m);
     gm_lower_u32(l, (uint32_t)p->n);
     gm_lower_u32(l, (uint32_t)gm_lower_gpu_words(p->k));
@@ -144,7 +147,8 @@ void gm_lower_gpu_chains(struct gm_lowering *l, const struct gm_tuning *tuning,
     append_shape(l, p, 0, count, first);
 }
 
-/* Segments per round; 0: every group does all of its own. */
+/* Returns how many segments of K a split-K matmul should compute per launch, or 0 if it is cheaper
+   for each thread block to sum over all of K. */
 static uint64_t parts_of(const struct gm_lower_gpu_cores *p, const struct gm_tuning *tuning)
 {
     const uint64_t units = tuning->compute_units == 0 ? 1 : tuning->compute_units;
@@ -175,7 +179,8 @@ static void lower_split(struct gm_lowering *l, const struct gm_tuning *tuning,
 
 /* ---- matmul ---- */
 
-/* Warpgroups want k along the rows of their operands. */
+/* Whether the kernel can read transposed operands. The warpgroup (wgmma) kernel cannot: it needs K
+   along the rows. */
 static bool can_turn(const struct gm_tuning *tuning)
 {
     return tuning->warpgroups == GM_WARPGROUPS_NEVER;
@@ -193,7 +198,8 @@ static bool is_operand(const struct gm_tuning *tuning, const struct gm_node *nod
            !must_turn(tuning, node);
 }
 
-/* Their copy in bf16 may be as large as a slice is in f32, in bf16 and with its results. */
+/* Weights that need converting are not sliced if their bf16 copy takes about as much memory as one
+   slice would: its weights in f32 and in bf16, and its results. */
 bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_node *node,
                               const struct gm_tensor_desc *weights)
 {
@@ -202,7 +208,7 @@ bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_no
             gm_tensor_count(weights) <= gm_tuning_scratch_bytes(tuning));
 }
 
-/* Weights that are not f32 reach the tensor cores without being widened. */
+/* Passes 16-bit or quantized weights to the tensor cores as bf16, without widening them to f32. */
 static void lower_weights(struct gm_lowering *l, const struct gm_tuning *tuning,
                           struct gm_lower_gpu_cores *on)
 {
@@ -228,7 +234,9 @@ static void lower_weights(struct gm_lowering *l, const struct gm_tuning *tuning,
     gm_lower_u32(l, format);
 }
 
-/* Of `count` rows by k terms, which the input has `along` its rows or not. */
+/* Packs an input of `count` rows by k terms in bf16, and returns its offset in scratch memory.
+   `along` says whether K runs along the input's rows. If `turned`, it is packed in its transposed
+   layout. */
 static uint64_t lower_factor(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
                              uint32_t input, uint64_t count, bool along, bool turned)
 {

@@ -1,5 +1,6 @@
-/* Matmuls of int8/1 on every kind of device: a is quantized once, and the weights in slices of
-   columns that fit the scratch memory, each followed by its matmul. */
+/* Lowers matmuls of the profile int8/1, for every kind of device. The left operand is quantized
+   once. The weights are quantized in slices of columns that fit the scratch memory, and each slice
+   is followed by its matmul. */
 #include "backend/lower/lower_int8.h"
 
 #include "backend/lower/lower_gpu.h"
@@ -10,7 +11,7 @@ enum { SLICE_COLUMNS = 128, SLICES_MAX = (GM_LAUNCHES_MAX - 1) / 2, CODES_LINES 
 
 struct tile {
     enum gm_kernel kernel;
-    uint64_t side; /* 0: a plain kernel */
+    uint64_t side; /* the side of a square output tile, or 0 for an untiled kernel */
 };
 
 static uint64_t ceil_div(uint64_t a, uint64_t b)
@@ -46,7 +47,8 @@ static struct tile tile_choose(const struct gm_tuning *tuning, uint64_t m, uint6
                : (struct tile){GM_KERNEL_tensor_int8_64, 64};
 }
 
-/* Lines [first, + count) of an input. */
+/* Quantizes rows (or, for the weights, output columns) [first, first + count) of an input, into
+   scratch memory at `at`. */
 static void codes_lower(const struct gm_tuning *tuning, struct gm_lowering *l, uint32_t input,
                         uint64_t first, uint64_t count, uint64_t at)
 {
@@ -74,7 +76,8 @@ uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *
     return at;
 }
 
-/* Matrix units take the arguments of the tensor profiles' matmuls, and so are fused like them. */
+/* Adds the launch that multiplies one slice. The tensor core kernels take the same arguments as the
+   bf16 tensor core matmuls, so that the same fusions apply to both. */
 static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
                          const uint64_t codes[2], uint64_t first, uint64_t count)
 {
@@ -90,12 +93,12 @@ static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
     if (p.has_bias)
         gm_lower_in(l, 2);
     else
-        gm_lower_scratch(l, codes[1]); /* not read */
+        gm_lower_scratch(l, codes[1]); /* an unread placeholder for the bias */
     if (mma)
-        gm_lower_u64(l, 0); /* no addend */
+        gm_lower_u64(l, 0); /* no tensor is added to the result */
     gm_lower_out(l, 0);
     for (int i = 0; mma && i < 2; i++)
-        gm_lower_u64(l, 0); /* no copy, no hashes */
+        gm_lower_u64(l, 0); /* the result gets no bf16 copy, and is not hashed */
     const uint64_t numbers[] = {p.m,        p.n,   ceil_div(p.k, GM_INT8_BLOCK) * GM_INT8_WORDS,
                                 p.has_bias, count, first};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)

@@ -1,14 +1,16 @@
-/* The launches of a matmul under int8/1. */
+/* Lowers a matmul of the numeric profile int8/1 to kernel launches. */
 #ifndef GM_BACKEND_LOWER_INT8_H
 #define GM_BACKEND_LOWER_INT8_H
 
 #include "backend/lower/lower_rules.h"
 
-/* It takes every node that is marked `int8`, under any tuning. */
+/* Lowers a matmul that is marked `int8`. It accepts every such node on any device, so it always
+   returns true. */
 bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l);
-/* The size of a quantized operand, with its scales. */
+/* Returns the size in 32-bit words of a quantized operand with its scales. The operand has `lines`
+   rows or columns, each of `terms` elements along K. */
 uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms);
-/* Quantizes input 0, and returns where its codes are in scratch memory. */
+/* Adds a launch that quantizes input 0, and returns the result's offset in scratch memory. */
 uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *l);
 
 #endif

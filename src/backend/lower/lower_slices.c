@@ -4,8 +4,8 @@
 
 #include "backend/lower/lower_gpu.h"
 
-enum { TILE_COLUMNS = 128 };         /* slices are whole tiles */
-enum { A, B, BIAS, Y, VALUE_COUNT }; /* the values of a slice's own matmul */
+enum { TILE_COLUMNS = 128 };         /* a slice's width is a multiple of this */
+enum { A, B, BIAS, Y, VALUE_COUNT }; /* the operands and result of one slice's matmul */
 
 uint64_t gm_lower_slice_width(const struct gm_tuning *tuning, const struct gm_node *node,
                               const struct gm_tensor_desc *values)
@@ -20,7 +20,7 @@ uint64_t gm_lower_slice_width(const struct gm_tuning *tuning, const struct gm_no
     const uint64_t n = gm_tensor_cols(&values[node->output_first]);
     if (weights <= floats || n <= TILE_COLUMNS)
         return 0;
-    /* The fewest slices that fit, of equal width. */
+    /* Use the fewest slices that fit the scratch memory, and make them equally wide. */
     const uint64_t tiles = (n + TILE_COLUMNS - 1) / TILE_COLUMNS;
     const uint64_t most = floats / (weights / n) / TILE_COLUMNS;
     const uint64_t slices = most == 0 ? tiles : (tiles + most - 1) / most;
@@ -36,7 +36,8 @@ static void copy_shape(struct gm_lowering *l, uint64_t x_cols, uint64_t x_first,
     gm_lower_u64(l, y_first);
 }
 
-/* All its tensors but A lie in scratch memory, and its own scratch memory comes after them. */
+/* Rewrites the arguments of a slice's matmul so that all its tensors except A are in scratch
+   memory, at the offsets `at`. The matmul's own scratch memory is moved behind them. */
 static void relocate(struct gm_lowered *product, const uint64_t at[VALUE_COUNT], uint64_t end_bytes)
 {
     for (uint32_t i = 0; i < product->launch_count; i++) {
@@ -53,7 +54,8 @@ static void relocate(struct gm_lowered *product, const uint64_t at[VALUE_COUNT],
     product->scratch_bytes += end_bytes;
 }
 
-/* Tensor cores first get A in bf16, which a slice of the same shape has left in the same place. */
+/* Drops the launch that packs A in bf16 for tensor cores, since the previous slice, of the same
+   shape, has left the packed copy in the same place. */
 static void reuse_a(struct gm_lowered *product)
 {
     struct gm_launch *launches = product->launches;

@@ -1,18 +1,19 @@
 /* A matmul with 16-bit or quantized weights widens them to f32 in scratch memory, which for a large
-   model's head would take gigabytes. Such a matmul goes by slices of the result's columns. Every
-   element is the same sum as before, so the bits do not change. */
+   model's head would take gigabytes. Such a matmul is therefore computed in slices of the result's
+   columns. Every element is still the same sum, so the bits do not change. */
 #ifndef GM_BACKEND_LOWER_SLICES_H
 #define GM_BACKEND_LOWER_SLICES_H
 
 #include "backend/lower/lower.h"
 
-/* Columns of the result per slice, by tuning->scratch_bytes. 0: the operation is lowered whole. */
+/* Returns how many result columns a slice may have, given tuning->scratch_bytes, or 0 if the
+   operation needs no slicing. */
 uint64_t gm_lower_slice_width(const struct gm_tuning *tuning, const struct gm_node *node,
                               const struct gm_tensor_desc *values);
 
-/* The `width` columns from `first` on, or as many as are left: their operands are fetched,
-   multiplied, and the result is put in its place. Slices and their three stages run in order, and
-   share their scratch memory. */
+/* Lowers one slice: `width` columns from `first` on, or as many as are left. Its three stages fetch
+   the operands, multiply them, and copy the product into the output. Slices and stages must run in
+   order, because they share scratch memory. */
 enum { GM_SLICE_STAGES = 3 };
 void gm_lower_slice(const struct gm_tuning *tuning, const struct gm_node *node,
                     const struct gm_tensor_desc *values, uint64_t first, uint64_t width,

@@ -1,6 +1,6 @@
-/* A model in small, whose gradients by the kernels of fast/1 are held beside those by the exact
-   ones. Its sizes are those at which backends have kernels for fast/1 alone: rows of whole eights,
-   heads of 64 dimensions, more tokens than a block takes. */
+/* Tests the kernels of the profile fast/1 by comparing a tiny model's gradients with those from the
+   exact kernels. The sizes are chosen to reach the kernels that only fast/1 uses: rows that are
+   multiples of 8, heads of 64 dimensions, and more tokens than one block handles. */
 #include <assert.h>
 #include <stdio.h>
 
@@ -11,10 +11,11 @@
 
 enum { TOKENS = 136, WIDTH = 64, VOCAB = 56, WEIGHTS_MAX = 48 };
 
-/* Of a gradient's length. Operands in bf16 put it off by a hundredth, a wrong kernel by all. */
+/* The largest error allowed, relative to a gradient's norm. Rounding operands to bf16 causes about
+   1 %, and a wrong kernel about 100 %. */
 #define SHARE_OFF_MAX 0x1p-4
 
-/* ---- the model ---- */
+/* ---- building the test model ---- */
 
 struct draft {
     struct gm_builder *builder;
@@ -22,7 +23,7 @@ struct draft {
     gm_value weights[WEIGHTS_MAX];
 };
 
-/* `rows` 0: a vector. */
+/* Adds a weight matrix to the model, or a vector if `rows` is 0. */
 static gm_value weight(struct draft *d, uint64_t rows, uint64_t cols)
 {
     const uint64_t dims[2] = {rows, cols};
@@ -42,7 +43,7 @@ static gm_value node(struct draft *d, enum gm_op op, uint32_t input_count, const
     return gm_builder_node(d->builder, op, input_count, inputs, attrs, 0, NULL);
 }
 
-/* Of x after a norm of its own. */
+/* Normalizes x, and applies a linear layer with `cols` outputs. Both get new weights. */
 static gm_value linear(struct draft *d, enum gm_op norm, gm_value x, uint64_t cols)
 {
     const uint64_t eps = gm_attr_from_f32(1e-5f), plain[3] = {0};
@@ -54,7 +55,7 @@ static gm_value linear(struct draft *d, enum gm_op norm, gm_value x, uint64_t co
     return node(d, GM_OP_MATMUL, 3, (gm_value[]){x, w, b}, plain);
 }
 
-/* x + y . w */
+/* Returns the residual sum x + y . w, where w is a new weight matrix. */
 static gm_value add_to(struct draft *d, gm_value x, gm_value y)
 {
     const uint64_t plain[3] = {0};
@@ -65,11 +66,12 @@ static gm_value add_to(struct draft *d, gm_value x, gm_value y)
 
 static gm_value attention(struct draft *d, const gm_value qkv[3])
 {
-    const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)}; /* heads, of k, causal, scale */
+    /* The attributes are the heads, the key heads, whether it is causal, and the scale. */
+    const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)};
     return node(d, GM_OP_ATTENTION, 3, qkv, attrs);
 }
 
-/* Of columns of one matmul, as gpt2 has it. */
+/* Adds attention whose Q, K and V are column slices of one matmul, as in GPT-2. */
 static gm_value attention_of_columns(struct draft *d, gm_value x)
 {
     gm_value all = linear(d, GM_OP_LAYERNORM, x, 3 * WIDTH);
@@ -79,7 +81,7 @@ static gm_value attention_of_columns(struct draft *d, gm_value x)
     return attention(d, qkv);
 }
 
-/* Of queries and keys that are turned, as llama has it. */
+/* Adds attention with rotary embeddings (RoPE) on the queries and keys, as in Llama. */
 static gm_value attention_turned(struct draft *d, gm_value x)
 {
     const uint64_t table[3] = {TOKENS, WIDTH, gm_attr_from_f32(1e4f)}, attrs[2] = {WIDTH, 0};
@@ -128,15 +130,15 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
     return gm_builder_finish(d.builder, out, err);
 }
 
-/* ---- running it ---- */
+/* ---- running the test model ---- */
 
 struct trial {
     struct gm_device *device;
     struct gm_program *program;
     struct gm_buffer **inputs;
     struct gm_buffer **outputs;
-    float *gradients[GM_PROFILE_COUNT]; /* one after the other */
-    uint64_t gradient_bytes;            /* of all */
+    float *gradients[GM_PROFILE_COUNT]; /* for each profile, all gradients concatenated */
+    uint64_t gradient_bytes;            /* the total size of one profile's gradients */
 };
 
 static enum gm_status input_make(struct trial *t, uint32_t index, struct gm_error *err)
@@ -146,7 +148,8 @@ static enum gm_status input_make(struct trial *t, uint32_t index, struct gm_erro
     uint32_t *words = gm_mem_new(size_bytes, 1);
     if (words == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_selftest_fill((float *)words, gm_tensor_count(desc), index, 1, 125); /* 1/8 to 1/2 */
+    /* magnitudes from 1/8 to 1/2 */
+    gm_selftest_fill((float *)words, gm_tensor_count(desc), index, 1, 125);
     for (uint64_t i = 0; desc->dtype == GM_DTYPE_U32 && i < gm_tensor_count(desc); i++)
         words[i] %= VOCAB;
     enum gm_status status =
@@ -197,7 +200,8 @@ static enum gm_status trial_run(struct trial *t, enum gm_profile profile, struct
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     GM_TRY(gm_exec_new(t->device, t->program, profile, GM_TRACE_NONE, &exec, err));
     enum gm_status status = gm_exec_run(exec, &args, t->inputs, t->outputs, NULL, err);
-    if (status == GM_DIVERGED) /* NaN is near nothing */
+    /* A NaN is not an error here, since it fails the comparison of gradients later. */
+    if (status == GM_DIVERGED)
         status = GM_OK;
     for (uint32_t j = 0; status == GM_OK && j < t->program->output_count; j++) {
         status = t->device->ops->read(t->outputs[j], 0, at, t->outputs[j]->size_bytes, err);
@@ -207,7 +211,7 @@ static enum gm_status trial_run(struct trial *t, enum gm_profile profile, struct
     return status;
 }
 
-/* ---- what follows ---- */
+/* ---- comparing the gradients ---- */
 
 static uint32_t count_wrong(const struct trial *t)
 {

@@ -1,5 +1,6 @@
-/* The choice of how a GPU multiplies the codes of int8/1: the best way that gives the bits of f32,
-   which a known answer then holds to the rule. */
+/* Chooses how a GPU multiplies the quantized values of the profile int8/1: on tensor cores, with
+   dot product instructions, or in f32. It takes the best method that gives the same bits as f32,
+   and a separate known-answer test then checks that method against the specification. */
 #include <string.h>
 
 #include "backend/exec.h"
@@ -21,7 +22,7 @@ static gm_value times(struct gm_trial *t, gm_value x, gm_value w)
     return gm_trial_pair(t, GM_OP_MATMUL, x, w);
 }
 
-/* With a bias, and a few blocks whose scale is NaN. */
+/* Adds a matmul of uneven sizes with a bias. A few of its quantization blocks get a NaN scale. */
 static void ragged_add(struct gm_trial *t)
 {
     const uint64_t turned[3] = {0, 1, 0}, n = 67;
@@ -32,8 +33,9 @@ static void ragged_add(struct gm_trial *t)
     gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 3, in, turned, 0, NULL), 1);
 }
 
-/* A matmul that adds, a gate that writes codes for two matmuls, a chain that writes none, and a
-   bias's gradient. */
+/* Adds operations that may be fused with int8 matmuls: an addition to a matmul's result, a gated
+   activation whose output is quantized for two matmuls, an elementwise chain whose output is not,
+   and a bias's gradient. */
 static void neighbours_add(struct gm_trial *t)
 {
     const gm_value x = matrix(t, GM_DTYPE_F32, 9, 20), addend = matrix(t, GM_DTYPE_F32, 9, 128);
@@ -49,7 +51,8 @@ static void neighbours_add(struct gm_trial *t)
     gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &square, NULL, 0, NULL), 1);
 }
 
-/* Norms and their gradients, of which one of each writes codes, with padding. */
+/* Adds two RMSNorms and their gradients. One of each also writes its output quantized, with
+   padding, for a matmul. */
 static void norms_add(struct gm_trial *t)
 {
     const uint64_t n = 140, eps = gm_attr_from_f32(1e-5f);
@@ -65,8 +68,9 @@ static void norms_add(struct gm_trial *t)
     gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, times(t, x, weights), subtrahend), 1);
 }
 
-/* All its nodes are hashed: by a matmul, by a kernel on single elements, and at the run's end.
-   Two matmuls are in f32, as an adapter's are, because their weights are computed. */
+/* Adds matmuls that are big enough for the large tiles. Every node is hashed, whether by a matmul
+   kernel, by an elementwise kernel or at the end of the run. Two matmuls run in f32, as a LoRA
+   adapter's do, because their weights are computed rather than frozen. */
 static void large_tiles_add(struct gm_trial *t, uint64_t units)
 {
     const gm_value tall = matrix(t, GM_DTYPE_F32, 100 * units, 8);
@@ -99,7 +103,7 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 
 const struct gm_trial_cases gm_trial_int8_cases = {CASE_COUNT, TRACED_NODES, case_add, NULL};
 
-/* ---- whether dot products are faster ---- */
+/* ---- timing the dot product instructions against f32 ---- */
 
 enum { TIMED_TILE = 64, TIMED_SIDE_MAX = 512, TIMED_TERMS = 512, TIMED_RUNS = 6 };
 
@@ -110,7 +114,8 @@ static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t
         *least_ns = gm_u64_min(*least_ns, end_ns - start_ns);
 }
 
-/* The matmul's shortest time in some runs. Its operands are what buffers begin with. */
+/* Measures the matmul's shortest time over several runs. The operands are never filled in, so they
+   hold whatever a new buffer does. */
 static enum gm_status way_time(struct gm_device *device, const struct gm_program *program,
                                struct gm_buffer *const buffers[2], uint64_t *out_ns,
                                struct gm_error *err)
@@ -144,7 +149,8 @@ static enum gm_status square_build(uint64_t side, struct gm_program **out, struc
     return GM_OK;
 }
 
-/* Some drivers offer the dot product on devices that emulate it. In doubt it is kept. */
+/* Some drivers offer an int8 dot product that the device only emulates, so it is timed against f32.
+   It is kept unless it is clearly slower. */
 static bool dots_are_slower(struct gm_device *device)
 {
     struct gm_device_info info;
@@ -169,11 +175,12 @@ static bool dots_are_slower(struct gm_device *device)
     return status == GM_OK && ns[GM_INT8_DOTS] - ns[GM_INT8_DOTS] / 8 > ns[GM_INT8_FLOATS];
 }
 
-/* ---- the choice ---- */
+/* ---- choosing the multiplication method ---- */
 
 static enum gm_status way_try(struct gm_device *device, struct gm_error *err)
 {
-    /* Only tensor cores have large tiles and fused neighbours. */
+    /* Only the tensor core kernels have large tiles and fusion, so other methods skip those
+       cases. */
     struct gm_trial t = {.device = device,
                          .profile = GM_PROFILE_INT8,
                          .end = device->int8 == GM_INT8_MMA ? CASE_COUNT : CASE_NEIGHBOURS};

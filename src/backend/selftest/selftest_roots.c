@@ -1,6 +1,6 @@
-/* What a worker signs beside its numbers: the roots of the trace, the values that it opens in an
-   audit, and the claim that a result is not finite. Wrong ones would prove an honest worker a liar.
- */
+/* Tests the things that a worker signs besides its results: the Merkle roots of its tensors, the
+   values that it reveals in an audit, and the claim that a result is not finite. If a device got
+   these wrong, an honest worker would be convicted of fraud. */
 #include <string.h>
 
 #include "backend/exec.h"
@@ -8,24 +8,28 @@
 #include "base/mem.h"
 #include "trust/merkle/root.h"
 
-/* The largest tensor has more tiles than one group of any device hashes, and ragged edges. */
+/* The largest test tensor has more tiles than one thread block hashes on any device, and partial
+   tiles at its edges. */
 enum { ROWS = 16 * 15 + 3, COLUMNS = 16 * 16 + 5, WORDS = ROWS * COLUMNS };
 
 static const struct sample {
     enum gm_dtype dtype;
     uint32_t rank;
     uint64_t dims[2];
-    uint64_t expected; /* gm_selftest_digest of its root, as b3sum gives that */
+    uint64_t expected; /* gm_selftest_digest of the tensor's Merkle root, as computed with b3sum */
 } SAMPLES[] = {
     {GM_DTYPE_F32, 2, {ROWS, COLUMNS}, UINT64_C(0x71c5a9114abd67be)},
-    {GM_DTYPE_F32, 1, {7}, UINT64_C(0x290530a09b51b0bc)},   /* a chunk that is its own root */
-    {GM_DTYPE_U8, 1, {2051}, UINT64_C(0x9f6e5e7ab21fbb9a)}, /* an odd tree, and a partial word */
+    /* one BLAKE3 chunk, which is also the root */
+    {GM_DTYPE_F32, 1, {7}, UINT64_C(0x290530a09b51b0bc)},
+    /* three chunks, ending in a partial word */
+    {GM_DTYPE_U8, 1, {2051}, UINT64_C(0x9f6e5e7ab21fbb9a)},
 };
 
 struct run {
     struct gm_device *device;
     struct gm_selftest_report *report;
-    uint32_t *words, *opened; /* WORDS each */
+    /* The test data, and the data read back as for an audit. Each has WORDS words. */
+    uint32_t *words, *opened;
     struct gm_program *program;
     struct gm_exec *exec;
     gm_value committed;
@@ -38,7 +42,8 @@ static void expect(const struct run *run, bool holds, const char *name)
         gm_selftest_report_fail(run->report, name);
 }
 
-/* Two copies, so that the first lies in the arena, as a task's committed values do. */
+/* Runs a program that copies the input twice, so that the first copy is an intermediate tensor in
+   the arena, like those that a real task hashes. */
 static enum gm_status copies_run(struct run *run, struct gm_tensor_desc desc, struct gm_error *err)
 {
     struct gm_device *device = run->device;
@@ -104,7 +109,8 @@ enum gm_status gm_selftest_roots_run(struct gm_device *device, struct gm_selftes
     if (words == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     for (uint32_t i = 0; i < WORDS; i++)
-        words[i] = (i + 1) * 0x9e3779b1u & 0xbfffffffu; /* finite as f32 */
+        /* the mask keeps every word finite as an f32 */
+        words[i] = (i + 1) * 0x9e3779b1u & 0xbfffffffu;
     enum gm_status status = GM_OK;
     for (size_t i = 0; status == GM_OK && i < sizeof SAMPLES / sizeof *SAMPLES; i++) {
         struct run run = {

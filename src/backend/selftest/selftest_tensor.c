@@ -1,6 +1,6 @@
-/* Tensor cores beside integers: one program, run in both ways. Nobody who makes them says how
-   they add, so a device shows that it adds as kernels/num/tc.h does before anything relies on it.
- */
+/* Runs one program on tensor cores and again with their integer emulation, and compares the bits.
+   No vendor documents how tensor cores add, so a device must show that it adds as kernels/num/tc.h
+   does before anything relies on it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,23 +9,27 @@
 #include "kernels/num/span.h"
 #include "trust/random.h"
 
-/* Sizes for which lower_gpu_tensor.c chooses another kernel, or the same in another way. */
+/* A matmul test case. The sizes are chosen so that each case makes lower_gpu_tensor.c pick a
+   different kernel, or use one in a different way. */
 struct matmul {
     uint64_t batch; /* 0: as many as the device has compute units */
     uint64_t m, n, k;
     bool trans_a, trans_b, bias;
-    uint32_t odd; /* as in gm_trial_input */
+    uint32_t odd; /* about one element in `odd` is an edge case, as in gm_trial_input */
 };
 
 static const struct matmul MATMULS[] = {
-    {.batch = 0, .m = 100, .n = 121, .k = 40, .odd = 12},                     /* large tiles */
-    {.batch = 2, .m = 60, .n = 70, .k = 1100, .trans_b = true},               /* segments in turn */
-    {.batch = 1, .m = 60, .n = 63, .k = 2090, .trans_a = true, .bias = true}, /* side by side */
+    {.batch = 0, .m = 100, .n = 121, .k = 40, .odd = 12}, /* large tiles */
+    /* each thread block sums several segments of K */
+    {.batch = 2, .m = 60, .n = 70, .k = 1100, .trans_b = true},
+    /* the segments of K run in parallel (split-K) */
+    {.batch = 1, .m = 60, .n = 63, .k = 2090, .trans_a = true, .bias = true},
     {.batch = 1, .m = 33, .n = 70, .k = 17, .trans_a = true, .trans_b = true, .odd = 2},
-    {.batch = 1, .m = 130, .n = 198, .k = 70, .bias = true}, /* beyond the largest tile */
+    {.batch = 1, .m = 130, .n = 198, .k = 70, .bias = true}, /* larger than the largest tile */
 };
 
-/* The first of the program: each known answer's left row by every right one. */
+/* The program's first matmul multiplies the left row of each test vector (tc_vectors.h) by the
+   right row of every test vector. */
 static const struct matmul VECTORS = {.batch = 1,
                                       .m = GM_TC_VECTOR_COUNT,
                                       .n = GM_TC_VECTOR_COUNT,
@@ -34,27 +38,29 @@ static const struct matmul VECTORS = {.batch = 1,
 
 struct attention {
     uint64_t t_count, heads, kv_heads, head_dim;
-    bool infinite; /* the last of its values */
-    bool first;    /* it has that operand: each query has a window of its own */
+    bool infinite; /* whether the last element of V is infinity */
+    bool first;    /* whether an extra operand gives each query's first visible key */
 };
 
-/* Causal all: a mask cuts through a step, which an infinity makes a case of its own. What
-   goes beyond a segment is added up in f32 there as anywhere, and tried by matmuls. */
+/* All cases are causal, so the mask cuts through a tensor core step, and a masked infinity needs
+   special handling. Sums longer than one segment of K are not tested here, since they are added in
+   f32 just as in the matmul cases. */
 static const struct attention ATTENTIONS[] = {
     {.t_count = 150, .heads = 2, .kv_heads = 1, .head_dim = 64},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 64, .infinite = true},
-    {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 104}, /* two panels */
-    {.t_count = 66, .heads = 1, .kv_heads = 1, .head_dim = 136}, /* three, in two tiles */
-    {.t_count = 18, .heads = 1, .kv_heads = 1, .head_dim = 264}, /* five */
+    {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 104}, /* two panels of 64 dimensions */
+    {.t_count = 66, .heads = 1, .kv_heads = 1, .head_dim = 136}, /* three panels, in two tiles */
+    {.t_count = 18, .heads = 1, .kv_heads = 1, .head_dim = 264}, /* five panels */
     {.t_count = 200, .heads = 1, .kv_heads = 1, .head_dim = 8, .infinite = true, .first = true},
 };
 
 struct convolution {
     uint64_t side, stride;
-    bool infinite; /* the last of its weights */
+    bool infinite; /* whether the last weight is infinity */
 };
 
-/* With padding all: windows reach beyond the image, which an infinity makes a case of its own. */
+/* All cases are padded, so windows reach beyond the image, where an infinite weight needs special
+   handling. */
 static const struct convolution CONVOLUTIONS[] = {
     {.side = 9, .stride = 1},
     {.side = 8, .stride = 2, .infinite = true},
@@ -66,8 +72,8 @@ enum {
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
     TRACED_NODES = 7,
-    COPY_COUNT = 4, /* of attention */
-    /* The first case of each kind. */
+    COPY_COUNT = 4, /* the cases in which attention also writes a bf16 copy of its output */
+    /* The index of the first test case of each kind. */
     CASE_MATMULS = 1,
     CASE_ATTENTIONS = CASE_MATMULS + MATMUL_COUNT,
     CASE_CONVOLUTIONS = CASE_ATTENTIONS + ATTENTION_COUNT,
@@ -88,7 +94,7 @@ static void matmul_add(struct gm_trial *t, const struct matmul *p, uint64_t unit
     const uint64_t a[3] = {batch, p->trans_a ? p->k : p->m, p->trans_a ? p->m : p->k};
     const uint64_t b[3] = {batch, p->trans_b ? p->n : p->k, p->trans_b ? p->k : p->n};
     const uint64_t attrs[3] = {p->trans_a, p->trans_b, batch > 1};
-    const uint32_t flat = batch == 1; /* without the first dimension */
+    const uint32_t flat = batch == 1; /* 1 if the batch dimension is left out */
     gm_value in[3];
     in[0] = gm_trial_input(t, 3 - flat, a + flat, p->odd, GM_TRIAL_ORDINARY);
     in[1] = gm_trial_input(t, 3 - flat, b + flat, p->odd, GM_TRIAL_ORDINARY);
@@ -98,8 +104,8 @@ static void matmul_add(struct gm_trial *t, const struct matmul *p, uint64_t unit
                      1);
 }
 
-/* What a device may fuse with matmuls: weights of 16 bits, a sum, an activation with a gate, and
-   the copy in bf16 that the next matmul reads. */
+/* Adds operations that a device may fuse with matmuls: reading 16-bit weights, an addition, a gated
+   activation, and writing the bf16 copy that the next matmul reads. */
 static void neighbours_add(struct gm_trial *t)
 {
     const uint64_t wide[2] = {38, 64}, narrow[2] = {64, 38}, square[2] = {38, 38};
@@ -117,7 +123,8 @@ static void neighbours_add(struct gm_trial *t)
                      1);
 }
 
-/* And a norm, its gradient with a sum, and a bias's gradient. */
+/* Adds more fusable operations: a LayerNorm, its gradient followed by an addition, and a bias's
+   gradient. */
 static void norms_add(struct gm_trial *t)
 {
     const uint64_t tall[2] = {100, 8}, flat[2] = {8, 100}, turned[3] = {1, 0, 0};
@@ -137,7 +144,7 @@ static void norms_add(struct gm_trial *t)
     gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, factors, turned, 0, NULL), 1);
 }
 
-/* And the copy that RoPE writes. */
+/* Adds a RoPE that feeds a matmul, to test the bf16 copy that the RoPE kernel writes for it. */
 static void rope_add(struct gm_trial *t)
 {
     const uint64_t angles[2] = {5, 8}, attrs[2] = {16, 0}, turned[3] = {0, 1, 0};
@@ -149,7 +156,8 @@ static void rope_add(struct gm_trial *t)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, y}, turned, 0, NULL), 1);
 }
 
-/* And weights in NF4, whose columns and whose rows are the terms, for more than a few rows. */
+/* Adds two matmuls with NF4 weights, one of them transposed. They have too many rows for the
+   special kernel for few rows. */
 static void nf4_add(struct gm_trial *t)
 {
     const uint64_t turned[3] = {0, 1, 0};
@@ -161,7 +169,7 @@ static void nf4_add(struct gm_trial *t)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, w}, turned, 0, NULL), 1);
 }
 
-/* And the copy that attention writes for a matmul. */
+/* Adds attention that feeds a matmul, to test the bf16 copy that the attention kernel writes. */
 static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
 {
     const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)}, turned[3] = {0, 1, 0};
@@ -172,8 +180,9 @@ static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){o, o}, turned, 0, NULL), 1);
 }
 
-/* And the copy of one matmul of large tiles. The TRACED_NODES after that are hashed: by a matmul,
-   by one that adds something afterwards, by a kernel on single elements, and at the run's end. */
+/* Adds matmuls that are big enough for the large tiles, one of which writes a bf16 copy. The last
+   TRACED_NODES nodes are hashed in every possible way: by a matmul, by a matmul with a fused
+   addition, by an elementwise kernel, and at the end of the run. */
 static void large_tiles_add(struct gm_trial *t, uint64_t units)
 {
     const gm_value tall = gm_trial_input(t, 2, (uint64_t[]){100 * units, 8}, 0, GM_TRIAL_MODERATE);
@@ -205,7 +214,9 @@ static void attention_add(struct gm_trial *t, const struct attention *a)
     const uint64_t wide[3] = {1, a->t_count, a->heads * a->head_dim};
     const uint64_t narrow[3] = {1, a->t_count, a->kv_heads * a->head_dim};
     const uint64_t attrs[4] = {a->heads, a->kv_heads, 1, gm_attr_from_f32(0.125f)};
-    gm_value in[8]; /* q, k, v; o, m, l; what comes back to o; first */
+    /* The operands are q, k, v, the forward outputs o, m and l, the gradient of o, and each query's
+       first visible key. */
+    gm_value in[8];
     in[0] = gm_trial_input(t, 3, wide, 0, GM_TRIAL_MODERATE);
     in[1] = gm_trial_input(t, 3, narrow, 0, GM_TRIAL_MODERATE);
     in[2] = gm_trial_input(t, 3, narrow, 0, GM_TRIAL_MODERATE);
@@ -221,7 +232,8 @@ static void attention_add(struct gm_trial *t, const struct attention *a)
         t, gm_builder_node(t->builder, GM_OP_ATTENTION_GRAD, 7 + a->first, in, attrs, 0, NULL), 3);
 }
 
-/* Word i of the spans is drawn up to i, and a row of the cache is the sum of two words at most. */
+/* Adds attention over a KV cache. Word i of the random spans is at most i, and a cache row's index
+   is the sum of at most two such words, so 2 * KEYS rows are enough. */
 static void cached_add(struct gm_trial *t)
 {
     enum { TOKENS = 28, KEYS = TOKENS * GM_SPAN_WORDS, HEADS = 2, HEAD_DIM = 72, WINDOW = 50 };
@@ -306,7 +318,8 @@ static enum gm_status cores_check(struct gm_trial *t, enum gm_warpgroups warpgro
     return gm_trial_check(t, err);
 }
 
-/* Where they fail, the device loses some of its speed and not all. */
+/* Tests the warpgroup (wgmma) kernels. If they fail, the device still uses its tensor cores through
+   the other kernels, and only loses some speed. */
 static enum gm_status warpgroups_try(struct gm_trial *t, struct gm_error *err)
 {
     const enum gm_status status = cores_check(t, GM_WARPGROUPS_ALWAYS, err);

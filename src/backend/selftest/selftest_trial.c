@@ -10,9 +10,10 @@
 #include "kernels/num/philox.h"
 #include "trust/blake3/blake3.h"
 
-enum { WINDOW_MAX = 40 }; /* of attention, so that whole tiles are masked */
+/* Random attention windows are shorter than this, so that some tiles are masked entirely. */
+enum { WINDOW_MAX = 40 };
 
-/* ---- the program ---- */
+/* ---- building the test program ---- */
 
 gm_value gm_trial_typed(struct gm_trial *t, struct gm_tensor_desc desc, uint32_t odd, uint32_t top)
 {
@@ -68,7 +69,7 @@ static const struct gm_trial_cases *trial_cases_of(enum gm_profile profile)
     return profile == GM_PROFILE_INT8 ? &gm_trial_int8_cases : &gm_trial_tensor_cases;
 }
 
-/* Only the program. */
+/* Builds the trial's program, but allocates no buffers. */
 static enum gm_status trial_build(struct gm_trial *t, uint64_t units, struct gm_error *err)
 {
     const struct gm_trial_cases *cases = trial_cases_of(t->profile);
@@ -85,7 +86,7 @@ static enum gm_status trial_build(struct gm_trial *t, uint64_t units, struct gm_
     return GM_OK;
 }
 
-/* ---- its inputs ---- */
+/* ---- filling the inputs, and running ---- */
 
 static uint32_t drawn(uint64_t seed, uint64_t stream, uint64_t index, uint32_t odd, uint32_t top)
 {
@@ -117,7 +118,8 @@ static void input_fill(const struct gm_trial *t, uint32_t index, uint32_t *words
         }
         return;
     }
-    if (t->program->inputs[index].desc.dtype != GM_DTYPE_F32) { /* pairs of 16 bits, below 2 */
+    /* two 16-bit floats below 2 per word */
+    if (t->program->inputs[index].desc.dtype != GM_DTYPE_F32) {
         for (uint64_t i = 0; i < count; i++)
             words[i] = (gm_philox(t->seed, index, i).word[0] & 0x83ff83ff) | 0x3c003c00;
         return;
@@ -181,7 +183,8 @@ void gm_trial_fini(struct gm_trial *t)
     gm_program_free(t->program);
 }
 
-/* So that a kernel which writes nothing is not taken for right by what the last run left. */
+/* Overwrites the outputs with garbage, so that a kernel that writes nothing cannot pass with the
+   previous run's results. */
 static enum gm_status outputs_spoil(struct gm_trial *t, struct gm_error *err)
 {
     memset(t->got, 0xa5, t->output_bytes);
@@ -197,7 +200,7 @@ static enum gm_status trial_run(struct gm_trial *t, char *out, struct gm_error *
     GM_TRY(outputs_spoil(t, err));
     GM_TRY(gm_exec_new(t->device, t->program, GM_PROFILE_EXACT, GM_TRACE_ROOTS, &exec, err));
     enum gm_status status = gm_exec_run(exec, &args, t->inputs, t->outputs, NULL, err);
-    if (status == GM_DIVERGED) /* as it should with such inputs */
+    if (status == GM_DIVERGED) /* These inputs are meant to produce infinities and NaN. */
         status = GM_OK;
     for (uint32_t j = 0; status == GM_OK && j < t->program->output_count; j++) {
         status = t->device->ops->read(t->outputs[j], 0, out, t->outputs[j]->size_bytes, err);
@@ -216,7 +219,8 @@ static enum gm_status trial_run(struct gm_trial *t, char *out, struct gm_error *
     return status;
 }
 
-/* The trace's root follows the outputs. */
+/* Records in `out` which output and element hold word `word` of the concatenated results. Words
+   after the last output belong to the hash of the trace. */
 static void output_name(const struct gm_trial *t, uint64_t word, struct gm_selftest_difference *out)
 {
     const struct gm_program *program = t->program;
@@ -277,7 +281,7 @@ enum gm_status gm_trial_check(struct gm_trial *t, struct gm_error *err)
                         found.output, found.element, t->seed);
 }
 
-/* ---- one by one ---- */
+/* ---- running single cases ---- */
 
 uint32_t gm_selftest_case_count(enum gm_profile profile)
 {

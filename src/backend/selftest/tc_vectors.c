@@ -4,8 +4,8 @@ const struct gm_tc_vector gm_tc_vectors[GM_TC_VECTOR_COUNT] = {
 #include "backend/selftest/tc_vectors.def"
 };
 
-/* The first terms put `before` together from pieces of 8 bits, which loses nothing. Each is scaled
-   up, and down again by its factor, or those of a tiny number would be below what bf16 has. */
+/* The first 16 terms add up to `before` exactly, in pieces of 8 bits. Each piece is scaled up, and
+   its factor scales it down again, because the pieces of a tiny number would underflow in bf16. */
 void gm_tc_vector_rows(const struct gm_tc_vector *vector, float rows[2][GM_TC_VECTOR_TERMS])
 {
     float rest = gm_f32_canonical(gm_bits_f32(vector->before)), factor = 1.0f;

@@ -1,4 +1,4 @@
-/* Known answers of tensor cores, from a model of them that is not ours. */
+/* Test vectors for tensor core arithmetic, computed by a third party's model of the hardware. */
 #ifndef GM_BACKEND_TC_VECTORS_H
 #define GM_BACKEND_TC_VECTORS_H
 
@@ -6,7 +6,7 @@
 
 #include "kernels/num/tc.h"
 
-/* after = a . b + before, all as bits. */
+/* One test vector: after = dot(a, b) + before. All numbers are given as bit patterns. */
 struct gm_tc_vector {
     uint32_t tc;
     uint16_t a[GM_TC_TERMS], b[GM_TC_TERMS]; /* bf16 */
@@ -15,13 +15,15 @@ struct gm_tc_vector {
 
 enum {
     GM_TC_VECTOR_COUNT = 160,
-    GM_TC_VECTOR_SHARED = 144, /* the first ones, which version 1 of the rule gives as well */
+    /* The first this many vectors also hold for version 1 of the tensor profiles. */
+    GM_TC_VECTOR_SHARED = 144,
     GM_TC_VECTOR_TERMS = 2 * GM_TC_TERMS,
 };
 
 extern const struct gm_tc_vector gm_tc_vectors[GM_TC_VECTOR_COUNT];
 
-/* Two rows whose product, which begins at +0 as every product does, comes to `after`. */
+/* Turns a test vector into two rows whose dot product is `after`. A matmul's accumulator always
+   starts at +0, so extra terms build up `before` first. */
 void gm_tc_vector_rows(const struct gm_tc_vector *vector, float rows[2][GM_TC_VECTOR_TERMS]);
 
 #endif

@@ -1,6 +1,7 @@
-/* Blocking and threads. k is cut into passes. In each, all threads quantize a together, and then an
-   item quantizes some columns of b, straight from the stored weights, and takes them through its
-   rows. Chains wait in c between passes. */
+/* Cache blocking and threading for the int8 matmul. K is split into passes. In each pass, all
+   threads first quantize A together. Then each work item quantizes some columns of B, straight from
+   the stored weights, and multiplies its rows of A by them. Partial sums are kept in C between
+   passes. */
 #include "backends/cpu/int8.h"
 
 #include <string.h>
@@ -10,9 +11,12 @@
 
 enum {
     LINES = GM_INT8_LINES,
-    PASS_BLOCKS = 16,     /* so that an item's columns stay in its core's cache */
-    PANELS_MAX = 2,       /* of an item */
-    ROWS_MIN = 4 * LINES, /* of an item: quantizing its columns takes as long as 16 rows */
+    /* A pass covers few enough blocks of K that a work item's columns stay in its core's cache. */
+    PASS_BLOCKS = 16,
+    PANELS_MAX = 2, /* the most panels of 32 columns in one work item */
+    /* A work item needs this many rows to pay off, since quantizing its columns takes as long as
+       multiplying 16 rows. */
+    ROWS_MIN = 4 * LINES,
     ITEMS_PER_THREAD = 4,
     SERIAL_WORK_MAX = 1 << 20,
 };
@@ -25,8 +29,8 @@ struct job {
     gm_gemm_pack *pack;
     const struct gm_gemm *gemm;
     uint8_t *a_area, *b_area;
-    float *totals; /* of closed segments, (m, n) */
-    size_t blocks; /* of all of k */
+    float *totals; /* the m by n sums of the segments of K finished so far */
+    size_t blocks; /* the number of quantization blocks along K */
     size_t block_first, block_count;
     size_t item_rows, item_columns;
 };
@@ -71,7 +75,8 @@ static bool is_half(const struct job *job, size_t block)
     return job->gemm->k - (job->block_first + block) * GM_INT8_BLOCK <= GM_INT8_BLOCK / 2;
 }
 
-/* One block of the pass, of the lines from `first` on. */
+/* Quantizes one block of the current pass, for up to 32 rows of A (if `left`) or columns of B,
+   starting at `first`. */
 static void quantize(const struct job *job, bool left, size_t first, size_t block,
                      struct gm_int8_panel *out)
 {
@@ -106,7 +111,8 @@ static bool is_last_pass(const struct job *job)
     return job->block_first + job->block_count == job->blocks;
 }
 
-/* `count` chains of a row, whose segment has ended. */
+/* Ends a segment of K for `count` accumulators of one row, by adding the earlier segments' totals
+   to them. After the last segment, it also adds the bias and the addend. */
 static void segment_end(const struct job *job, float *chains, size_t row, size_t col, size_t count)
 {
     static const float zeros[LINES];
@@ -123,7 +129,7 @@ static void segment_end(const struct job *job, float *chains, size_t row, size_t
         job->kernels->add(chains, gemm->addend + row * gemm->c_row_stride + col, count);
 }
 
-/* Whole rows are moved without a call. */
+/* A full row has a constant size, so the compiler inlines its memcpy. */
 static void row_copy(float *to, const float *from, size_t count)
 {
     if (count == LINES)
@@ -182,7 +188,8 @@ static void item_run(void *ctx, size_t index, size_t thread_index)
         gemm->finished(gemm->finished_ctx, row, rows, col, cols);
 }
 
-/* Narrower items cost next to nothing, but each cut through the rows quantizes b once more. */
+/* Chooses the size of the work items. Splitting the columns costs next to nothing, but every split
+   of the rows means that B is quantized once more. */
 static void items_choose(struct job *job, size_t thread_count)
 {
     const size_t wanted = thread_count == 1 ? 1 : ITEMS_PER_THREAD * thread_count;

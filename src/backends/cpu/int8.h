@@ -1,5 +1,6 @@
-/* Matrix multiplication by the rule of int8/1 (kernels/num/int8.h). The instructions, the number of
-   threads and how the work is cut leave no trace in the bits. */
+/* Matrix multiplication on the CPU under the numeric profile int8/1 (kernels/num/int8.h). The
+   result's bits do not depend on the instruction set, the number of threads or how the work is
+   split. */
 #ifndef GM_CPU_INT8_H
 #define GM_CPU_INT8_H
 
@@ -10,34 +11,37 @@
 
 enum { GM_INT8_LINES = 32 };
 
-/* One block of 32 rows or columns, quantized. A word has one, two or four codes of a line, as the
-   instructions want them, and only the rows of `words` that this takes are there. */
+/* One block of K for 32 rows or columns, quantized. Each word packs one, two or four quantized
+   values of a row or column, depending on the instruction set. `words` has only as many rows as
+   that packing needs. */
 struct gm_int8_panel {
     float scales[GM_INT8_LINES];
-    uint32_t starts[GM_INT8_LINES]; /* of a column's sums */
+    uint32_t starts[GM_INT8_LINES]; /* each column's initial sum, which cancels GM_DOT_OFFSET */
     uint32_t words[][GM_INT8_LINES];
 };
 
-/* What a set of instructions gives the multiplication (int8_kernels.c). A block is `half` if its
-   second half is padding. The transform then makes both halves equal, so only one is multiplied. */
+/* The kernels of one instruction set (int8_kernels.c). `half` means that the second half of a block
+   is padding. The Hadamard transform then makes both halves equal, so only one is multiplied. */
 struct gm_int8_kernels {
     size_t panel_bytes;
-    /* Overwrites x. `left`: its lines are rows of a. */
+    /* Quantizes one block, and overwrites x in doing so. `left` says that x holds rows of A rather
+       than columns of B. */
     void (*quantize)(float x[GM_INT8_BLOCK][GM_INT8_LINES], bool left, bool half,
                      struct gm_int8_panel *out);
-    /* The chains take in one more block. */
+    /* Multiplies one block of A by one of B, and adds the products to the accumulators `chains`. */
     void (*multiply)(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
                      float chains[GM_INT8_LINES][GM_INT8_LINES]);
-    /* y = canonical(x + y) of so many floats. */
+    /* Adds `count` floats of x to y, and gives any NaN the canonical bits. */
     void (*add)(float *y, const float *x, size_t count);
 };
 
-/* The fastest of this level that the CPU has. */
+/* Returns the fastest kernels that this CPU supports within the SIMD level `level`. */
 const struct gm_int8_kernels *gm_int8_kernels_get(enum gm_cpu_level level);
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,
                                const struct gm_gemm *gemm);
-/* As gm_gemm_run. `level` packs operands that do not gather, and nobody is told what is finite. */
+/* Runs an int8 matmul, like gm_gemm_run. `level` supplies the packing for operands without a
+   `gather` callback. gemm->not_finite is never set. */
 void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_level *level,
                  struct gm_pool *pool, void *workspace, const struct gm_gemm *gemm);
 

@@ -1,9 +1,9 @@
-/* The one instruction that int8_kernels.c is built around, for the instruction set that the
-   compiler was told to use. Every lane of `gm_codes_dot(sums, a, b)` adds the products of the
-   GM_DOT_CODES codes in a word of a and of b.
+/* The dot product instruction that int8_kernels.c is built around, for the instruction set being
+   compiled for. In each lane, `gm_codes_dot(sums, a, b)` adds up the products of the GM_DOT_CODES
+   quantized values (codes) in one word of a and one of b.
 
-   GM_DOT_LANES    words in a vector          GM_DOT_ROWS, GM_DOT_VECTORS    sums in registers
-   GM_DOT_OFFSET   what is added to a's codes, where the instruction takes them as unsigned */
+   A vector has GM_DOT_LANES words. The sums kept in registers are GM_DOT_ROWS by GM_DOT_VECTORS
+   vectors. GM_DOT_OFFSET is added to a's values if the instruction takes them as unsigned. */
 #ifndef GM_CPU_INT8_DOT_H
 #define GM_CPU_INT8_DOT_H
 
@@ -16,7 +16,8 @@ enum { GM_DOT_CODES = 4, GM_DOT_OFFSET = 0 };
 #elif defined(__SSE2__)
 enum { GM_DOT_CODES = 2, GM_DOT_OFFSET = 0 };
 #else
-enum { GM_DOT_CODES = 1, GM_DOT_OFFSET = 0 }; /* codes and sums are f32 */
+/* Without an integer dot product, the quantized values and their sums are held as f32. */
+enum { GM_DOT_CODES = 1, GM_DOT_OFFSET = 0 };
 #endif
 
 #if defined(__AVX512F__)

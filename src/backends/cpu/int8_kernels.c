@@ -1,5 +1,6 @@
-/* Quantizing and multiplying panels. Compiled once per set of instructions, whose name is
-   GM_CPU_LEVEL. Lines lie side by side, so every loop over them becomes vector code. */
+/* Kernels that quantize and multiply panels for the int8 matmul. The file is compiled once per
+   instruction set, whose name is GM_CPU_LEVEL. A panel's 32 rows or columns (lines) are interleaved
+   in memory, so every loop over them is vectorized. */
 #include <string.h>
 
 #include "backend/cpu_level.h"
@@ -9,7 +10,8 @@
 enum { LINES = GM_INT8_LINES, WORDS = GM_INT8_BLOCK / GM_DOT_CODES };
 enum { COLUMNS = GM_DOT_LANES * GM_DOT_VECTORS };
 
-/* The stages of the transform among `count` terms that lie `stride` apart. */
+/* Runs the stages of the Hadamard transform that combine `count` elements `stride` apart. The
+   second call, with a stride above 1, also tracks each line's largest magnitude in `tops`. */
 static GM_INLINE void transform(float (*x)[LINES], uint32_t first, const uint32_t stride,
                                 const uint32_t count, int32_t tops[restrict LINES])
 {
@@ -32,7 +34,7 @@ static GM_INLINE void transform(float (*x)[LINES], uint32_t first, const uint32_
     }
 }
 
-/* A word of each line. */
+/* Quantizes and packs one 32-bit word of values for each of the panel's rows or columns. */
 static GM_INLINE void codes_put(float (*x)[LINES], const float factors[restrict LINES],
                                 uint32_t flips, struct gm_int8_panel *restrict out, size_t word)
 {
@@ -53,7 +55,8 @@ static GM_INLINE void codes_put(float (*x)[LINES], const float factors[restrict 
     }
 }
 
-/* Where a's codes have an offset, a column's sums start at what takes it out again. */
+/* Quantizes one block. If the instruction needs an offset on A's values, each column's sum starts
+   from a value that cancels that offset. */
 static void quantize(float x[GM_INT8_BLOCK][LINES], bool left, bool half, struct gm_int8_panel *out)
 {
     int32_t tops[LINES] = {0};
@@ -105,11 +108,12 @@ static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, c
     }
 }
 
-/* The sums pass through memory, because gcc would take those in registers apart lane by lane. */
+/* The integer sums are stored to memory before scaling, because gcc would otherwise extract them
+   from the registers lane by lane. */
 static void multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
                      float chains[LINES][LINES])
 {
-    /* Tiles of four rows make up the rest. */
+    /* Six does not divide 32, so the last eight rows use tiles of four. */
     enum { WHOLE = GM_DOT_ROWS == 6 ? 24 : LINES };
     _Alignas(64) float sums[LINES][LINES];
     for (size_t col = 0; col < LINES; col += COLUMNS) {

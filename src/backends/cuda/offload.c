@@ -1,5 +1,5 @@
-/* A run's copies between host memory and the arena, on a stream of their own. In a capture the same
-   calls make a branch of the graph. */
+/* Issues a run's copies between host memory and the device's arena, on a separate CUDA stream.
+   During graph capture, the same calls make a parallel branch of the graph. */
 #include "backends/cuda/prepared.h"
 
 static unsigned long long address_of(const struct gm_cuda_prepared *p, gm_value value)
@@ -12,7 +12,8 @@ static unsigned long long address_of(const struct gm_cuda_prepared *p, gm_value 
     return p->memory + at->offset_bytes;
 }
 
-/* An event that was recorded again stands for a later transfer, and waiting for that is no less. */
+/* Events are reused in a ring. One that was recorded again stands for a later transfer, and waiting
+   for that also waits for the earlier one. */
 static struct CUevent_st *event_of(const struct gm_cuda_device *device, uint32_t transfer)
 {
     return device->offload.events[transfer % GM_CUDA_EVENTS];

@@ -1,8 +1,9 @@
-/* A run's copies between host memory and the arena, on the queue of transfers. They name a value's
-   own sub-buffer: OpenCL does not define the use of a buffer while a part of it is in use. */
+/* Issues a run's copies between host memory and the device's arena, on a separate OpenCL queue.
+   Each copy uses the value's own sub-buffer, because OpenCL does not define the use of a buffer
+   while a part of it is in use. */
 #include "backends/opencl/prepared.h"
 
-/* What is enqueued on `copies` from now on waits for the kernels enqueued so far. */
+/* Makes later commands on the copy queue wait for the kernels that are enqueued so far. */
 static enum gm_status fork_queues(struct gm_opencl_device *d, struct gm_error *err)
 {
     struct gm_cl_event *event = NULL;

@@ -10,8 +10,8 @@
 
 #include "base/json/json_limit.h"
 
-/* `flags` are Jansson's. On failure *out is NULL, `err` has the cause without a place, and *line
-   the line of the text, from 1. */
+/* Parses `text` with Jansson's `flags`. On failure *out is NULL, `err` has the cause without a
+   location, and *line is the line number of the error, from 1. */
 static inline enum gm_status gm_json_decode(struct gm_bytes text, size_t flags, size_t max_bytes,
                                             json_t **out, int *line, struct gm_error *err)
 {

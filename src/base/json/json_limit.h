@@ -5,11 +5,12 @@
 #include "base/bytes.h"
 
 enum {
-    GM_JSON_MEMORY_SMALL = 256 << 20, /* headers, indexes and configs */
-    GM_JSON_MEMORY_LARGE = 1 << 30,   /* a tokenizer, or one record of a dataset */
+    GM_JSON_MEMORY_SMALL = 256 << 20, /* the limit for headers, indexes and configs */
+    GM_JSON_MEMORY_LARGE = 1 << 30,   /* the limit for a tokenizer or a dataset's record */
 };
 
-/* GM_LIMIT: the values in `text` would take more than `max_bytes`. The text need not be valid. */
+/* Returns GM_LIMIT if parsing `text` would take more than `max_bytes`. It need not be valid
+   JSON. */
 enum gm_status gm_json_limit_check(struct gm_bytes text, size_t max_bytes,
                                    struct gm_error *err) GM_MUST_USE;
 

@@ -10,7 +10,7 @@ static void put(struct gm_buf *out, const char *text)
     gm_buf_append(out, text, strlen(text));
 }
 
-/* The length of the UTF-8 character that stands there; 0: none does. */
+/* Returns the length of the multi-byte UTF-8 character at `at`, or 0 if there is no valid one. */
 static size_t character_bytes(const unsigned char *at)
 {
     static const unsigned char least[5][2] = {{0}, {0}, {0xc2, 0xdf}, {0xe0, 0xef}, {0xf0, 0xf4}};
@@ -29,7 +29,7 @@ static size_t character_bytes(const unsigned char *at)
     return 0;
 }
 
-/* Bytes that stand for themselves, wherever the text ends up. */
+/* Counts the leading ASCII bytes that need no escaping in JSON, in HTML or on a terminal. */
 static size_t plain_bytes(const unsigned char *at)
 {
     size_t count = 0;
@@ -44,7 +44,7 @@ static void text_put(struct gm_buf *out, const char *text)
     const unsigned char *at = (const unsigned char *)text;
     put(out, "\"");
     while (*at != '\0') {
-        char escaped[8] = "\\ufffd"; /* what is no character */
+        char escaped[8] = "\\ufffd"; /* replaces a byte that is not valid UTF-8 */
         size_t length = plain_bytes(at);
         if (length == 0 && *at >= 0x80)
             length = character_bytes(at);

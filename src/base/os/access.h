@@ -1,4 +1,4 @@
-/* Whether a device's file stays open to this user after a logout. */
+/* Checks whether this user can still open a device file, such as a GPU's, after logging out. */
 #ifndef GM_BASE_OS_ACCESS_H
 #define GM_BASE_OS_ACCESS_H
 
@@ -6,9 +6,9 @@
 
 enum { GM_GROUP_NAME_SIZE = 64 };
 
-/* Whether the file's owner, group and mode let this process read and write it. An access list does
-   not count, because the login manager grants those only to whoever sits at the machine. `group`
-   gets the name of the group whose members may use the file, or is empty. */
+/* Whether the file's owner, group and mode let this process read and write it. ACLs do not count,
+   because the login manager grants those only to whoever sits at the machine. `group` gets the name
+   of the group whose members may use the file, or is empty. */
 bool gm_access_lasts(const char *path, char group[static GM_GROUP_NAME_SIZE]);
 
 #endif

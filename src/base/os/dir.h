@@ -20,40 +20,45 @@ enum gm_status gm_dir_write_check(const char *path, struct gm_error *err) GM_MUS
 /* Sets *out to the sorted names in the folder, without "." and "..". After a failure the list is
    empty, so a caller to whom a missing folder is an empty one may ignore the status. */
 enum gm_status gm_dir_list(const char *path, struct gm_names *out, struct gm_error *err);
-/* Appends the paths of this folder and of all below it. Links are followed, but not in circles, and
-   what cannot be read is left out. It fails only without memory. */
+/* Appends the paths of this folder and of all folders below it. Links are followed, except for
+   cycles, and unreadable folders are left out. It fails only if memory runs out. */
 enum gm_status gm_dir_tree_find(const char *path, struct gm_names *out) GM_MUST_USE;
 
-/* Patterns are the shell's on every system: `*`, `?` and `[a-z]`, with a backslash as the escape.
-   This appends the sorted paths that match, among which a wildcard finds no name that begins with a
-   dot. It fails only without memory, and has then appended some or none. */
+/* Appends the sorted paths that match a glob pattern. On every system, patterns are the shell's:
+   `*`, `?` and `[a-z]`, with a backslash as the escape. A wildcard does not match a name's leading
+   dot. It fails only if memory runs out, and may then have appended some paths. */
 enum gm_status gm_pattern_find(const char *pattern, struct gm_names *out);
-/* Here a wildcard matches dots and slashes too. */
+/* Whether `text` matches a glob pattern. Unlike in gm_pattern_find, a wildcard also matches leading
+   dots and slashes. */
 bool gm_pattern_matches(const char *pattern, const char *text);
 
 /* ---- an open folder ---- */
 
-/* On POSIX it stays the same folder after it was moved or removed, or another was mounted over it.
-   On Windows it is whatever has the absolute path that it had. Threads may share it. Errors about a
-   file in it give only that file's name. */
+/* A handle to an open folder, which threads may share. On POSIX it refers to the same folder even
+   after that was moved or removed, or another was mounted over it. On Windows it refers to whatever
+   is now at the absolute path that was opened. Errors about a file in it give only that file's
+   name. */
 struct gm_dir;
 
 /* On failure, *out is NULL. */
 enum gm_status gm_dir_open(const char *path, struct gm_dir **out, struct gm_error *err) GM_MUST_USE;
 /* Closes *dir unless it is NULL, and sets it to NULL. */
 void gm_dir_close(struct gm_dir **dir);
-/* Makes `dir` mean the folder that `other` means, in one step for the threads that use it. */
+/* Makes the handle `dir` refer to the same folder as `other`, atomically for threads that use
+   it. */
 enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other,
                                struct gm_error *err) GM_MUST_USE;
 
-/* These do for the folder what their namesakes in base/os/file.h and above do. */
+/* These list, describe, sync and lock an open folder, like gm_dir_list and the functions of the
+   same names in base/os/file.h. */
 enum gm_status gm_dir_names(struct gm_dir *dir, struct gm_names *out,
                             struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_dir_info(struct gm_dir *dir, struct gm_file_info *out,
                            struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_dir_sync(struct gm_dir *dir, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_dir_try_lock(struct gm_dir *dir, struct gm_error *err) GM_MUST_USE;
-/* Describes the folder's disk, and fails if this user may not make files there. */
+/* Gets the size and free space of the folder's disk. Fails if this user may not create files
+   there. */
 enum gm_status gm_dir_writable_disk(struct gm_dir *dir, struct gm_disk *out,
                                     struct gm_error *err) GM_MUST_USE;
 

@@ -11,19 +11,21 @@
 
 #include "base/status.h"
 
-/* Rewrites such an error as "PLACE: WHAT: REASON", for a caller that can name the attempt better.
-   Other errors and GM_OK pass unchanged. Returns `status`. */
+/* Rewrites an operating system error as "PLACE: WHAT: REASON", for a caller that can describe the
+   attempt better. Other errors and GM_OK pass unchanged. Returns `status`. */
 enum gm_status gm_error_reword(struct gm_error *err, enum gm_status status, const char *place,
                                const char *what);
 
-/* Reports why a function of <stdio.h> has just failed, in the same form. */
+/* Reports why a function of <stdio.h> has just failed, as "PATH: WHAT: REASON". */
 enum gm_status gm_error_stdio(struct gm_error *err, const char *path, const char *what);
 
-/* Returns GM_REFUSED, and says how a file that holds the `secret` is made private. */
+/* Reports that other users can read a file with a secret, and how to fix its permissions. `secret`
+   says what the file holds. Returns GM_REFUSED. */
 enum gm_status gm_error_not_private(struct gm_error *err, const char *path, unsigned mode,
                                     const char *secret);
 
-/* Whether the disk itself could not read the data. Unlike a lack of rights, that will not pass. */
+/* Whether the error means that the disk itself could not read the data. Unlike a permission error,
+   that is permanent. */
 bool gm_error_is_disk_damage(const struct gm_error *err);
 
 #endif

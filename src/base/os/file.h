@@ -1,7 +1,7 @@
 /* Open files. They are binary, may be larger than 4 GiB, and are not inherited by children. An open
    file does not keep others from renaming, replacing or removing it. It remembers its name for its
    errors, which base/os/error.h describes. Threads may share one for the calls that take an offset.
-   On Windows, a call waits some seconds for a file that another program keeps to itself. */
+   On Windows, a call waits some seconds for a file that another program has opened exclusively. */
 #ifndef GM_BASE_OS_FILE_H
 #define GM_BASE_OS_FILE_H
 
@@ -19,8 +19,8 @@ enum gm_file_flag {
     GM_FILE_READ = 1 << 0,
     GM_FILE_WRITE = 1 << 1,
     GM_FILE_CREATE = 1 << 2,    /* A missing file is made, and everybody may read it. */
-    GM_FILE_NEW = 1 << 3,       /* The file is made, or the status is GM_EXISTS. */
-    GM_FILE_PRIVATE = 1 << 4,   /* A file that is made is open to its owner alone. */
+    GM_FILE_NEW = 1 << 3,       /* The file is created, or the call fails with GM_EXISTS. */
+    GM_FILE_PRIVATE = 1 << 4,   /* A newly created file is accessible only to its owner. */
     GM_FILE_TRUNCATE = 1 << 5,  /* The file is emptied. */
     GM_FILE_APPEND = 1 << 6,    /* Every write goes to the end. */
     GM_FILE_NO_FOLLOW = 1 << 7, /* A symbolic link is refused. */
@@ -49,23 +49,26 @@ struct gm_file_info {
     enum gm_file_kind kind;
     struct gm_file_id id;
     uint64_t size_bytes;
-    /* The room that it takes on the disk. On Windows, where hard links stand in for symbolic ones,
-       each of its names has an equal share. */
+    /* The disk space that the file takes. On Windows, where hard links stand in for symbolic ones,
+       that space is divided equally among the file's names. */
     uint64_t stored_bytes;
-    uint64_t name_count; /* Its hard links. An open file that was removed has none. */
+    /* The number of hard links, which is 0 for an open file that was removed. */
+    uint64_t name_count;
     uint64_t accessed_unix_s;
     uint64_t written_unix_s;
-    uint64_t changed_ns; /* This differs after any change, also after one that restores times. */
+    /* This timestamp differs after any change to the file, even one that restores its other
+       times. */
+    uint64_t changed_ns;
     gm_file_mode mode;
-    bool is_ours;      /* It belongs to the user who runs this process. */
-    bool is_private;   /* No other user may read or write it. */
-    bool others_write; /* Some other user may write it. */
+    bool is_ours;      /* The file belongs to the user who runs this process. */
+    bool is_private;   /* No other user may read or write the file. */
+    bool others_write; /* Some other user may write the file. */
 };
 
-/* Some network file systems report no size, and then all of these are 0. */
+/* A disk's size and free space. All are 0 on network file systems that report no size. */
 struct gm_disk {
     uint64_t size_bytes;
-    uint64_t free_bytes;      /* This includes what is kept for the administrator. */
+    uint64_t free_bytes;      /* This includes the space reserved for the administrator. */
     uint64_t available_bytes; /* This is what an ordinary user may fill. */
 };
 
@@ -76,20 +79,20 @@ static inline bool gm_file_id_equal(struct gm_file_id a, struct gm_file_id b)
 
 /* ---- opening and closing ---- */
 
-/* On failure, *out is NULL in all three. */
+/* In all three functions that open a file, *out is NULL on failure. */
 enum gm_status gm_file_open(const char *path, unsigned flags, struct gm_file **out,
                             struct gm_error *err) GM_MUST_USE;
 /* Makes a private file for reading and writing. The six X's at the end of `path` are replaced so
    that the name is new. Its errors give `name`, since users do not know the temporary one. */
 enum gm_status gm_file_open_unique(char *path, const char *name, struct gm_file **out,
                                    struct gm_error *err) GM_MUST_USE;
-/* Opens the standard input a second time. Its errors give `name`. */
+/* Opens a second handle to the standard input. Error messages call it `name`. */
 enum gm_status gm_file_open_stdin(const char *name, struct gm_file **out,
                                   struct gm_error *err) GM_MUST_USE;
 
 /* Closes *file unless it is NULL, and sets it to NULL. */
 void gm_file_close(struct gm_file **file);
-/* Does the same, and reports it if the last writes have failed, as buffered ones may. */
+/* Closes *file like gm_file_close, but reports it if buffered writes have failed. */
 enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err) GM_MUST_USE;
 
 /* ---- reading and writing ---- */
@@ -101,7 +104,7 @@ enum gm_status gm_file_read_some(struct gm_file *file, void *out, size_t size_by
 enum gm_status gm_file_read_at(struct gm_file *file, uint64_t offset_bytes, void *out,
                                size_t size_bytes, size_t *got_bytes,
                                struct gm_error *err) GM_MUST_USE;
-/* Both write everything or fail. The second leaves the file's position undefined. */
+/* These write everything or fail. gm_file_write_at leaves the file's position undefined. */
 enum gm_status gm_file_write_all(struct gm_file *file, const void *data, size_t size_bytes,
                                  struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_file_write_at(struct gm_file *file, uint64_t offset_bytes, const void *data,
@@ -109,7 +112,7 @@ enum gm_status gm_file_write_at(struct gm_file *file, uint64_t offset_bytes, con
 /* Sets the position of the file, or of its stream if it has one. */
 enum gm_status gm_file_seek(struct gm_file *file, uint64_t offset_bytes,
                             struct gm_error *err) GM_MUST_USE;
-/* Cuts the file, or extends it with zeros. */
+/* Truncates the file, or extends it with zeros. */
 enum gm_status gm_file_resize(struct gm_file *file, uint64_t size_bytes,
                               struct gm_error *err) GM_MUST_USE;
 /* Waits until what was written, also to the stream, would survive a power cut. A file system that
@@ -122,9 +125,9 @@ enum gm_status gm_file_sync(struct gm_file *file, struct gm_error *err) GM_MUST_
    the file was opened for both reading and writing, the stream only reads. */
 FILE *gm_file_stdio(struct gm_file *file);
 
-/* Reads a line of any length, with its newline if it has one, and returns its size. It is 0 at the
-   end and after an error, which ferror tells apart. *line is NULL at first, grows as needed, and
-   is freed with gm_mem_free. */
+/* Reads a line of any length, with its newline if it has one, and returns its size. Returns 0 at
+   the end of the file and after an error, which ferror tells apart. *line is NULL at first, grows
+   as needed, and is freed with gm_mem_free. */
 size_t gm_stdio_line_read(FILE *stream, char **line, size_t *room_bytes);
 
 /* A stream that collects what is printed to it. The struct must not move while it is open. */
@@ -133,16 +136,16 @@ struct gm_memory_stream {
     char *text;
     size_t size_bytes;
 };
-/* Returns the stream, or NULL without memory. */
+/* Returns the stream, or NULL if memory runs out. */
 FILE *gm_memory_stream_open(struct gm_memory_stream *memory) GM_MUST_USE;
-/* Closes the stream and returns its text, to be freed with gm_mem_free, or NULL without memory. */
+/* Closes the stream and returns its text, or NULL if memory ran out. Free it with gm_mem_free. */
 char *gm_memory_stream_close(struct gm_memory_stream *memory) GM_MUST_USE;
 
-/* ---- locks, facts and hints ---- */
+/* ---- locks, metadata and hints ---- */
 
-/* Takes the file's lock until it is closed or the process ends. The lock excludes only others who
-   ask for it, and never a reader or writer. Returns GM_BUSY if it is taken, and GM_UNSUPPORTED on a
-   file system without locks. */
+/* Takes an advisory lock on the file until it is closed or the process ends. The lock excludes only
+   others who ask for it, and never a reader or writer. Returns GM_BUSY if it is taken, and
+   GM_UNSUPPORTED on a file system without locks. */
 enum gm_status gm_file_try_lock(struct gm_file *file, struct gm_error *err) GM_MUST_USE;
 
 enum gm_status gm_file_info(struct gm_file *file, struct gm_file_info *out,
@@ -152,11 +155,11 @@ enum gm_status gm_file_disk(struct gm_file *file, struct gm_disk *out,
 /* Does nothing on a file system without modes. */
 void gm_file_mode_set(struct gm_file *file, gm_file_mode mode);
 
-/* Takes room on the disk for what will be written there, and leaves the file's size. It fails only
-   if there is no room, since not every file system can make the promise. */
+/* Preallocates disk space for a range that will be written, without changing the file's size. It
+   fails only if the disk is full, since not every file system supports preallocation. */
 enum gm_status gm_file_reserve(struct gm_file *file, uint64_t offset_bytes, uint64_t size_bytes,
                                struct gm_error *err) GM_MUST_USE;
-/* Lets the disk begin with what was written, so that a later sync has less to wait for. */
+/* Starts writing the file's dirty pages to disk, so that a later sync has less to wait for. */
 void gm_file_write_ahead(struct gm_file *file);
 /* Asks the system to drop the file from its cache, so that the next read measures the disk. */
 void gm_file_cache_drop(struct gm_file *file);

@@ -7,16 +7,18 @@
 
 enum { STEM_SIZE = 8 };
 
-/* tolower would depend on the locale of the library's host. */
+/* tolower would depend on the locale of the program that embeds the library. */
 static char lower(char c)
 {
     return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
 }
 
-/* Windows finds a device in every folder, whatever ending follows its name. */
+/* Whether Windows treats the name as a device, such as NUL. It does so in every folder, and
+   whatever extension follows. */
 static bool is_device(const char *name, size_t length)
 {
-    static const char digits[] = "0 1 2 3 4 5 6 7 8 9 \xc2\xb9 \xc2\xb2 \xc2\xb3"; /* or raised */
+    /* Windows also accepts the superscripts 1, 2 and 3 after COM and LPT. */
+    static const char digits[] = "0 1 2 3 4 5 6 7 8 9 \xc2\xb9 \xc2\xb2 \xc2\xb3";
     char stem[STEM_SIZE] = "";
     const char *dot = memchr(name, '.', length);
     length = dot != NULL ? (size_t)(dot - name) : length;

@@ -1,5 +1,5 @@
-/* What each program uses of a GPU, as Windows' display driver model (WDDM) counts it for every
-   vendor. These are the figures of the Task Manager. Other systems have no such counters. */
+/* Each program's GPU usage, as Windows' display driver model (WDDM) counts it for every vendor. The
+   Task Manager shows the same numbers. Other systems have no such counters. */
 #ifndef GM_BASE_OS_GPU_COUNTERS_H
 #define GM_BASE_OS_GPU_COUNTERS_H
 
@@ -10,20 +10,22 @@
    allocation fails. */
 bool gm_gpu_memory_is_paged(void);
 
-/* A program may have several of these, one for its memory and one for each engine of the GPU. */
+/* One counter of a process's GPU usage. A process may have several: one for its memory, and one for
+   each engine of the GPU. */
 struct gm_gpu_count {
     uint32_t pid;
     bool is_ours;
-    uint64_t memory_bytes; /* It has so much in the card's own memory. */
-    uint32_t percent; /* It kept an engine busy for this share of the time since the last read. */
+    uint64_t memory_bytes; /* The dedicated GPU memory that the process uses. */
+    /* The share of the time since the last read for which the process kept one engine busy. */
+    uint32_t percent;
 };
 
 struct gm_gpu_counters;
 
 /* `pci` is the GPU's address, such as "0000:65:00.0". Returns NULL if that GPU has no counters. */
 struct gm_gpu_counters *gm_gpu_counters_open(const char *pci);
-void gm_gpu_counters_close(struct gm_gpu_counters *counters); /* It may be NULL. */
-/* Passes every count to `take`, except those of the video engines, on which nothing computes.
+void gm_gpu_counters_close(struct gm_gpu_counters *counters); /* `counters` may be NULL. */
+/* Passes every counter to `take`, except those of the video engines, which run no compute work.
    Returns false if the counters could not be read. */
 bool gm_gpu_counters_read(struct gm_gpu_counters *counters,
                           void (*take)(void *ctx, const struct gm_gpu_count *count), void *ctx);

@@ -15,11 +15,12 @@
 
 struct gm_library_entry {
     const char *name;
-    void *function; /* a pointer to a pointer to a function, which is set */
+    void *function; /* the address of the function pointer to set */
 };
 
-/* Finds all entries in the first of these libraries (`names` ends with NULL) that the loader finds.
-   It stays loaded to the end of the process. False: it is not here, or too old. */
+/* Loads the first library in `names` (which ends with NULL) that exists, and looks up all `entries`
+   in it. The library stays loaded until the process ends. Returns false if there is none, or if it
+   is too old to have every entry. */
 bool gm_library_load(const char *const *names, const struct gm_library_entry *entries,
                      size_t count);
 
@@ -28,7 +29,8 @@ bool gm_library_load(const char *const *names, const struct gm_library_entry *en
    takes only a name, and looks for it in the program's folder and in the system's. */
 void *gm_library_open(const char *name);
 void gm_library_close(void *library);
-/* Sets `function`, which is a pointer to a pointer to a function, from an open library. */
+/* Looks up a function in an open library. `function` is the address of the function pointer to
+   set. */
 bool gm_library_entry_find(void *library, const char *name, void *function);
 
 #endif

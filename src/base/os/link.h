@@ -1,4 +1,5 @@
-/* Symbolic links as text, which is how /proc names a process and its open files. */
+/* Reads the targets of symbolic links, such as those by which /proc names a process's open
+   files. */
 #ifndef GM_BASE_OS_LINK_H
 #define GM_BASE_OS_LINK_H
 

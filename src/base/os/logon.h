@@ -16,14 +16,14 @@ enum gm_status gm_logon_user_read(char out[static GM_LOGON_USER_SIZE],
 /* Registers the task that `xml` defines, in place of any that has this name. */
 enum gm_status gm_logon_task_write(const char *name, const char *xml,
                                    struct gm_error *err) GM_MUST_USE;
-/* A task that does not exist is no failure. */
+/* Removes a scheduled task. It is not an error if the task does not exist. */
 enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err) GM_MUST_USE;
 
-/* Starts a program without arguments in `folder`, as its task would. Unlike a child, it outlives
-   this process and its console. */
+/* Starts a program without arguments in `folder`, as the Task Scheduler would. Unlike a child
+   process, it outlives this process and its console. */
 enum gm_status gm_logon_program_start(const char *program, const char *folder,
                                       struct gm_error *err) GM_MUST_USE;
-/* Sets a variable for the children that this process starts from now on. */
+/* Sets an environment variable for the children that this process starts from now on. */
 enum gm_status gm_logon_variable_set(const char *name, const char *value,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* What the C standard lacks for memory. Ordinary blocks come from base/mem.h. */
+/* Memory functions that standard C lacks. Ordinary allocations come from base/mem.h. */
 #ifndef GM_BASE_OS_MEMORY_H
 #define GM_BASE_OS_MEMORY_H
 
@@ -6,18 +6,19 @@
 
 #include "base/status.h"
 
-/* Returns zeroed memory at a multiple of `align_bytes`, which is a power of two, or NULL. Some
-   systems keep such blocks apart, so gm_mem_free must not be given one. */
+/* Returns zeroed memory aligned to `align_bytes`, which is a power of two, or NULL. Free it with
+   gm_mem_free_aligned and not gm_mem_free, since some systems manage such blocks separately. */
 void *gm_mem_new_aligned(size_t align_bytes, size_t size_bytes) GM_MUST_USE;
-void gm_mem_free_aligned(void *block); /* It may be NULL. */
+void gm_mem_free_aligned(void *block); /* `block` may be NULL. */
 
 /* Returns zeroed pages straight from the system, or NULL. */
 void *gm_pages_new(size_t size_bytes) GM_MUST_USE;
 void gm_pages_free(void *pages, size_t size_bytes);
-/* Asks for huge pages in a part of them. Without those everything works, but more slowly. */
+/* Asks for huge pages in a range from gm_pages_new. Without them everything works, but more
+   slowly. */
 void gm_pages_prefer_huge(void *start, size_t size_bytes);
 
-/* Gives the system back what was freed and is kept for the next allocation. */
+/* Returns the freed memory that the allocator has been keeping to the operating system. */
 void gm_heap_trim(void);
 
 /* Returns the first place where `part` occurs in `whole`, or NULL. It takes linear time. */

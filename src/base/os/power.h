@@ -16,16 +16,16 @@ enum gm_power_event {
 
 struct gm_power;
 
-/* Starts a thread that calls `heard`. The system waits for that call: about two seconds before a
-   sleep, and at the end of a session while it shows `reason` to the user. `reason` is also what
-   `powercfg /requests` shows. Returns NULL on failure. */
+/* Starts a thread that calls `heard` for each power event. The system waits for that call: about
+   two seconds before a sleep, and at the end of a session while it shows `reason` to the user.
+   `reason` is also what `powercfg /requests` shows. Returns NULL on failure. */
 struct gm_power *gm_power_open(const char *reason, void (*heard)(void *ctx, enum gm_power_event),
                                void *ctx);
-void gm_power_close(struct gm_power *power); /* It may be NULL. */
+void gm_power_close(struct gm_power *power); /* `power` may be NULL. */
 
-/* Begins or ends the worker's hold, during which the end of a session may take a while. With
-   `blocks_sleep`, an idle machine stays awake too. Returns false if that was refused. One thread at
-   a time may call it. */
+/* Starts or stops asking Windows to give the worker time when the session ends. With
+   `blocks_sleep`, it also keeps an idle machine awake. Returns false if that was refused. Only one
+   thread at a time may call it. */
 bool gm_power_hold(struct gm_power *power, bool holds, bool blocks_sleep);
 
 #endif

@@ -4,17 +4,18 @@
 
 #include "base/os/path.h"
 
-/* A program calls this first. On Windows it makes the standard streams binary, has the console take
-   UTF-8 and escape sequences, and keeps DLLs of other folders out. It fails on a Windows that is
-   too old to give arguments and variables in UTF-8. */
+/* A program calls this first. On Windows it makes the standard streams binary, enables UTF-8 and
+   escape sequences on the console, and restricts the folders from which DLLs load. It fails on a
+   Windows that is too old to give arguments and environment variables in UTF-8. */
 enum gm_status gm_process_start(struct gm_error *err) GM_MUST_USE;
 
 uint32_t gm_process_id(void);
 
-/* Ends the process as a power cut would. Only a drill does that. */
+/* Ends the process abruptly, as a power cut would. It is used only for fault injection. */
 void gm_process_crash(void);
 
-/* Returns the CPU time of all its threads so far, or a negative number if that is unknown. */
+/* Returns the CPU time of all this process's threads so far, or a negative number if it is
+   unknown. */
 double gm_process_cpu_s(void);
 
 /* Finds the real path of the running program. */
@@ -25,8 +26,8 @@ const char *gm_process_program_again(void);
 /* Returns the path of the program or shared library that holds this code, or NULL. */
 const char *gm_process_module(void);
 
-/* Tells the service manager that started this process "READY=1" or "WATCHDOG=1", in the words of
-   systemd. It never blocks, and does nothing if there is no such manager. */
+/* Sends a systemd notification, such as "READY=1" or "WATCHDOG=1", to the service manager that
+   started this process. It never blocks, and does nothing if there is no such manager. */
 void gm_process_notify(const char *message);
 
 #endif

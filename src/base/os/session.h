@@ -8,13 +8,13 @@
 #include <stdint.h>
 
 struct gm_session {
-    uint64_t input_ago_ms;  /* The keyboard and the mouse of this session were last used then. */
+    uint64_t input_ago_ms;  /* The time since this session's keyboard or mouse was last used. */
     bool other_is_active;   /* Somebody uses another session, whose input cannot be seen. */
     bool is_full_screen;    /* A game or another program fills a screen that is not locked. */
     bool display_is_needed; /* A program keeps the display on, as a video player does. */
 };
 
-/* Returns false if the system does not say. */
+/* Reads the state of the user's desktop session. Returns false if the system does not report it. */
 bool gm_session_read(struct gm_session *out);
 
 /* Calls `visit` with the id and the file name of every other process, until it returns true.

@@ -10,31 +10,31 @@ void gm_thread_priority_idle(void);
 
 /* ---- locales ---- */
 
-/* A host of the library may have set a locale that writes numbers with commas. Our threads work in
-   the C locale, and return to the host's for its callbacks. */
+/* A program that embeds the library may have set a locale that writes numbers with commas. Our
+   threads work in the C locale, and switch back to that program's locale for its callbacks. */
 struct gm_locale;
 
-/* Returns NULL without memory. */
+/* Creates a C locale. Returns NULL if memory runs out. */
 struct gm_locale *gm_locale_c_new(void);
 void gm_locale_free(struct gm_locale *locale);
 /* Returns the locale of the process. */
 struct gm_locale *gm_locale_host(void);
-/* Returns the calling thread's locale, for the threads that it starts. */
+/* Returns the calling thread's locale, so that the threads it starts can use the same one. */
 struct gm_locale *gm_locale_current(void);
-/* Sets the calling thread's locale, and returns the one before. */
+/* Sets the calling thread's locale, and returns the previous one. */
 struct gm_locale *gm_locale_use(struct gm_locale *locale);
 
 /* ---- signals that a write raises ---- */
 
-/* This records which of them were blocked before. */
+/* Records whether SIGPIPE and SIGXFSZ were already blocked. */
 struct gm_write_signals {
     bool broken_pipe, file_too_large;
 };
 
-/* Makes a closed socket and a file at its size limit mere errors of a write, for the calling thread
-   and those that it starts. */
+/* Blocks SIGPIPE and SIGXFSZ for the calling thread and those that it starts, so that writing to a
+   closed socket or past the file size limit merely fails. */
 struct gm_write_signals gm_write_signals_block(void);
-/* Drops the signals that were raised meanwhile, and undoes the block. */
+/* Discards any SIGPIPE or SIGXFSZ that was raised while blocked, and restores the earlier mask. */
 void gm_write_signals_restore(struct gm_write_signals before);
 
 /* ---- semaphores ---- */
@@ -43,10 +43,10 @@ struct gm_semaphore;
 
 /* Returns NULL on failure. */
 struct gm_semaphore *gm_semaphore_new(void);
-void gm_semaphore_free(struct gm_semaphore *semaphore); /* It may be NULL. */
-/* This is the one way in which a signal handler may wake a thread. */
+void gm_semaphore_free(struct gm_semaphore *semaphore); /* `semaphore` may be NULL. */
+/* Posts the semaphore. This is the only safe way for a signal handler to wake a thread. */
 void gm_semaphore_post(struct gm_semaphore *semaphore);
-/* Waits for a post, and may also return without one. */
+/* Waits until the semaphore is posted. It may also return spuriously. */
 void gm_semaphore_wait(struct gm_semaphore *semaphore);
 
 #endif

@@ -11,12 +11,12 @@ enum { GM_TRAY_TEXT_SIZE = 256, GM_TRAY_ITEMS_MAX = 16 };
 
 struct gm_tray_item {
     char text[GM_TRAY_TEXT_SIZE]; /* An empty text makes a separator. */
-    int command;                  /* With 0, the item is only there to be read. */
+    int command;                  /* With 0, the item is a label and cannot be chosen. */
 };
 
 struct gm_tray_face {
     uint32_t color;              /* The icon has this colour, written as 0xRRGGBB. */
-    char tip[GM_TRAY_TEXT_SIZE]; /* Windows shows its first 127 characters. */
+    char tip[GM_TRAY_TEXT_SIZE]; /* The tooltip, of which Windows shows 127 characters. */
     unsigned item_count;
     struct gm_tray_item items[GM_TRAY_ITEMS_MAX];
 };
@@ -25,8 +25,9 @@ struct gm_tray;
 
 /* Returns NULL on failure. */
 struct gm_tray *gm_tray_open(void);
-void gm_tray_close(struct gm_tray *tray); /* It may be NULL. */
-/* Returns whether the icon is there, which it cannot be before the taskbar has started. */
+void gm_tray_close(struct gm_tray *tray); /* `tray` may be NULL. */
+/* Shows or updates the icon, and returns whether it is visible. It cannot be shown before the
+   taskbar has started. */
 bool gm_tray_show(struct gm_tray *tray, const struct gm_tray_face *face);
 /* Shows a notification beside the icon. */
 void gm_tray_notify(struct gm_tray *tray, const char *text);

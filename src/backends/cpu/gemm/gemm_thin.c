@@ -1,5 +1,5 @@
-/* Matmuls of which one side is short, as an adapter's are. They do little with each number that
-   they move, so they are cut to go through their one large matrix in the order of its memory. */
+/* Matmuls with one short dimension, such as a LoRA adapter's. They are limited by memory bandwidth,
+   so the work is split to traverse their one large matrix in memory order. */
 #include <math.h>
 #include <stdatomic.h>
 #include <stdint.h>
@@ -8,10 +8,10 @@
 #include "base/size.h"
 
 enum {
-    LINE = 16,      /* floats of a cache line, and of the widest vector */
-    TERMS_MAX = 64, /* as the short side */
-    THIN_MAX = 32,  /* rows or columns as the short side */
-    LONG_MIN = 128, /* the other sides */
+    LINE = 16,      /* the floats in a cache line, and in the widest vector */
+    TERMS_MAX = 64, /* the largest K that counts as short */
+    THIN_MAX = 32,  /* the largest M or N that counts as short */
+    LONG_MIN = 128, /* the smallest size that counts as long */
 };
 
 static const union {
@@ -19,12 +19,12 @@ static const union {
     float number;
 } NAN_CANONICAL = {0x7fc00000};
 
-/* ---- few terms: the result is the large matrix ---- */
+/* ---- short K: the result is the large matrix ---- */
 
-/* Enough for all lanes of a hash that is told of them. */
+/* A work item has enough rows to fill all SIMD lanes when the `finished` callback hashes them. */
 enum { ITEM_ROWS = 4 * GM_GEMM_BLOCK_SIDE };
 
-/* The rows of one tile against all panels. */
+/* Computes one tile's height of result rows, across all the packed columns of B. */
 static void run_across(const struct gm_gemm_job *job, size_t row, size_t rows)
 {
     const struct gm_gemm *gemm = job->gemm;
@@ -56,7 +56,7 @@ static void run_rows_item(void *ctx, size_t index, size_t thread_index)
     const struct gm_gemm_job *job = ctx;
     const struct gm_gemm *gemm = job->gemm;
     const size_t first = index * ITEM_ROWS, end = gm_size_min(first + ITEM_ROWS, gemm->m);
-    /* Rows of the result, too, may crowd in one set of the first cache. */
+    /* Rows of the result can also map to the same L1 cache set, so use the smaller tile height. */
     const size_t rows = job->level->rows_crowded;
     (void)thread_index;
     for (size_t row = first; row < end; row += rows)
@@ -86,24 +86,24 @@ static void run_few_terms(struct gm_gemm_job *job, struct gm_pool *pool)
     }
 }
 
-/* ---- a thin result of two operands whose terms lie one below the other ---- */
+/* ---- short M or N, where both operands are stored with K as the row index ---- */
 
-/* An item takes so few terms at a time that the CPU foresees each of their rows, and lets its
-   chains go on from one such piece to the next. */
+/* A work item processes so few rows of K at a time that the hardware prefetcher can follow each of
+   them. Its accumulators carry over from one such piece to the next. */
 enum { PIECE_TERMS = 32, PIECE_WIDTH = 256, CHAINS_PITCH = PIECE_WIDTH + LINE };
 
-/* The matmul, or its transpose, as (rows, k) . (k, columns) with few rows. */
+/* The matmul as (rows, k) . (k, columns) with few rows. If `turned`, this is its transpose. */
 struct thin {
     const struct gm_gemm *gemm;
     const struct gm_gemm_level *level;
     bool turned;
     size_t rows, columns;
     const float *small, *large;
-    size_t small_stride, large_stride; /* from term to term */
+    size_t small_stride, large_stride; /* the strides along K */
     size_t item_columns;
 };
 
-/* Adds a segment's chains to the totals in c, and completes them after the last one. */
+/* Adds the sums of one segment of K to the totals in C. The last segment also adds the addend. */
 static void add_segment(const struct thin *thin, size_t column, size_t width, const float *chains,
                         bool first, bool last)
 {

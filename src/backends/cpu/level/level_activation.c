@@ -1,6 +1,6 @@
-/* Activations and their gradients, with the sums and products around them. A short span goes
-   through all of those while it is in the first-level cache, and memory brings the next spans while
-   the CPU is busy with the activation. */
+/* Activations and their gradients, fused with the elementwise additions and multiplications around
+   them. A short span of elements goes through all the operations while it is in the L1 cache, and
+   the next spans are prefetched while the CPU computes the activation. */
 #include "backend/fusion.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_span.h"
@@ -12,7 +12,7 @@ enum { ITEM_ELEMENTS = 1 << 14, AHEAD_ELEMENTS = 1 << 9 };
 
 struct stage {
     enum gm_op op;
-    const float *a, *b; /* the same where there is one operand */
+    const float *a, *b; /* b equals a for a unary operation */
     float *y;
 };
 
@@ -20,7 +20,8 @@ struct chain {
     size_t count;
     uint32_t stage_count, place_count;
     struct stage stages[GM_FUSION_NODES_MAX];
-    const float *places[3 * GM_FUSION_NODES_MAX]; /* all that is read or written, each once */
+    /* the distinct arrays that are read or written, for prefetching */
+    const float *places[3 * GM_FUSION_NODES_MAX];
 };
 
 static GM_INLINE float element(const enum gm_op op, float a, float b)

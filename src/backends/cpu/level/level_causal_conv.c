@@ -1,11 +1,11 @@
-/* The causal convolution and the gradient of its input, a tap at a time over a block of channels.
- */
+/* The causal convolution and the gradient of its input. Each filter tap is applied to a whole block
+   of channels at a time. */
 #include "backends/cpu/level/level_fast.h"
 #include "kernels/causal_conv.cl"
 
 enum { CHANNELS = 256, ROWS = 64, TAPS_MAX = 16 };
 
-/* The row that is the term of `row` at this lag, or NULL if there is no such term. */
+/* Returns the input row that contributes to output `row` at this lag, or NULL if there is none. */
 static const float *term_of(const struct gm_cpu_call *call, size_t row, size_t lag)
 {
     const size_t t_count = call->inputs[0]->dims[1], n = call->inputs[0]->dims[2];

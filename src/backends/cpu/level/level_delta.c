@@ -1,5 +1,6 @@
-/* The delta rule of kernels/delta.cl with many lines of the state side by side, one in each lane.
-   They stay in the first-level cache, and every pass over them does two of the rule's steps. */
+/* The delta rule of kernels/delta.cl, vectorized so that each SIMD lane holds one row or column (a
+   line) of the state matrix. The lines stay in the L1 cache, and every pass over them does two of
+   the rule's steps. */
 #include "backend/lower/lower_delta.h"
 #include "backends/cpu/level/level_fast.h"
 
@@ -7,13 +8,13 @@ enum { LANES = 32, CHAINS = 4, CACHE_LINE_FLOATS = 16 };
 
 struct lines {
     _Alignas(64) float at[GM_DELTA_DIM_MAX][LANES];
-    size_t n;     /* numbers in a line */
-    size_t count; /* lines in use; the other lanes compute on zeros */
+    size_t n;     /* the elements in each row or column of the state */
+    size_t count; /* the lanes in use; the others compute on zeros */
 };
 
-/* ---- passes ---- */
+/* ---- passes over the state ---- */
 
-/* What a pass does to each number before it goes into the dot product with y. */
+/* How a pass updates each element of the state before taking its dot product with y. */
 enum step { DECAY, ADD };
 
 static GM_INLINE void pass_at(enum step step, float *restrict at, float x,
@@ -80,7 +81,7 @@ static void subtract_decay(struct lines *restrict s, const float *x, const float
     }
 }
 
-/* ---- to and from tensors ---- */
+/* ---- loading and storing the state ---- */
 
 static void lines_init(struct lines *s, size_t n, size_t lines_left)
 {
@@ -109,7 +110,8 @@ static void columns_store(const struct lines *s, float *to, size_t stride)
         store(s, s->at[i], to + i * stride);
 }
 
-/* One head's tokens lie too far apart for the CPU to fetch them ahead by itself. */
+/* Prefetches `count` floats. A head's consecutive tokens lie too far apart for the hardware
+   prefetcher. */
 static void fetch(const float *x, size_t count)
 {
     for (size_t i = 0; i < count; i += CACHE_LINE_FLOATS)
@@ -121,7 +123,7 @@ static void fetch(const float *x, size_t count)
 struct job {
     const struct gm_cpu_call *call;
     struct gm_delta z;
-    size_t blocks; /* of lines, in a head */
+    size_t blocks; /* the blocks of LANES rows or columns in one head's state */
 };
 
 static void forward_chunk(const struct job *job, struct gm_delta_span span, size_t j,
@@ -174,7 +176,7 @@ static void backward_chunk(const struct job *job, struct gm_delta_span span, siz
     }
 }
 
-/* A block of columns of one head of one sequence. */
+/* Runs one work item: a block of the state's columns, for one head of one sequence. */
 static void columns_item(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
@@ -208,7 +210,7 @@ void GM_LEVEL(gm_cpu_delta_rule_run)(const struct gm_cpu_call *call)
                 &job);
 }
 
-/* Of a chunk's tokens, over the heads so far. */
+/* The gradients of q and k for one chunk's tokens, summed over the heads processed so far. */
 struct sums {
     float dq[GM_DELTA_CHUNK][LANES], dk[GM_DELTA_CHUNK][LANES];
 };
@@ -253,7 +255,8 @@ static void rows_head(const struct job *job, size_t chunk, size_t head, size_t i
     }
 }
 
-/* A block of rows of one key head in one chunk. */
+/* Runs one work item of the gradients of q and k: a block of the state's rows, for one key head in
+   one chunk of tokens. */
 static void rows_item(void *ctx, size_t item, size_t thread)
 {
     (void)thread;

@@ -1,4 +1,5 @@
-/* Matmuls with experts: the rows are sorted by expert, and each expert's are one matmul. */
+/* Mixture-of-experts matmuls. The rows are sorted by expert, and each expert's rows are multiplied
+   as an ordinary matmul. */
 #include <string.h>
 
 #include "backends/cpu/level/level_fast.h"
@@ -6,22 +7,23 @@
 
 enum { TILE_ROWS = 256, ALIGN_BYTES = 64, TILES_PER_THREAD = 2 };
 
-/* Some rows of one expert. */
+/* A range of rows that are all routed to one expert. */
 struct tile {
-    uint32_t expert, first, count; /* of the sorted rows */
+    uint32_t expert, first, count; /* `first` and `count` index job.sorted */
 };
 
 struct job {
     const struct gm_cpu_call *call;
     size_t m, n, terms, experts, tile_rows;
-    struct gm_pool *pool; /* of one matmul; NULL where threads take whole tiles */
+    /* The pool that runs each tile's matmul, or NULL if each thread takes whole tiles instead. */
+    struct gm_pool *pool;
     uint32_t *sorted, *ends;
     struct tile *tiles;
     unsigned char *areas; /* for each thread: rows of a, rows of y, the matmul's scratch memory */
     size_t lists_bytes, a_bytes, y_bytes, area_bytes;
 };
 
-/* One tile as an ordinary matmul. */
+/* Describes one tile as an ordinary matmul. */
 struct product {
     struct gm_node node;
     struct gm_tensor_desc a, w, y;
@@ -66,7 +68,8 @@ static struct job job_of(const struct gm_cpu_call *call)
                               (job.experts + job.m / TILE_ROWS) * sizeof(struct tile));
     job.a_bytes = aligned(job.tile_rows * job.terms * sizeof(float));
     job.y_bytes = aligned(job.tile_rows * job.n * sizeof(float));
-    for (size_t rows = 1; rows <= job.tile_rows; rows++) { /* fewer rows may need more */
+    /* Try every row count, since a smaller matmul may need more scratch memory. */
+    for (size_t rows = 1; rows <= job.tile_rows; rows++) {
         struct product p;
         matmul_init(&p, &job, rows);
         job.area_bytes = gm_size_max(job.area_bytes, GM_LEVEL(gm_cpu_matmul_scratch)(&p.call));
@@ -75,7 +78,8 @@ static struct job job_of(const struct gm_cpu_call *call)
     return job;
 }
 
-/* Returns the number of tiles. An expert's are of about equal size. */
+/* Sorts the rows by expert, and splits each expert's rows into tiles of about equal size. Returns
+   the number of tiles. */
 static size_t rows_sort(const struct job *job)
 {
     const uint32_t *index = job->call->in[2];

@@ -1,5 +1,6 @@
-/* pack_int4 and unpack_int4 by whole groups, in loops of constant length that become vector code.
-   Codes are moved as bytes, which lie in the order of their words on a little-endian CPU. */
+/* The operations pack_int4 and unpack_int4 on whole quantization groups, in fixed-length loops that
+   the compiler vectorizes. The 4-bit values are accessed as bytes, which on a little-endian CPU are
+   in the same order as in their words. */
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_stream.h"
 #include "kernels/num/int4.h"
@@ -9,10 +10,10 @@ enum { BLOCK = GM_INT4_GROUP / 2, BLOCK_WORDS = BLOCK / 8, ITEM_GROUPS = 256 };
 struct job {
     float *values;
     gm_u32 *words;
-    gm_u64 count; /* of values */
+    gm_u64 count; /* the number of floats in `values` */
 };
 
-/* Returns the block's scale. */
+/* Quantizes one block to 4-bit values, and returns its scale. */
 static gm_u32 block_pack(const float *restrict x, uint8_t *restrict bytes)
 {
     const gm_u32 scale = gm_int4_block_scale(x, BLOCK);
@@ -34,7 +35,7 @@ static void block_unpack(const uint8_t *restrict bytes, float scale, float *rest
     }
 }
 
-/* The end of the item's whole groups. */
+/* Returns the index after the last whole quantization group of a work item. */
 static gm_u64 item_end(const struct job *job, size_t item)
 {
     const gm_u64 end = ((gm_u64)item + 1) * ITEM_GROUPS, groups = job->count / GM_INT4_GROUP;

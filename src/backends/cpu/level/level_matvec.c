@@ -1,6 +1,7 @@
-/* The dot rule makes each row of weights one chain, so the lanes of a vector are rows. A tile of
-   the matrix is transposed into the first cache as words of 32 bits, each an f32 or two bf16, and
-   multiplied from there. Other types are first decoded to one of these two. */
+/* Matrix-vector products. The fixed summation order (kernels/num/dot.h) makes each row of weights
+   one sequential sum, so each SIMD lane handles a different row. A tile of the matrix is transposed
+   into the L1 cache as 32-bit words, each an f32 or two bf16, and multiplied from there. Other
+   types are first decoded to one of these two. */
 #include "backends/cpu/level/level_matvec.h"
 
 #include "backends/cpu/level/level_matvec_decode.h"
@@ -12,15 +13,16 @@ enum {
     WORDS = GM_TILE_WORDS,
     LINE_BYTES = 64,
     STREAMS = 4,
-    SECOND_LEVEL = 2,       /* of the caches, as prefetches name it */
-    ROW_BYTES_SHORT = 3072, /* two bands of longer rows would crowd the second cache */
-    LATER_NODES_MAX = 32,   /* how far to look for the next weights */
+    SECOND_LEVEL = 2, /* __builtin_prefetch's locality for the L2 cache */
+    /* With rows longer than this, two bands of ROWS rows would crowd the L2 cache. */
+    ROW_BYTES_SHORT = 3072,
+    LATER_NODES_MAX = 32, /* the nodes searched for the next matmul, to prefetch its weights */
     VECTORS_MAX = GM_MATVEC_VECTORS_MAX,
-    ITEM_WEIGHTS = 16384, /* less is not worth an item of the pool */
-    STRIP = 512,          /* columns */
+    ITEM_WEIGHTS = 16384, /* fewer weights are not worth a work item of the thread pool */
+    STRIP = 512,          /* the most columns in a work item, for weights stored (in, out) */
 };
 
-/* Up to ROWS rows from `first` on. */
+/* A band is up to ROWS consecutive rows of a matrix, starting at row `first`. */
 struct band {
     struct gm_matrix matrix;
     size_t first;
@@ -30,7 +32,7 @@ struct tile {
     _Alignas(LINE_BYTES) uint32_t words[WORDS][ROWS];
 };
 
-/* Rows on their way into a tile. */
+/* A staging buffer for decoded rows, before they are transposed into a tile. */
 union rows {
     _Alignas(LINE_BYTES) float singles[ROWS][WORDS];
     uint16_t halves[ROWS][2 * WORDS];
@@ -75,13 +77,14 @@ static GM_INLINE void row_decode(enum gm_dtype dtype, const uint8_t *from, size_
     }
 }
 
-/* The CPU does not foresee so many short streams. While a tile is filled and multiplied, as
-   many bytes of the next block are therefore fetched, in 2 * WORDS even steps. A block is a band of
-   short rows, or one segment of a band of long ones. Memory is fastest when a few distant places
-   take turns. The addresses may lie beyond a matrix. */
+/* Where to prefetch. The hardware prefetcher cannot follow so many short streams, so while a tile
+   is filled and multiplied, as many bytes of the next block are prefetched, in 2 * WORDS even
+   steps. A block is a band of short rows, or one segment of K in a band of long rows. Memory is
+   fastest when the steps alternate among a few distant addresses (streams). The addresses may lie
+   beyond a matrix. */
 struct ahead {
     uintptr_t at;
-    size_t gap_bytes; /* between streams */
+    size_t gap_bytes; /* the distance between two prefetch streams */
 };
 
 static GM_INLINE void ahead_fetch(enum gm_dtype dtype, struct ahead ahead, size_t step)
@@ -97,7 +100,8 @@ static GM_INLINE size_t block_cols(const struct gm_matrix *matrix)
     return matrix->row_bytes <= ROW_BYTES_SHORT ? matrix->cols : GM_DOT_SEGMENT;
 }
 
-/* For the tile at column `k`. Where there is nothing to fetch, the tile itself will do. */
+/* Returns what to prefetch while the tile at column `k` is processed. If nothing is left to
+   prefetch, it points at the tile itself, which is harmless. */
 static GM_INLINE struct ahead ahead_of(enum gm_dtype dtype, const struct band *band,
                                        const struct band *next, size_t k, const struct tile *tile)
 {
@@ -146,7 +150,8 @@ static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t
 
 /* ---- multiplying ---- */
 
-/* Continues the chains of one or two vectors, `stride` apart, by `cols` terms. */
+/* Multiplies `cols` columns of a tile by one or two vectors that are `stride` apart, and adds the
+   products to the accumulators `chains`. */
 static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile, size_t cols,
                                     const float *x, size_t stride, size_t count, struct ahead ahead,
                                     float (*chains)[ROWS])
@@ -210,8 +215,9 @@ static GM_INLINE void tile_multiply_wide(enum gm_dtype dtype, const struct tile 
 }
 #endif
 
-/* Few vectors are bound by memory bandwidth, where AVX-512 gains nothing. A batch is bound by
- * arithmetic, and gains by its wider registers and by unpacking each weight less often. */
+/* With few vectors the product is bound by memory bandwidth, and AVX-512 gains nothing. A batch is
+   bound by arithmetic, and gains from the wider registers and from unpacking each weight less
+   often. */
 static GM_INLINE void tile_multiply_all(enum gm_dtype dtype, const struct tile *tile, size_t cols,
                                         const float *x, size_t stride, size_t count,
                                         struct ahead ahead, float (*chains)[ROWS])
@@ -231,8 +237,8 @@ static GM_INLINE void tile_multiply_all(enum gm_dtype dtype, const struct tile *
         tile_multiply(dtype, tile, cols, x + v * stride, stride, 1, ahead, chains + v);
 }
 
-/* A band by `count` vectors. `next` is the one that this thread will probably read after it, or
-   NULL. */
+/* Multiplies a band of rows by `count` vectors. `next` is the band that this thread will probably
+   read afterwards, for prefetching, or NULL. */
 static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *band,
                                        const struct band *next, const float *x, size_t count,
                                        float (*totals)[ROWS])
@@ -279,7 +285,8 @@ void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, si
 {
     for (size_t first = 0; first < matrix->rows; first += ROWS) {
         float totals[VECTORS_MAX][ROWS];
-        /* The rows of a KV cache lie apart, which ahead_of does not expect. */
+        /* Prefetch the next band here, because the rows of a KV cache are not contiguous, as the
+           usual prefetching assumes. */
         for (size_t row = first + ROWS; row < gm_size_min(matrix->rows, first + 2 * ROWS); row++)
             for (size_t at = 0; at < bytes_of(matrix->dtype, matrix->cols); at += LINE_BYTES)
                 __builtin_prefetch(matrix->data + row * matrix->row_bytes + at);
@@ -290,19 +297,21 @@ void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, si
     }
 }
 
-/* ---- the operation ---- */
+/* ---- the matmul operation ---- */
 
 struct job {
     const struct gm_pool *pool;
     struct gm_matrix matrix;
-    struct gm_matrix later; /* the weights that are read next; no rows if there are none */
+    /* The next matmul's weights, for prefetching. It has no rows if there is none. */
+    struct gm_matrix later;
     const float *x, *bias, *addend;
     float *y;
     size_t vector_count;
-    size_t item_size; /* elements of each result */
+    size_t item_size; /* the elements of each result vector that one work item computes */
 };
 
-/* Elements from `first` on of the result that begins at `start`. */
+/* Adds the bias and addend to `count` sums, and stores them from element `first` on in the result
+   vector that begins at y[start]. */
 static void results_store(const struct job *job, float *totals, size_t start, size_t first,
                           size_t count)
 {
@@ -322,7 +331,7 @@ static size_t item_rows(const struct gm_matrix *matrix, size_t vector_count)
     return ROWS * gm_size_divide_up(ITEM_WEIGHTS / ROWS, vector_count * matrix->cols);
 }
 
-/* The first row of a thread's share. */
+/* Returns the first matrix row of the work items that the pool assigns to a thread. */
 static size_t share_row(const struct job *job, const struct gm_matrix *matrix, size_t thread_index)
 {
     const size_t rows = item_rows(matrix, job->vector_count);
@@ -330,8 +339,8 @@ static size_t share_row(const struct job *job, const struct gm_matrix *matrix, s
            gm_pool_share_first(job->pool, gm_size_divide_up(matrix->rows, rows), thread_index);
 }
 
-/* A small model has few bands to a matrix, so memory must not rest between two matrices: the last
-   band of a thread's share fetches the first of its next share. */
+/* Runs a work item of rows. In a small model each matrix has few bands, so to keep memory busy
+   between matrices, a thread's last band prefetches the thread's first band of the next matrix. */
 static void rows_item(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
@@ -351,7 +360,8 @@ static void rows_item(void *ctx, size_t item_index, size_t thread_index)
     }
 }
 
-/* One vector by a matrix of 16 bits that is stored (in, out): the lanes lie side by side. */
+/* Runs a work item of one vector times a 16-bit matrix that is stored as (in, out). Adjacent
+   outputs are adjacent in memory, so nothing needs transposing. */
 static void columns_item(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
@@ -388,7 +398,8 @@ static struct gm_matrix matrix_of(const struct gm_tensor_desc *desc, const void 
                               bytes_of(desc->dtype, cols)};
 }
 
-/* Weights of another type are an adapter's, which are small. */
+/* Finds the next matmul's weights, for prefetching. Weights of another type than the current ones
+   are skipped, since they belong to a LoRA adapter and are small. */
 static struct gm_matrix later_of(const struct gm_cpu_call *call)
 {
     for (uint32_t i = 1; i <= call->later_count && i <= LATER_NODES_MAX; i++) {

@@ -1,7 +1,7 @@
-/* Attention behind a KV cache. A head's scores are a product of the keys with a vector, and its
-   output one of a vector with the values. An item is one query in several heads that share their
-   keys, which are then read and transposed once. In a prefill it has several tokens for that
-   reason. */
+/* Attention over a KV cache. A head's scores are the product of the keys with a vector, and its
+   output is the product of a vector with the values. A work item is one query in several heads that
+   share their keys, so that the keys are read and transposed only once. In a prefill, a work item
+   covers several tokens for the same reason. */
 #include <string.h>
 
 #include "backend/tc_tile.h"
@@ -13,22 +13,23 @@
 #include "kernels/num/span.h"
 
 enum { Q, K, V, PAST_K, PAST_V, POSITIONS, FIRST };
-enum { CACHE = 1, SPANS };      /* of attention_cached */
-enum { CHUNK = 64, LINE = 16 }; /* floats: that are summed in registers, and in a line of cache */
+enum { CACHE = 1, SPANS }; /* the operands of attention_cached that follow Q */
+/* CHUNK floats are summed in registers at a time, and LINE floats fill a cache line. */
+enum { CHUNK = 64, LINE = 16 };
 enum { PREFILL_ROWS = 128, PREFILL_VECTORS = 32 };
 
 struct job {
     const struct gm_cpu_call *call;
     size_t t_count, heads, kv_heads, head_dim;
     size_t item_heads, item_tokens;
-    size_t width; /* scores of one head, at most */
+    size_t width; /* the most keys that one query can score */
     size_t step;  /* elements from one key or value to the next */
 };
 
-/* One head's keys or values, in two runs of rows. */
+/* One head's keys or values, stored as two runs of rows: `cached`, and then `new`. */
 struct sequence {
     const float *cached, *new;
-    size_t past; /* rows of the first */
+    size_t past; /* the number of rows in `cached` */
 };
 
 static GM_INLINE const float *row_at(const struct job *job, struct sequence rows, size_t j)
@@ -36,7 +37,8 @@ static GM_INLINE const float *row_at(const struct job *job, struct sequence rows
     return j < rows.past ? rows.cached + j * job->step : rows.new + (j - rows.past) * job->step;
 }
 
-/* A thread's scratch memory has its scores, and in a prefill then its queries. */
+/* Returns the size of one thread's scratch memory, which holds its attention scores and, in a
+   prefill, a copy of its queries. */
 static size_t scratch_floats(const struct job *job)
 {
     return job->item_tokens * job->item_heads *
@@ -48,7 +50,8 @@ static float *scores_of(const struct job *job, size_t thread_index)
     return (float *)(void *)job->call->scratch + thread_index * scratch_floats(job);
 }
 
-/* Of keys [from, end), which lie in one run. */
+/* Computes the scores of `count` queries for keys [from, end), which must be all cached or all
+   new. */
 static void scores_make(const struct job *job, const float *q, size_t count, struct sequence keys,
                         size_t from, size_t end, float *scores)
 {
@@ -59,19 +62,21 @@ static void scores_make(const struct job *job, const float *q, size_t count, str
     GM_LEVEL(gm_matvec_rows)(&matrix, q, count, scores + from, job->width);
 }
 
-/* Turns scores into weights, and returns their sum. */
+/* Turns scores into unnormalized softmax weights in place, and returns their sum. */
 static float weights_make(float *scores, size_t from, size_t end, float scale)
 {
     for (size_t j = from; j < end; j++)
         scores[j] *= scale;
     const float best = gm_row_max(scores + from, end - from);
-    memset(scores, 0, from * sizeof *scores); /* hidden keys keep their places in the sum */
+    /* Masked keys stay in the sum as zeros, so that the order of summation does not change. */
+    memset(scores, 0, from * sizeof *scores);
     for (size_t j = from; j < end; j++)
         scores[j] = gm_f32_exp(scores[j] - best);
     return gm_sum_f32(scores, end);
 }
 
-/* `count` dimensions of the output, from `first` on. */
+/* Computes `count` dimensions of the output, from `first` on, as the weighted mean of the
+   values. */
 static GM_INLINE void values_mix(const struct job *job, struct sequence values,
                                  const float *weights, size_t from, size_t end, size_t first,
                                  size_t count, float sum, float *o)
@@ -107,7 +112,8 @@ static void head_finish(const struct job *job, struct sequence values, float *sc
         values_mix(job, values, scores, from, end, first, job->head_dim - first, sum, o);
 }
 
-/* The item's heads begin at element `at` of the queries and of the output. */
+/* Computes one query's attention for a work item's heads, which begin at element `at` of the
+   queries and of the output. */
 static void heads_attend(const struct job *job, size_t at, struct sequence keys,
                          struct sequence values, size_t from, size_t end, size_t thread_index)
 {
@@ -148,16 +154,19 @@ static void next_item(void *ctx, size_t item_index, size_t thread_index)
                  values, from, end, thread_index);
 }
 
-/* ---- under a tensor profile, whose cache holds bf16 ---- */
+/* ---- emulating tensor cores, where the KV cache holds bf16 ---- */
 
-/* One head's keys or values, as the right operand of the item's heads. */
+/* One head's keys or values in the KV cache, as the right operand of a matmul. */
 struct operand {
     const uint16_t *cache;
     const struct gm_span *span;
-    bool keys; /* dimensions are its terms and keys its columns; for values it is the reverse */
+    /* For keys, the matmul sums over dimensions and has a column per key. For values, it is the
+       reverse. */
+    bool keys;
 };
 
-/* CHUNK terms by GM_TC_COLUMNS columns, with zeros for what is hidden or beyond the head. */
+/* Reads CHUNK rows by GM_TC_COLUMNS columns of the right operand from the KV cache, with zeros for
+   masked keys and for dimensions beyond the head. */
 static void panel_read(const struct job *job, const struct operand *b, size_t term, size_t column,
                        float panel[CHUNK][GM_TC_COLUMNS])
 {
@@ -174,8 +183,8 @@ static void panel_read(const struct job *job, const struct operand *b, size_t te
     }
 }
 
-/* Queries times keys, or weights times values: GM_TC_COLUMNS columns for each of the item's heads.
- */
+/* Multiplies queries by keys, or softmax weights by values. It computes GM_TC_COLUMNS result
+   columns for each of the work item's heads. */
 static void columns_multiply(const struct job *job, const float *a, const struct operand *b,
                              size_t column, float totals[GM_TC_ROWS][GM_TC_COLUMNS])
 {
@@ -235,9 +244,9 @@ static void heads_attend_tc(const struct job *job, size_t plane, const struct gm
     }
 }
 
-/* ---- the operation ---- */
+/* ---- splitting the operation into work items ---- */
 
-/* A plane is token * heads + head. */
+/* Returns where a token's visible keys are in the KV cache. `plane` is token * heads + head. */
 static struct gm_span span_of(const struct job *job, size_t plane)
 {
     return gm_span_of(job->call->in[SPANS], plane / job->heads,
@@ -266,7 +275,7 @@ static void token_attend(const struct job *job, size_t plane, size_t thread_inde
                      cached_rows(job, plane, true), span.first, span.end, thread_index);
 }
 
-/* Whether the item's tokens follow each other in one prompt. */
+/* Whether the work item's tokens are consecutive tokens of one prompt. */
 static bool is_one_prompt(const struct job *job, size_t plane)
 {
     const struct gm_span first = span_of(job, plane);
@@ -279,7 +288,8 @@ static bool is_one_prompt(const struct job *job, size_t plane)
     return one;
 }
 
-/* Each token gets scores for the keys of all, and then uses its own. */
+/* Computes attention for several consecutive tokens of a prompt. All tokens are scored against the
+   keys of the last one in a single product, and each then uses only the keys that it may see. */
 static void prompt_attend(const struct job *job, size_t plane, size_t thread_index)
 {
     const size_t count = job->item_tokens * job->item_heads,
@@ -314,7 +324,8 @@ static void cached_item(void *ctx, size_t item_index, size_t thread_index)
         token_attend(job, plane + t * job->heads, thread_index);
 }
 
-/* As many as leave every thread an item. */
+/* Returns how many heads a work item covers: as many as share their keys, but few enough that every
+   thread gets an item. */
 static size_t item_heads(const struct gm_cpu_call *call)
 {
     const size_t heads = (size_t)call->node->attrs[0], group = heads / (size_t)call->node->attrs[1];

@@ -1,5 +1,5 @@
-/* The steps of level_matvec.c that rearrange and decode weights. Each has a portable form, and one
-   for the instructions of AVX2 that compilers do not find by themselves. */
+/* The steps of level_matvec.c that transpose and decode weights. Each has a portable version, and
+   an AVX2 version with instructions that compilers do not choose by themselves. */
 #ifndef GM_CPU_LEVEL_MATVEC_DECODE_H
 #define GM_CPU_LEVEL_MATVEC_DECODE_H
 
@@ -9,11 +9,12 @@
 #include "kernels/num/quant.h"
 
 enum {
-    GM_TILE_ROWS = 32,  /* as many chains as hide the latency of a multiply-add */
-    GM_TILE_WORDS = 32, /* of 32 bits, from each row */
+    GM_TILE_ROWS = 32,  /* enough independent accumulators to hide the latency of a multiply-add */
+    GM_TILE_WORDS = 32, /* the 32-bit words that a tile takes from each row */
 };
 
-/* gm_tc_operand in the upper half, for a product whose scale is canonical. */
+/* Rounds a dequantized weight to bf16, as gm_tc_operand does, and returns it in the upper 16 bits.
+   NaN needs no special case, provided that the weight's scale was made canonical. */
 static GM_INLINE uint32_t gm_bf16_rounded(float product)
 {
     const uint32_t bits = gm_f32_bits(product);
@@ -39,7 +40,7 @@ static GM_INLINE gm_lanes gm_lanes_fma(float a, gm_lanes b, gm_lanes c)
     return _mm256_fmadd_ps(_mm256_set1_ps(a), b, c);
 }
 
-/* Four words of GM_TURN_ROWS rows become four rows of a tile. */
+/* Transposes four words from each of GM_TURN_ROWS matrix rows into four rows of a tile. */
 static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
 {
     __m256i r[4];
@@ -56,14 +57,14 @@ static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint3
         _mm256_storeu_si256((void *)(to + i * GM_TILE_ROWS), r[i]);
 }
 
-/* GM_TILE_WORDS weights. Every CPU with AVX2 has F16C. */
+/* Converts GM_TILE_WORDS weights from f16 to f32. Every CPU with AVX2 also has F16C. */
 static GM_INLINE void gm_f16_widen(const uint8_t *from, float *to)
 {
     for (size_t i = 0; i < GM_TILE_WORDS; i += 8)
         _mm256_storeu_ps(to + i, _mm256_cvtph_ps(_mm_loadu_si128((const void *)(from + 2 * i))));
 }
 
-/* gm_bf16_rounded of eight products. */
+/* Multiplies eight values by `scale`, and rounds each to bf16 in the upper half of its word. */
 static GM_INLINE __m256i gm_bf16_products(__m256 values, float scale)
 {
     const __m256i bits = _mm256_castps_si256(_mm256_mul_ps(values, _mm256_set1_ps(scale)));
@@ -71,7 +72,8 @@ static GM_INLINE __m256i gm_bf16_products(__m256 values, float scale)
     return _mm256_add_epi32(_mm256_add_epi32(bits, _mm256_set1_epi32(0x7fff)), odd);
 }
 
-/* One block as bf16. Its 16 values make a table of low bytes and one of high bytes. */
+/* Dequantizes one NF4 block to bf16. The block's 16 possible values are split into a table of low
+   bytes and a table of high bytes, which byte shuffles then look up. */
 static GM_INLINE void gm_nf4_halves(const uint8_t *block, uint16_t *to)
 {
     const float scale = gm_nf4_scale(block), *table = (const float *)(const void *)gm_nf4_table;
@@ -82,7 +84,8 @@ static GM_INLINE void gm_nf4_halves(const uint8_t *block, uint16_t *to)
         _mm256_unpacklo_epi32(_mm256_shuffle_epi8(first, pick), _mm256_shuffle_epi8(second, pick));
     const __m256i lows = _mm256_permute4x64_epi64(bytes, 0x88);
     const __m256i highs = _mm256_permute4x64_epi64(bytes, 0xdd);
-    /* Unpacking works within halves of a register, so the codes are dealt to them in turns. */
+    /* AVX2 unpacks within each 128-bit half, so the 4-bit indices are first distributed alternately
+       to the two halves. */
     const __m256i pairs = _mm256_permutevar8x32_epi32(_mm256_loadu_si256((const void *)(block + 4)),
                                                       _mm256_setr_epi32(0, 2, 4, 6, 1, 3, 5, 7));
     const __m256i even = _mm256_and_si256(_mm256_srli_epi16(pairs, 4), _mm256_set1_epi8(15));

@@ -1,5 +1,6 @@
-/* Loops over elements whose arithmetic is one long chain, such as exp. One vector at a time leaves
-   the CPU waiting for each result; several side by side are a quarter faster. */
+/* Helpers for elementwise loops whose arithmetic is one long dependency chain, such as exp. With
+   one vector at a time the CPU waits for each result, and interleaving several vectors is a quarter
+   faster. */
 #ifndef GM_CPU_LEVEL_SPAN_H
 #define GM_CPU_LEVEL_SPAN_H
 
@@ -8,10 +9,12 @@
 
 #include "backend/cpu_level.h"
 
-enum { GM_SPAN = 64 }; /* CPUs drop prefetches that come in longer bursts */
+/* The elements processed and prefetched at a time. CPUs drop prefetches that come in longer
+   bursts. */
+enum { GM_SPAN = 64 };
 
-/* `i` counts to GM_SPAN; no turn depends on another. GCC interleaves the vectors of a loop only if
-   it is written out, which takes long to compile under a sanitizer. */
+/* Loops `i` from 0 to GM_SPAN, where no iteration may depend on another. GCC interleaves a loop's
+   vectors only if it is unrolled, which takes too long to compile under a sanitizer. */
 /* clang-format off */
 #if defined(__AVX2__) && !defined(__clang__) && !defined(__SANITIZE_ADDRESS__) &&                  \
     !defined(__SANITIZE_THREAD__)
@@ -23,8 +26,8 @@ enum { GM_SPAN = 64 }; /* CPUs drop prefetches that come in longer bursts */
 #endif
 /* clang-format on */
 
-/* Asks memory for a span that will be wanted later, and may not exist. It costs nothing while the
-   CPU computes. */
+/* Prefetches GM_SPAN floats that lie `distance` elements after x, and may be past the array's end.
+   The prefetch costs nothing while the CPU is busy computing. */
 static inline void gm_span_ahead(const float *x, size_t distance)
 {
     enum { LINE = 16, SECOND_LEVEL = 2 };

@@ -1,5 +1,5 @@
-/* The multiplication as tensor cores add: micro-kernels for the engine of gemm.c, which cuts
-   matmuls up as ever. Segments begin and end where the dot rule's do. */
+/* GEMM micro-kernels that emulate the summation of tensor cores. gemm.c splits matmuls for them
+   just as for its other kernels, with the segments of K that kernels/num/dot.h prescribes. */
 #include <stdatomic.h>
 
 #include "backend/cpu_level.h"
@@ -9,7 +9,8 @@
 
 enum { ROWS = GM_GEMM_ROWS_MAX, PANELS = 2 };
 
-/* Adds a row's segment to its totals; whether all of these are finite. */
+/* Adds one row's sums for a segment of K to its totals in C. Returns whether all totals are
+   finite. */
 static gm_u32 row_finish(const struct gm_gemm_tile *tile, const float *bias, size_t at,
                          const float *chain)
 {

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "kernels/num/int8.h"
 
-/* Places among the arguments of kernels. */
+/* The positions of the arguments of the kernels that pack or quantize a matmul's operand. */
 enum {
     OPERAND_X,
     OPERAND_Y,
@@ -17,12 +17,13 @@ enum {
     OPERAND_COUNT
 };
 
-/* Kernels that can do more with their result, which is argument `y`. The next one takes its copy,
-   and the one before it an addend if the kernel `adds`. */
+/* The kernels that can take on extra work for their result, which is argument `y`. Argument y + 1
+   receives a bf16 or int8 copy of the result. If the kernel `adds`, argument y - 1 is a tensor to
+   add to it. */
 static const struct producer {
     enum gm_kernel kernel;
     uint32_t y;
-    bool adds, pads; /* the rows of a copy */
+    bool adds, pads; /* `pads`: the kernel can pad the rows of the copy that it writes */
 } PRODUCERS[] = {
     {GM_KERNEL_tensor_matmul_128, MATMUL_Y, true, false},
     {GM_KERNEL_tensor_matmul_64, MATMUL_Y, true, false},
@@ -40,8 +41,8 @@ static const struct producer {
     {GM_KERNEL_tensor_norm_grad_codes, 6, true, true},
 };
 
-/* The kernels of tensor_norm.cu in place of those that all GPUs have: which of the old
-   arguments each new one is, or none. */
+/* Maps the portable norm kernels to those of tensor_norm.cu. For each new argument, `args` gives
+   the index of the old one, or NONE. */
 enum { NORM_ARGS = 10, NONE = -1 };
 static const struct {
     enum gm_kernel old, kernel;
@@ -57,14 +58,15 @@ static const struct {
      {0, 1, NONE, 2, 3, NONE, 4, NONE, 5, 6}},
 };
 
-/* A tap (backend/tap.h) may read it after the last step of the operation that writes it. */
+/* Whether a tap (backend/tap.h) may read the value, which it does after the last step of the
+   operation that writes it. */
 static bool is_tapped(const struct work *w, gm_value value)
 {
     return w->tapped && w->list.plan->trace != GM_TRACE_NONE &&
            w->list.plan->values[value].origin != GM_VALUE_NONE;
 }
 
-/* ---- what there is ---- */
+/* ---- analysing the original steps ---- */
 
 static void norm_replace(struct work *w, uint32_t s)
 {
@@ -78,7 +80,8 @@ static void norm_replace(struct work *w, uint32_t s)
     }
 }
 
-/* Beside matmuls of int8/1, those in f32 that are wide and have few terms run as tensor_thin.cu. */
+/* In an int8/1 program, switches an f32 matmul with a wide result and a short K to the kernel of
+   tensor_thin.cu. */
 static void thin_replace(struct work *w, uint32_t s)
 {
     enum { A, B, BIAS, Y, M, N, K, SIDE = 128, HAS_BIAS = 1, TURNED_RIGHT = 8 };
@@ -125,7 +128,7 @@ static void survey(struct work *w)
     }
 }
 
-/* The matmuls of a convolution see their result in another shape. */
+/* Convolutions are excluded, because their matmuls see the result in a different shape. */
 const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
 {
     const struct value *v = &w->values[value];
@@ -146,8 +149,8 @@ static bool is_product(const struct producer *p)
     return p != NULL && p->y == MATMUL_Y;
 }
 
-/* How many steps write the value if all of them have chains, as those of a join may; else 0. They
-   end with its `writer`. */
+/* If only elementwise steps write the value, returns how many (a concatenation has several), and
+   otherwise 0. They are consecutive, and the last is the value's `writer`. */
 static uint32_t chains_of(const struct work *w, uint64_t value)
 {
     const struct value *v = &w->values[value];
@@ -159,9 +162,10 @@ static uint32_t chains_of(const struct work *w, uint64_t value)
     return v->writes;
 }
 
-/* ---- additions ---- */
+/* ---- fusing additions into the kernel before them ---- */
 
-/* Whether the step that writes `term` now writes y = term + addend instead. */
+/* Tries to make the step that writes `term` write y = term + addend instead. Returns whether it
+   did. */
 static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_value y)
 {
     const struct value *t = &w->values[term], *a = &w->values[addend];
@@ -176,7 +180,8 @@ static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_val
     return true;
 }
 
-/* A tap learns of an operation from its last step, so one must be left: that of its root. */
+/* Fuses additions into the kernels that compute their operands. A tap is notified after an
+   operation's last step, so a tapped addition is removed only if its hashing step remains. */
 static void additions_move(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
@@ -190,9 +195,10 @@ static void additions_move(struct work *w)
     }
 }
 
-/* ---- sums of columns ---- */
+/* ---- fusing column sums ---- */
 
-/* The step after that of the segments adds them up, and takes them as its first argument. */
+/* Lets elementwise kernels compute the column sums of their result, for each segment of rows. The
+   step after the removed one adds up these partial sums, which are its first argument. */
 static void sums_move(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
@@ -210,15 +216,16 @@ static void sums_move(struct work *w)
     }
 }
 
-/* ---- copies in bf16, or in codes ---- */
+/* ---- sharing bf16 and int8 copies of matmul operands ---- */
 
-/* Whether the step lays a whole value of the arena down as it lies. */
+/* Whether step s converts a whole arena value to a matmul operand, without transposing it. */
 static bool is_plain_copy(const struct work *w, uint32_t s)
 {
     const struct gm_step *step = &w->list.steps[s];
     const struct gm_step_arg *args = args_of(w, s);
     const enum gm_op op = w->program->nodes[step->node].op;
-    if (step->kernel == GM_KERNEL_int8_codes_tile) /* weights are inputs of the program */
+    /* Weights are excluded, since they are program inputs and so not in the arena. */
+    if (step->kernel == GM_KERNEL_int8_codes_tile)
         return in_arena(w, args[OPERAND_X].number);
     if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_STEP_VALUE ||
         (op != GM_OP_MATMUL && op != GM_OP_ATTENTION && op != GM_OP_ATTENTION_GRAD))
@@ -228,8 +235,8 @@ static bool is_plain_copy(const struct work *w, uint32_t s)
            args[OPERAND_RUN].number == cols && args[OPERAND_COUNT].number == cols;
 }
 
-/* The steps of an operation read `copy` for what step s wrote, and their scratch memory closes up.
- */
+/* Makes an operation's steps [first, end) use the value `copy` instead of the scratch memory that
+   step s wrote, and closes the gap in their scratch memory. */
 static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, uint64_t copy)
 {
     const uint64_t at = args_of(w, s)[OPERAND_Y].number, align = GM_PLAN_ALIGN_BYTES;
@@ -247,8 +254,8 @@ static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, u
     }
 }
 
-/* Whether the step that writes x writes its codes too from now on. That takes whole rows, or whole
-   blocks of them, in one warp. */
+/* Tries to make the step that writes x also write its int8 copy, and returns whether it did. That
+   requires one warp to hold whole rows, or whole quantization blocks of them. */
 static bool codes_move(struct work *w, uint64_t x)
 {
     const uint32_t writer = w->values[x].writer;
@@ -262,7 +269,7 @@ static bool codes_move(struct work *w, uint64_t x)
     return true;
 }
 
-/* Whether those who write x write its copy too from now on. */
+/* Tries to make the steps that write x also write its bf16 copy. Returns whether they do. */
 static bool copy_move(struct work *w, uint64_t x)
 {
     const uint32_t writer = w->values[x].writer, count = chains_of(w, x);
@@ -292,7 +299,9 @@ static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
     v->copy_node = node;
 }
 
-/* A matmul in slices (backend/lower/lower_slices.h) uses its scratch memory several times over. */
+/* Lets operations share the copies of their operands. A sliced matmul
+   (backend/lower/lower_slices.h) is skipped, because it reuses its scratch memory for each
+   slice. */
 static void copies_share(struct work *w)
 {
     const struct gm_step *steps = w->list.steps;
@@ -308,9 +317,10 @@ static void copies_share(struct work *w)
     }
 }
 
-/* ---- the new list ---- */
+/* ---- building the fused list of steps ---- */
 
-/* Of a value that is only read as a copy. A matmul keeps the totals of its segments in f32. */
+/* Stops writing the f32 form of a value whose readers all use its copy. A matmul with several
+   segments of K must still write it, since it keeps its running totals there. */
 static void result_drop(struct work *w, gm_value value)
 {
     const struct value *v = &w->values[value];
@@ -348,7 +358,8 @@ static void rewrite(struct work *w)
         result_drop(w, v);
 }
 
-/* Where the result takes no more memory it becomes `steps`, and `w` is left with the old arrays. */
+/* Fuses a copy of the steps. If the result fits the memory allowed, it replaces `steps`, and `w` is
+   left with the old arrays. */
 static enum gm_status work_try(struct work *w, struct gm_steps *steps, struct gm_cuda_fused *out)
 {
     if (w->list.steps == NULL || w->list.args == NULL || w->steps == NULL || w->values == NULL)
@@ -389,7 +400,8 @@ static enum gm_status fuse(struct gm_steps *steps, bool tapped, bool far, struct
     return status;
 }
 
-/* Each further attempt needs less memory. The steps for a tap serve any run. */
+/* Tries up to four fusions, each needing less memory than the one before. The last two fuse as for
+   a tapped run, which is valid for any run. */
 enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
                             struct gm_error *err)
 {

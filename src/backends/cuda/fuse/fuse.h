@@ -1,51 +1,55 @@
-/* Fewer passes over memory for programs on tensor cores, with the same bits. The list of launches
-   is rewritten:
+/* Kernel fusion for programs on tensor cores, which saves passes over memory and keeps the same
+   bits. It rewrites the list of launches as follows:
 
-   - a matmul, or the gradient of a norm, that is only there to be added to something adds it
-     itself;
-   - a value gets one copy in bf16 for all who read it so, from the kernel that computes it if that
-     is a matmul, a norm or its gradient, attention, or works on single elements;
-   - under int8/1 that copy is the value's codes, which norms, their gradients and kernels on single
-     elements write;
-   - kernels on single elements run as one where they follow each other, and add up the columns of
-     their result for the gradient of a bias;
-   - a large matmul hashes the chunks of its result for the trace, before it adds anything, and so
-     does a kernel on single elements;
-   - the trees of all roots are finished together, at the end of the run;
-   - what nobody reads in f32 any more is not written.
+   - A matmul, or a norm's gradient, whose result is only added to something does the addition
+     itself.
+   - A value gets one bf16 copy for all kernels that read it as bf16. The kernel that computes the
+     value writes the copy, if it is a matmul, a norm or its gradient, attention, or elementwise.
+   - Under the profile int8/1, that copy is the quantized value. Norms, their gradients and
+     elementwise kernels can write it.
+   - Consecutive elementwise kernels run as one, which can also sum the columns of its result for a
+     bias's gradient.
+   - A large matmul hashes the chunks of its result for the trace, before it adds anything, and so
+     does an elementwise kernel.
+   - All Merkle trees are finished together, at the end of the run.
+   - An f32 value that nobody reads any more is not written.
 
-   A tap (backend/tap.h) reads committed values as they are computed. Steps for a run with one write
-   all of them, and finish each root at once.
+   A tap (backend/tap.h) reads committed values as they are computed, so a tapped run writes all of
+   them, and finishes each Merkle root at once.
 
-   So lifetimes are not the plan's, and the arena is laid out anew. */
+   Fusion changes the lifetimes of values, so the arena is laid out anew. */
 #ifndef GM_CUDA_FUSE_H
 #define GM_CUDA_FUSE_H
 
 #include "backend/steps.h"
 
-/* Among the arguments of fused steps, form * value_count + v is that form of value v. */
+/* A value may exist in several forms. In the arguments of fused steps, a form of value v has the
+   number form * value_count + v. */
 enum gm_cuda_form {
     GM_CUDA_FORM_ITSELF,
-    GM_CUDA_FORM_COPY, /* in bf16, or under int8/1 in codes */
-    GM_CUDA_FORM_SUMS, /* down the columns, of each segment of rows */
+    GM_CUDA_FORM_COPY, /* a copy in bf16, or a quantized one under the profile int8/1 */
+    GM_CUDA_FORM_SUMS, /* the column sums of each segment of rows */
     GM_CUDA_FORM_COUNT
 };
 
 struct gm_cuda_fused {
-    uint64_t *offsets; /* in the arena, of values in each form; NULL: the steps are as they were */
+    /* The arena offset of each form of each value, or NULL if nothing was fused. */
+    uint64_t *offsets;
     uint64_t arena_bytes;
-    /* Behind the plan's roots lie those that are finished at the end, and then their nodes. */
+    /* The extra bytes after the plan's Merkle roots, for the roots that are finished at the end of
+       the run and for their tree nodes. */
     uint64_t late_bytes;
     uint32_t late_count;
-    uint32_t *late_roots; /* which of the plan's each one is */
+    uint32_t *late_roots; /* for each such late root, its index among the plan's roots */
 };
 
-/* What arena and scratch memory together may grow by, beside the plan's spare bytes; else less is
- * fused, or nothing. */
+/* Fusion may grow the arena and scratch memory together by this much, on top of the plan's spare
+   bytes. If it needs more, fewer kernels are fused, or none. */
 enum { GM_CUDA_FUSE_SLACK_BYTES = 1 << 20 };
 
-/* Leaves alone steps without tensor cores, and those whose transfers or kept values rely on the
-   plan's places. Free with gm_cuda_fused_fini, after failure too. */
+/* Fuses the launches in `steps`. It changes nothing if they use no tensor cores, or if host
+   transfers or kept values depend on the plan's addresses. Call gm_cuda_fused_fini afterwards, even
+   after a failure. */
 enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
                             struct gm_error *err) GM_MUST_USE;
 void gm_cuda_fused_fini(struct gm_cuda_fused *fused);
@@ -64,7 +68,7 @@ static inline bool gm_cuda_fused_holds(const struct gm_cuda_fused *fused,
 
 /* ---- fuse_place.c ---- */
 
-/* Of a value in any form. */
+/* Returns the size of a value, which may be in any form of enum gm_cuda_form. */
 uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value);
 uint64_t gm_cuda_fused_aligned(uint64_t size_bytes);
 

@@ -1,13 +1,14 @@
-/* Steps on single elements, as chains for the kernels of tensor_map.cu. */
+/* Fuses elementwise kernel launches into chains of operations, which the kernels of tensor_map.cu
+   run. */
 #include <string.h>
 
 #include "backend/lower/lower_gpu.h"
 #include "backends/cuda/fuse/fuse_work.h"
 
-enum { COPY_X_FIRST = 3, COPY_Y_FIRST = 5 };        /* among the arguments of gm_k_copy_cols */
-enum { ROPE_ROWS = 4, ROPE_DIMS = 6, ROPE_SIGN };   /* of gm_k_rope */
-enum { ROPE_COUNT_MAX = (1 << 24) - 1 };            /* what three bytes hold */
-static const uint64_t COLS_MAX = UINT64_C(1) << 30; /* they travel as u32 */
+enum { COPY_X_FIRST = 3, COPY_Y_FIRST = 5 };        /* argument positions of gm_k_copy_cols */
+enum { ROPE_ROWS = 4, ROPE_DIMS = 6, ROPE_SIGN };   /* argument positions of gm_k_rope */
+enum { ROPE_COUNT_MAX = (1 << 24) - 1 };            /* RoPE's sizes must fit in 24 bits */
+static const uint64_t COLS_MAX = UINT64_C(1) << 30; /* kernels take column counts as u32 */
 
 static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
 {
@@ -41,7 +42,8 @@ static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
     }
 }
 
-/* Outputs of the program are left alone: they may lie where its inputs do. */
+/* Steps that write a program's output get no chain, because that output may share its memory with
+   an input. */
 struct chain gm_cuda_chain_of(const struct work *w, uint32_t s)
 {
     const struct gm_node *node = &w->program->nodes[w->list.steps[s].node];
@@ -82,9 +84,9 @@ struct chain gm_cuda_chain_of(const struct work *w, uint32_t s)
     return c;
 }
 
-/* ---- longer chains ---- */
+/* ---- merging chains ---- */
 
-/* The step that writes it, if that has a chain; or NULL. */
+/* Returns the only step that writes `value`, if that step is elementwise, and otherwise NULL. */
 static struct step *chained_writer(const struct work *w, uint64_t value)
 {
     struct step *writer = &w->steps[w->values[value].writer];
@@ -109,8 +111,9 @@ static bool reads_arena_alone(const struct work *w, const struct chain *c)
     return in_arena(w, c->x);
 }
 
-/* The chain of `value`, if step s does well to run it before its own stage; or NULL. An activation
-   is computed again by each of its readers, who read no more for that. */
+/* Returns the chain that computes `value`, if it pays for step s to run that chain before its own
+   stage, and otherwise NULL. An activation may be recomputed by each of its readers, since that
+   costs them no extra memory traffic. */
 static const struct chain *head_of(const struct work *w, uint32_t s, uint64_t value)
 {
     const struct step *writer = chained_writer(w, value);
@@ -165,10 +168,10 @@ static void idle_drop(struct work *w)
     }
 }
 
-/* ---- their launches ---- */
+/* ---- turning chains into launches ---- */
 
-/* The chain runs in the step that hashed its result, which follows it. All of y is written, so the
-   arguments that say which part are left out. */
+/* Moves the chain of step s into the following step, which hashes its result. That kernel always
+   writes all of y, so the arguments that select columns are left out. */
 static void root_write(struct work *w, uint32_t s, const struct gm_step_arg *chain)
 {
     enum { WITH = 1, Y_COLS = 11, STAGES = 13, FACTOR };

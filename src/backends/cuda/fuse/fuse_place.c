@@ -1,4 +1,5 @@
-/* Where the values of fused steps lie, in all their forms. */
+/* Lays out the arena after fusion, giving an offset to each value and to its copies and column
+   sums. */
 #include "backend/lower/lower_int8.h"
 #include "backends/cuda/fuse/fuse_work.h"
 #include "base/mem.h"
@@ -30,7 +31,8 @@ static uint64_t late_at(const struct work *w, uint64_t value)
     return value < w->program->value_count ? w->values[value].late_at : 0;
 }
 
-/* In the order of their first use. `numbers`: of each value's block, from 1. Returns how many. */
+/* Makes a memory block for each arena value, in the order of first use, and returns their count.
+   numbers[v] gets the number of value v's block, counted from 1. */
 static uint32_t blocks_find(const struct work *w, struct gm_plan_block *blocks, uint64_t *numbers)
 {
     const struct gm_steps *steps = &w->list;

@@ -1,4 +1,5 @@
-/* The roots of the trace in fused steps: who hashes a value, and when its tree is finished. */
+/* Fuses the hashing of the trace's tensors: it decides which kernel hashes each tensor, and when
+   its Merkle tree is finished. */
 #include <stdlib.h>
 
 #include "backends/cuda/fuse/fuse_work.h"
@@ -15,10 +16,11 @@ static bool takes_chunks(const struct work *w, uint32_t s)
            args_of(w, s)[HASH_CHUNKS].number > 1;
 }
 
-/* ---- by the kernel that computes the value ---- */
+/* ---- hashing in the kernel that computes the value ---- */
 
-/* Only tiles of 128 gain. Smaller ones have too few chunks for a warp, and with warpgroups no other
-   group would keep the tensor cores busy meanwhile. */
+/* Only matmuls with tiles of 128 gain from hashing their result. Smaller tiles have too few chunks
+   to fill a warp, and with the warpgroup kernel no other thread block would keep the tensor cores
+   busy meanwhile. */
 static bool can_hash(const struct gm_step *step)
 {
     return step->kernel == GM_KERNEL_tensor_matmul_128 ||
@@ -56,7 +58,8 @@ void gm_cuda_roots_to_chains(struct work *w)
     }
 }
 
-/* The chunks' hashes lie behind the scratch memory of both steps. */
+/* The chunks' hashes are stored after the scratch memory of both the matmul and the hashing
+   step. */
 void gm_cuda_roots_matmuls_write(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
@@ -78,12 +81,14 @@ void gm_cuda_roots_matmuls_write(struct work *w)
     }
 }
 
-/* ---- at the end of the run ---- */
+/* ---- deferring Merkle roots to the end of the run ---- */
 
-/* The last launch of a root is one group, which leaves the device idle. Those of the same shape
-   become the rows of one launch. */
+/* A deferred launch. The last launch of a Merkle tree is a single thread block, which leaves the
+   GPU nearly idle, so those of the same shape are batched as the rows of one launch. */
 struct late {
-    uint64_t shape[2]; /* a count of nodes, and 0; or a small value's bytes and columns */
+    /* Either {the number of tree nodes, 0}, or {bytes, columns} of a small tensor that is hashed
+       whole. */
+    uint64_t shape[2];
     uint32_t step;
 };
 
@@ -117,7 +122,8 @@ static uint32_t lates_find(const struct work *w, struct late *out)
     return count;
 }
 
-/* The step's input now stays until the end, behind that of the one before it. */
+/* Keeps a deferred step's input alive until the end of the run, stored right after the input of the
+   previous deferred step. */
 static void input_keep(struct work *w, const struct late *late, struct gm_cuda_fused *out)
 {
     struct gm_step_arg *args = args_of(w, late->step);
@@ -132,7 +138,8 @@ static void input_keep(struct work *w, const struct late *late, struct gm_cuda_f
     out->late_bytes += late->shape[0] * sizeof(struct gm_hash);
 }
 
-/* The new steps go aside, so they follow all others, also those that hash the program's outputs. */
+/* The batched steps run on the hashing stream, so that they come after all others, including those
+   that hash the program's outputs. */
 enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out)
 {
     struct late *lates = gm_mem_new(w->list.count, sizeof *lates);

@@ -1,4 +1,5 @@
-/* What the parts of fuse.h know of a list of steps while they rewrite it. */
+/* The state that the fusion passes (fuse.h) share while they rewrite a list of steps. A step is one
+   kernel launch. */
 #ifndef GM_CUDA_FUSE_WORK_H
 #define GM_CUDA_FUSE_WORK_H
 
@@ -6,48 +7,51 @@
 #include "backends/cuda/fuse/fuse.h"
 #include "backends/cuda/kernels/tensor_map.h"
 
-enum { ARGS_MAX = 16 };   /* of a step that gets new ones */
-enum { NEAR_NODES = 24 }; /* so much longer a value may live to save a pass over memory */
+enum { ARGS_MAX = 16 }; /* the most arguments that a rewritten step can have */
+/* To save a pass over memory, a value's lifetime may be extended by this many nodes. */
+enum { NEAR_NODES = 24 };
 
-/* Places among the arguments of kernels. */
+/* The positions of arguments of the matmul kernels and of the hashing kernel. */
 enum { MATMUL_Y = 4, MATMUL_HASHES = 6, MATMUL_M, MATMUL_N, MATMUL_WORDS };
 enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMNS, HASH_FLAGS };
 
-/* A step on single elements as gm_k_tensor_map would run it. */
+/* A chain of elementwise operations (stages), in the form that gm_k_tensor_map runs. */
 struct chain {
-    uint32_t count; /* of stages; 0: the step is of another kind */
+    uint32_t count; /* the number of stages, or 0 if the step is not elementwise */
     enum gm_tm_stage stages[GM_TM_STAGES];
     struct gm_step_arg with[GM_TM_STAGES];
     gm_value x, y;
-    uint64_t cols, x_first, y_first; /* it may read or write some columns only */
-    bool scales;                     /* a stage does, by `factor` */
+    uint64_t cols, x_first, y_first; /* a chain may read or write only some columns */
+    bool scales;                     /* whether one of the stages multiplies by `factor` */
     float factor;
-    uint32_t positions; /* of RoPE */
+    uint32_t positions; /* the rows of RoPE's cosine and sine tables */
 };
 
 struct step {
     struct chain chain;
-    bool longer; /* its chain has taken in others */
-    bool copies; /* it writes the copy of its result */
-    bool sums;   /* and the sums of its columns */
+    bool longer; /* earlier elementwise steps were merged into this step's chain */
+    bool copies; /* the step also writes the bf16 or int8 copy of its result */
+    bool sums;   /* the step also writes the column sums of its result */
     bool gone;
-    uint32_t root; /* the step whose chunks it hashes; 0: none */
+    uint32_t root; /* the index of the hashing step whose chunks this step hashes, or 0 for none */
 };
 
 struct value {
-    uint32_t reads, writes; /* arguments that name it in f32 */
-    uint32_t writer;        /* the last step to write it */
-    uint32_t last_node;     /* to read it */
+    uint32_t reads, writes; /* how many kernel arguments read and write the value in f32 */
+    uint32_t writer;        /* the last step that writes the value */
+    uint32_t last_node;     /* the last node that reads the value */
     bool copied;
-    uint32_t copy_node; /* the last so far to use the copy */
-    uint64_t late_at;   /* 1 + its offset among the values that are hashed at the end; or 0 */
+    uint32_t copy_node; /* the latest node so far that uses the value's bf16 or int8 copy */
+    uint64_t late_at;   /* 1 + the value's offset among those hashed at the run's end, or 0 */
 };
 
 struct work {
-    struct gm_steps list; /* with steps and arguments of its own */
+    struct gm_steps list; /* a private copy of the steps and their arguments */
     const struct gm_program *program;
     bool tapped;
-    bool far; /* copies live as long as anybody can use them, and small values to the end */
+    /* If set, bf16 and int8 copies live until their last possible use, and small values until the
+       end of the run. That saves more passes, but needs more memory. */
+    bool far;
     uint64_t late_values_bytes;
     struct step *steps;
     struct value *values;
@@ -83,7 +87,7 @@ static inline bool is_int8(const struct work *w)
     return w->program->profile == GM_PROFILE_INT8;
 }
 
-/* Rows of so many elements need no padding in bf16. */
+/* Whether a row of `cols` elements needs no padding as a packed bf16 operand. */
 static inline bool is_whole_blocks(uint64_t cols)
 {
     return 2 * gm_lower_gpu_words(cols) == cols;
@@ -100,7 +104,7 @@ static inline struct gm_step_arg form_arg(const struct work *w, enum gm_cuda_for
     return value_arg((uint64_t)form * w->program->value_count + value);
 }
 
-/* Step s runs another kernel from now on. */
+/* Replaces the kernel and the arguments of step s. */
 static inline void step_replace(struct work *w, uint32_t s, enum gm_kernel kernel,
                                 const struct gm_step_arg *args, uint32_t count)
 {
@@ -114,30 +118,34 @@ static inline void step_replace(struct work *w, uint32_t s, enum gm_kernel kerne
 
 /* ---- fuse.c ---- */
 
-/* The kernel of the one step that writes all of a value of the arena, if it can do more; or NULL.
- */
+/* If a single step writes all of an arena value, and its kernel can take on extra work such as an
+   addition or a bf16 copy, returns that kernel's description. Otherwise returns NULL. */
 const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value);
 
 /* ---- fuse_place.c ---- */
 
-/* Each lives from the first step that names it to the last. GM_NO_MEMORY. */
+/* Assigns arena offsets to the values, each of which lives from the first step that uses it to the
+   last. Can fail with GM_NO_MEMORY. */
 enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
 
 /* ---- fuse_roots.c ---- */
 
-/* These set `root` of the steps that can hash their result, which is then read once less. */
+/* These find the matmul and elementwise steps that can hash their own result, which saves reading
+   it again, and set their `root`. */
 void gm_cuda_roots_to_matmuls(struct work *w);
 void gm_cuda_roots_to_chains(struct work *w);
-/* Once the matmuls' scratch memory is final. */
+/* Rewrites the arguments of the matmuls that hash their result. Call it once their scratch memory
+   is final. */
 void gm_cuda_roots_matmuls_write(struct work *w);
-/* Adds at most one step for each that it makes go. */
+/* Moves the last launch of each Merkle tree to the end of the run, where they are batched. It adds
+   at most one step for each that it removes. */
 enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
 
 /* ---- fuse_chain.c ---- */
 
 struct chain gm_cuda_chain_of(const struct work *w, uint32_t s);
-/* Joins chains that follow each other, drops those that nobody needs, and gives the steps of those
-   that have changed their kernel. */
+/* Merges consecutive elementwise steps, drops those whose result is no longer read, and switches
+   the changed steps to the kernels of tensor_map.cu. */
 void gm_cuda_chains_fuse(struct work *w);
 
 #endif

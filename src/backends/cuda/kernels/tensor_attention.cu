@@ -25,9 +25,9 @@
 #include "backends/cuda/kernels/tensor_attention_tile.h"
 #include "kernels/num/sum.h"
 
-/* The sum rule calls its 32 partial sums lanes, but they are not the warp's lanes here. A quad
-   holds them in the accumulator layout: x[half][j][e] of its thread t is partial sum
-   8 * j + 2 * t + e of row `half`. */
+/* The softmax denominator is accumulated in 32 partial sums, which the specification calls lanes,
+   although here they are not the warp's lanes. Four threads (a quad) hold them in the accumulator
+   layout: x[half][j][e] of thread t is partial sum 8 * j + 2 * t + e of row `half`. */
 struct gm_ta_lanes {
     float x[2][4][2];
 };

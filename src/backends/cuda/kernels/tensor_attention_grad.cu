@@ -26,9 +26,9 @@
    GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_attention_tile.h"
 
-/* Ends a segment: adds the accumulators to the running total in y, or to +0 for the `first`
-   segment, and clears them. The thread block's part of y begins at row `own_first` and at
-   `panel`. */
+/* Ends a segment of 1,024 positions: adds the accumulators to the running total in y, or to +0 for
+   the `first` segment, and clears them. The thread block's part of y begins at row `own_first` and
+   at `panel`. */
 template <gm_u32 OUT_PANELS>
 static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, gm_u32 panel,
                                                    gm_u32 own_first, float (*acc)[4], bool first)
@@ -49,7 +49,7 @@ static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, g
     }
 }
 
-/* Returns whether the positions [begin, end) lie in one segment. */
+/* Returns whether the positions [begin, end) lie in the same segment of 1,024. */
 static __device__ __forceinline__ bool gm_ta_is_one_segment(gm_u32 begin, gm_u32 end)
 {
     return begin / GM_DOT_SEGMENT == (end - 1) / GM_DOT_SEGMENT;
@@ -146,7 +146,7 @@ void gm_k_tensor_attention_ends(const gm_u32 *first, gm_u32 *ends, gm_u32 t_coun
     gm_u32 end = after < t_count ? after : t_count;
     for (gm_u32 query = after + threadIdx.x % 32; query < t_count; query += 32)
         end = first[batch * t_count + query] < after ? query + 1 : end;
-    /* The complement of the complements' minimum is the maximum. */
+    /* The warp's maximum is taken as the complement of the minimum of the complements. */
     end = ~gm_ta_warp_min(~end);
     if (block < blocks && threadIdx.x % 32 == 0)
         ends[batch * blocks + block] = end;

@@ -43,7 +43,8 @@ enum {
     GM_TA_FIRST = 2
 };
 
-/* GM_TA_MADE is the table's OUT_PANELS, and GM_TA_STREAMED selects the table's last row. */
+/* GM_TA_MADE is the number of output panels that a thread block computes. GM_TA_STREAMED says that
+   a head is so wide that the block's own rows are reloaded for every tile. */
 template <gm_u32 PANELS>
 constexpr gm_u32 GM_TA_MADE = PANELS < GM_TA_WIDE ? PANELS : PANELS / GM_TA_WIDE;
 template <gm_u32 PANELS> constexpr bool GM_TA_STREAMED = PANELS > GM_TA_WIDE;
@@ -123,7 +124,7 @@ static __device__ __forceinline__ void gm_ta_product(float c[OUT_PANELS * GM_AT_
     }
 }
 
-/* Ends a segment: adds the accumulators to the totals, and clears them. */
+/* Ends a segment of 1,024 positions: adds the accumulators to the totals, and clears them. */
 template <gm_u32 OUT_PANELS>
 static __device__ __forceinline__ void gm_ta_segment_end(float total[OUT_PANELS * GM_AT_COLUMNS][4],
                                                          float acc[OUT_PANELS * GM_AT_COLUMNS][4])
@@ -373,7 +374,8 @@ static __device__ __forceinline__ void gm_ta_next(gm_u32 first, gm_u32 begin, gm
         fetch(stage ^ 1, first + GM_AT_TILE);
 }
 
-/* Computes c = a . tiles^T over all of the head's dimensions, which fit in one segment. */
+/* Computes c = a . tiles^T over all of the head's dimensions, which are few enough for a single
+   accumulation. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
                                                   const gm_u32 a[PANELS][GM_AT_STEPS][4],

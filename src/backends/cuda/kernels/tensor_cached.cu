@@ -71,7 +71,7 @@ GM_FN gm_u32 gm_kv_head(gm_u32 i)
 }
 
 /* Writes (k . q) * scale for the visible keys to `scores` (tokens * heads, keys). A head has at
-   most 1,024 dimensions, so the sum is one segment of the dot rule. That rule adds it to +0, which
+   most 1,024 dimensions, so one accumulation suffices. The specification adds its sum to +0, which
    turns -0 into +0. The grid is (tiles of 64 keys, groups). */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,

@@ -20,8 +20,9 @@
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/groups/experts.h"
 
-/* Ends a segment: adds a warp's 16 x 32 accumulators to the running total in y, or to +0 for the
-   `first` segment, and clears them. `rows` gives each row's index in y, or m for an unused row. */
+/* Ends a segment of K: adds a warp's 16 x 32 accumulators to the running total in y, or to +0 for
+   the `first` segment, and clears them. `rows` gives each row's index in y, or m for an unused
+   row. */
 static __device__ __forceinline__ void gm_tx_close(float acc[4][4], float *y, gm_u32 m, gm_u32 n,
                                                    const gm_u32 *rows, gm_u32 col, bool first)
 {

@@ -88,8 +88,8 @@ static __device__ __forceinline__ void gm_ti_block(float acc[WARP_TILE / 16][WAR
     }
 }
 
-/* Computes one tile of a slice. Stores are checked only against the edges of y, so every slice but
-   the last must consist of whole tiles. */
+/* Computes one output tile within a slice of the weights' columns. Stores are checked only against
+   the edges of y, so every slice but the last must consist of whole tiles. */
 template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(GM_TE_PRODUCT)
 {
     __shared__ __align__(16) gm_ti_stages<WARP_TILE> stages;
@@ -119,14 +119,14 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
     gm_te_end<WARP_TILE, sizeof stages>(acc, tile, blocks <= GM_DOT_SEGMENT, stages.a[0]);
 }
 
-/* Computes tiles of 128 x 128, and can hash them. */
+/* Computes output tiles of 128 x 128, and can hash them for the result's Merkle tree. */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_int8_128(GM_TE_PRODUCT)
 {
     gm_ti_matmul<64>(GM_TE_GIVEN);
 }
 
-/* Computes tiles of 64 x 64, for slices whose larger tiles would not fill the GPU. */
+/* Computes output tiles of 64 x 64, for matmuls whose larger tiles would not fill the GPU. */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_int8_64(GM_TE_PRODUCT)
 {

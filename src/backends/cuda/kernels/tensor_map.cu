@@ -257,7 +257,8 @@ template <bool CODES> static __device__ __forceinline__ void gm_tm_hashed(GM_TM_
     gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
     if (CODES)
         operand = nullptr;
-    /* Quantizing uses shuffles, so with CODES a warp enters as a whole. */
+    /* Quantizing uses warp shuffles, so with CODES all lanes of a warp must take this branch
+       together. */
     if ((CODES ? threadIdx.x / 32 * 32 : threadIdx.x) < n) {
         const gm_u64 chunk = base + threadIdx.x, row = chunk / across * 16;
         const gm_u32 col = (gm_u32)(chunk % across) * 16;

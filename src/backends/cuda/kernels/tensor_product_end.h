@@ -35,7 +35,7 @@ static __device__ __forceinline__ void gm_te_close(float acc[WARP_TILE / 16][WAR
 
 /* ---- hashing on chip ---- */
 
-/* A tile of 128 x 128 has this many chunks along each side. */
+/* A tile of 128 x 128 has this many BLAKE3 chunks of 16 x 16 elements along each side. */
 enum { GM_TE_CHUNKS = 8 };
 
 /* Half a chunk, or eight rows, takes this many 32-bit words of shared memory. The four words of

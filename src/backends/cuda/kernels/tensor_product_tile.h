@@ -25,9 +25,10 @@
 #include "kernels/groups/tile.h"
 
 enum {
-    /* A segment has this many words. */
+    /* A segment, which is 1,024 terms of K that are summed separately, has this many 32-bit
+       words. */
     GM_TE_SEGMENT = GM_DOT_SEGMENT / 2,
-    /* The next four constants are bits of `flags`. */
+    /* The next four constants are bits of the matmul kernels' argument `flags`. */
     GM_TE_BIAS = 1,
     GM_TE_ONE_LEFT = 2,
     GM_TE_TURNED_LEFT = 4,
@@ -197,7 +198,8 @@ static __device__ __forceinline__ void gm_te_store(const gm_te_out &y, gm_u32 ro
     }
 }
 
-/* Totals and stores a strip, for callers that hash nothing in between. */
+/* Adds the running total to a warp's strip of accumulators and stores the result, for callers that
+   do not hash it in between. */
 template <gm_u32 COUNT>
 static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
                                                  float sum[COUNT][4], bool first, bool last)

@@ -41,7 +41,8 @@ GM_FN void gm_wgmma_pin(float c[24][4])
         asm volatile("" : "+f"(c[i / 4][i % 4]) : : "memory");
 }
 
-/* Begins a group, by ordering earlier accesses to the accumulators before its instructions. */
+/* Begins a group of wgmma instructions, with a fence that orders earlier accesses to the
+   accumulators before them. */
 GM_FN void gm_wgmma_open(float c[24][4])
 {
     gm_wgmma_pin(c);

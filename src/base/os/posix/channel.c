@@ -21,8 +21,8 @@ struct gm_channel_server {
     char name[NAME_SIZE];
 };
 
-/* A socket's path must be short and a folder's need not be, so the folder is reached by its
-   descriptor. */
+/* A Unix socket's path must be short, but the folder's path may be long, so the address goes
+   through the folder's descriptor in /proc. */
 static struct sockaddr_un address_of(int folder, const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -30,7 +30,7 @@ static struct sockaddr_un address_of(int folder, const char *name)
     return address;
 }
 
-/* Takes over `fd`. Returns NULL if that is -1, or without memory. */
+/* Takes ownership of `fd`. Returns NULL if `fd` is -1, or if memory runs out. */
 static struct gm_channel *channel_new(int fd, unsigned patience_s)
 {
     const struct timeval patience = {.tv_sec = patience_s};
@@ -50,7 +50,7 @@ static struct gm_channel *channel_new(int fd, unsigned patience_s)
 
 /* ---- the server ---- */
 
-/* Nobody can connect before the socket listens, and by then its permissions are set. */
+/* The socket's permissions are set between bind and listen, when nobody can connect yet. */
 static enum gm_status server_bind(struct gm_channel_server *server, const char *folder, bool group,
                                   struct gm_error *err)
 {

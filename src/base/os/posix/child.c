@@ -15,7 +15,9 @@
 #include "base/os/posix/native.h"
 
 enum { POLL_MS = 20, STREAMS = 3 };
-enum { CLOSE_RANGE = 436 }; /* the system call, on every architecture; older C libraries lack it */
+/* The number of close_range(2), which is the same on every architecture. Older C libraries lack
+   it. */
+enum { CLOSE_RANGE = 436 };
 
 /* A pipe is stored as its descriptor plus one, so that 0 means closed. */
 static int pipe_descriptor(intptr_t pipe)
@@ -32,8 +34,9 @@ static void pipe_close(intptr_t *pipe)
 
 /* ---- starting ---- */
 
-/* A stream of -1 becomes /dev/null. If the parent had closed a standard stream, a pipe may have
-   that stream's number. So all are first copied out of the way. */
+/* Makes `given` the child's stdin, stdout and stderr, with /dev/null for -1. If the parent had
+   closed a standard stream, a pipe may have that stream's number, so all are first duplicated to
+   higher numbers. */
 static void streams_connect(const int given[static STREAMS])
 {
     int copies[STREAMS];
@@ -67,8 +70,8 @@ static _Noreturn void child_become(const struct gm_child_setup *setup,
     _exit(GM_CHILD_CANNOT_START);
 }
 
-/* fork would run the atfork handlers of the library's host and copy its page tables, and
-   posix_spawn cannot make the child end with us. */
+/* Starts the child with vfork. fork would run the embedding program's atfork handlers and copy its
+   page tables, and posix_spawn cannot make the child die with its parent. */
 static enum gm_status child_fork(struct gm_child *child, const struct gm_child_setup *setup,
                                  const int streams[static STREAMS], struct gm_error *err)
 {
@@ -89,7 +92,7 @@ static enum gm_status child_fork(struct gm_child *child, const struct gm_child_s
     return GM_OK;
 }
 
-/* The end with the index `our_index` does not block. */
+/* Creates a pipe. Our end, which has the index `our_index`, is non-blocking. */
 static enum gm_status pipe_make(int our_index, intptr_t *ours, int *theirs, struct gm_error *err)
 {
     int ends[2];
@@ -122,7 +125,9 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
     enum gm_status status = streams_make(&started, setup, streams, err);
     if (status == GM_OK)
         status = child_fork(&started, setup, streams, err);
-    for (int i = 0; i < 2; i++) { /* The third is a copy of the second, or our own. */
+    /* Close the child's stdin and stdout. Its stderr is either its stdout again, or our own
+       stderr. */
+    for (int i = 0; i < 2; i++) {
         if (streams[i] >= 0)
             (void)close(streams[i]);
     }
@@ -133,8 +138,8 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
     return status;
 }
 
-/* Returns 0 or the number of an error. The signals that we block for the thread that hears them
-   must still reach the program. */
+/* Spawns a program with its stdout on `output`, and returns 0 or an errno. The signal mask is
+   cleared, since signals that we block for our signal thread must still reach the program. */
 static int capture_spawn(const char *const *words, int output, pid_t *pid)
 {
     posix_spawn_file_actions_t actions;
@@ -180,9 +185,9 @@ enum gm_status gm_child_capture(const char *const *words, const atomic_bool *sto
     return GM_OK;
 }
 
-/* ---- its pipes ---- */
+/* ---- the child's pipes ---- */
 
-/* Returns the count of a read or write, and closes the pipe if nothing more can pass. */
+/* Turns the result of a read or write into a byte count, and closes the pipe on EOF or an error. */
 static size_t pipe_moved(intptr_t *pipe, ssize_t count)
 {
     if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR))
@@ -223,7 +228,7 @@ void gm_child_pipes_close(struct gm_child *child)
     pipe_close(&child->output);
 }
 
-/* ---- its end ---- */
+/* ---- stopping and reaping the child ---- */
 
 void gm_child_signal(const struct gm_child *child, int number)
 {
@@ -249,7 +254,7 @@ void gm_child_kill_group(struct gm_child *child)
 
 static void child_collect(struct gm_child *child, int options)
 {
-    int state = 0; /* It stays so if the library's host has collected the child. */
+    int state = 0; /* The status stays 0 if the embedding program has already reaped the child. */
     pid_t found;
     while ((found = waitpid((pid_t)child->pid, &state, options)) < 0 && errno == EINTR)
         continue;

@@ -47,7 +47,7 @@ enum gm_status gm_dir_write_check(const char *path, struct gm_error *err)
 
 /* ---- listing and searching ---- */
 
-/* Takes over `fd`, which is the result of opening the folder. */
+/* Lists a folder, and takes ownership of `fd`, which is the result of opening it and may be -1. */
 static enum gm_status names_read(int fd, const char *path, struct gm_names *out,
                                  struct gm_error *err)
 {
@@ -78,7 +78,7 @@ enum gm_status gm_dir_list(const char *path, struct gm_names *out, struct gm_err
 
 enum gm_status gm_dir_tree_find(const char *path, struct gm_names *out)
 {
-    char *const roots[2] = {(char *)path, NULL}; /* fts_open changes none of them */
+    char *const roots[2] = {(char *)path, NULL}; /* fts_open does not modify the paths */
     FTS *tree = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR | FTS_NOSTAT, NULL);
     enum gm_status status = GM_OK;
     if (tree == NULL)
@@ -143,7 +143,7 @@ enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other, s
     return outcome(done, dir->path, "cannot open", err);
 }
 
-/* A descriptor of its own gives each listing its own position. */
+/* The folder is reopened so that each listing has its own read position. */
 enum gm_status gm_dir_names(struct gm_dir *dir, struct gm_names *out, struct gm_error *err)
 {
     return names_read(openat(dir->fd, ".", OPEN_FOLDER), dir->path, out, err);

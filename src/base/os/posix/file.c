@@ -73,7 +73,8 @@ enum gm_status gm_file_adopt(int fd, unsigned flags, const char *name, const cha
 enum gm_status gm_file_open(const char *path, unsigned flags, struct gm_file **out,
                             struct gm_error *err)
 {
-    /* A stream is made as fopen makes it, and so leaves the group's rights to the umask. */
+    /* A write-only stream is created with mode 0666, as by fopen, so that the umask decides the
+       group's rights. */
     const mode_t mode = (flags & GM_FILE_PRIVATE) != 0                              ? 0600
                         : (flags & (GM_FILE_STDIO | GM_FILE_READ)) == GM_FILE_STDIO ? 0666
                                                                                     : 0644;
@@ -225,7 +226,7 @@ char *gm_memory_stream_close(struct gm_memory_stream *memory)
     return memory->text;
 }
 
-/* ---- locks, facts and hints ---- */
+/* ---- locks, metadata and hints ---- */
 
 enum gm_status gm_descriptor_try_lock(int fd, const char *name, struct gm_error *err)
 {
@@ -303,7 +304,7 @@ enum gm_status gm_file_reserve(struct gm_file *file, uint64_t offset_bytes, uint
     return outcome(file, rc == 0 || (errno != ENOSPC && errno != EDQUOT), "cannot grow", err);
 }
 
-/* posix_fadvise would do it too, but would forget the pages that are read next. */
+/* posix_fadvise would also start the writeback, but would drop cached pages that are read next. */
 void gm_file_write_ahead(struct gm_file *file)
 {
     (void)sync_file_range(file->fd, 0, 0, SYNC_FILE_RANGE_WRITE);

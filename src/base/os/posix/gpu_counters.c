@@ -1,4 +1,5 @@
-/* Linux has no counters that all vendors share, so hw/sensors.h asks each vendor's driver. */
+/* Linux has no GPU usage counters that all vendors share, so these are stubs. hw/sensors.h asks
+   each vendor's driver instead. */
 #include "base/os/gpu_counters.h"
 
 #include <stddef.h>

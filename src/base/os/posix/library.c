@@ -13,7 +13,8 @@ void gm_library_close(void *library)
     (void)dlclose(library);
 }
 
-/* ISO C has no cast to a pointer to a function; POSIX says that the bytes are the same. */
+/* ISO C cannot cast a void pointer to a function pointer, but POSIX guarantees that copying the
+   bytes works. */
 bool gm_library_entry_find(void *library, const char *name, void *function)
 {
     void *found = dlsym(library, name);

@@ -45,7 +45,7 @@ bool gm_machine_has_arm_dot(void)
     return (getauxval(AT_HWCAP) & ARM_DOT) != 0;
 }
 
-/* ---- what Linux tells in /proc and /sys ---- */
+/* ---- stubs, since callers on Linux read these facts from /proc and /sys ---- */
 
 bool gm_machine_cpu_name(char out[static GM_MACHINE_TEXT_SIZE])
 {

@@ -1,5 +1,5 @@
-/* The descriptors, error numbers and signals behind base/os/, for the folders that are built only
-   for Linux. tests/tree/system_headers.txt lists these. */
+/* Exposes the descriptors, error numbers and signals behind base/os/ to the code that is built only
+   for Linux. tests/tree/system_headers.txt lists the folders that may use them. */
 #ifndef GM_BASE_OS_POSIX_NATIVE_H
 #define GM_BASE_OS_POSIX_NATIVE_H
 
@@ -12,7 +12,8 @@
 enum gm_status gm_error_errno(struct gm_error *err, int error_number, const char *path,
                               const char *what);
 
-/* Takes over the result of open(2). If that is -1, the error is errno's, and says `what`. */
+/* Wraps the result of open(2) in a gm_file, which then owns it. If `fd` is -1, it reports errno
+   with the text `what`. */
 enum gm_status gm_file_adopt(int fd, unsigned flags, const char *name, const char *what,
                              struct gm_file **out, struct gm_error *err) GM_MUST_USE;
 /* Translates the flags of gm_file_open into those of open(2). */

@@ -50,7 +50,7 @@ enum gm_status gm_path_current(char out[static GM_PATH_MAX], struct gm_error *er
     return outcome(getcwd(out, GM_PATH_MAX) != NULL, ".", "cannot find", err);
 }
 
-/* ---- questions ---- */
+/* ---- querying a path ---- */
 
 static enum gm_status info_read(int (*ask)(const char *, struct stat *), const char *path,
                                 struct gm_file_info *out, struct gm_error *err)
@@ -129,7 +129,7 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_err
     return status;
 }
 
-/* ---- changes ---- */
+/* ---- renaming, removing and linking ---- */
 
 enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err)
 {

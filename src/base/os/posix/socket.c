@@ -132,7 +132,8 @@ void gm_socket_shutdown(gm_socket socket)
     (void)shutdown(socket, SHUT_RDWR);
 }
 
-/* Returns 0 if the descriptor is no IP socket, or has no such end. */
+/* Returns a socket's local port, or its peer's if `far`. Returns 0 if the descriptor is not an IP
+   socket, or has no such port. */
 static uint16_t port_of(int fd, bool far)
 {
     union address at = {.room = {.ss_family = AF_UNSPEC}};
@@ -156,7 +157,7 @@ static bool listens(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &on, &size) == 0 && on != 0;
 }
 
-/* The limit on descriptors may be a billion, so only the open ones are tried. */
+/* The limit on descriptors may be a billion, so only those listed in /proc/self/fd are tried. */
 gm_socket gm_socket_find(uint16_t near_port, uint16_t far_port)
 {
     struct gm_names open;
@@ -172,7 +173,7 @@ gm_socket gm_socket_find(uint16_t near_port, uint16_t far_port)
     return found;
 }
 
-/* Keepalives are frequent enough that a link which loses some is not taken for dead. */
+/* Keepalives are frequent enough that losing a few does not end the connection. */
 void gm_socket_watch(gm_socket socket, unsigned silence_s)
 {
     const unsigned silence_ms = 1000 * silence_s;

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 
-/* sched(7) offers this policy for such work, and calls it weaker than the nicest value. */
+/* sched(7) recommends SCHED_IDLE for background work, and ranks it even below nice 19. */
 void gm_thread_priority_idle(void)
 {
     (void)sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0});

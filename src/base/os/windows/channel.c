@@ -1,6 +1,7 @@
-/* A channel is a named pipe. All users of a machine share the names of pipes, so the name is
-   random, and a private file in the folder tells it. Only the user may open the pipe, and a client
-   checks who owns it, because anybody may take the name of a server that was killed. */
+/* On Windows a channel is a named pipe. All users of a machine share one namespace of pipes, so the
+   name is random, and is stored in a private file in the server's folder. Only the user may open
+   the pipe, and a client checks who owns it, because anybody may take over the name of a server
+   that was killed. */
 #include "base/os/channel.h"
 
 #include <string.h>
@@ -17,7 +18,9 @@ struct gm_channel {
 };
 
 struct gm_channel_server {
-    struct gm_channel *waiting; /* One instance always exists, so that the name stays ours. */
+    /* The pipe instance that waits for the next client. One always exists, so that nobody else can
+       take the pipe's name. */
+    struct gm_channel *waiting;
     HANDLE stopped;
     char pipe_name[PIPE_NAME_SIZE];
     char *path;
@@ -28,7 +31,8 @@ static void pipe_name_make(const char letters[static LETTERS], char out[static P
     (void)snprintf(out, PIPE_NAME_SIZE, "\\\\.\\pipe\\gradmill-%.*s", LETTERS, letters);
 }
 
-/* Takes over the result of opening a pipe. After a failure, GetLastError tells the reason. */
+/* Takes ownership of `pipe`, which may be INVALID_HANDLE_VALUE. After a failure, GetLastError gives
+   the reason. */
 static struct gm_channel *channel_new(HANDLE pipe, unsigned patience_s)
 {
     if (pipe == INVALID_HANDLE_VALUE)
@@ -45,8 +49,8 @@ static struct gm_channel *channel_new(HANDLE pipe, unsigned patience_s)
     return NULL;
 }
 
-/* Waits for a call that has just returned `done`, and cancels it after `wait_ms` or once `stop` is
-   set, which may be NULL. */
+/* Waits for an overlapped I/O call that has just returned `done`. It is cancelled after `wait_ms`,
+   or once the optional event `stop` is set. */
 static DWORD call_finish(struct gm_channel *channel, BOOL done, OVERLAPPED *call, HANDLE stop,
                          DWORD wait_ms, DWORD *moved_bytes)
 {
@@ -99,7 +103,7 @@ enum gm_status gm_channel_listen(const char *folder, const char *name, bool grou
     return status;
 }
 
-/* A client that has come and gone already is handed over too. Reading from it finds the end. */
+/* A client that has already disconnected is returned too. Reading from it then gives EOF. */
 struct gm_channel *gm_channel_accept(struct gm_channel_server *server, unsigned patience_s)
 {
     struct gm_channel *client = server->waiting;
@@ -137,7 +141,8 @@ void gm_channel_server_free(struct gm_channel_server *server)
 
 /* ---- a connection ---- */
 
-/* Only letters are taken, since "..\" in a pipe's name would lead to any device. */
+/* Reads the pipe's name from the server's file. Only letters and digits are accepted, since "..\"
+   in a pipe's name could lead to any device. */
 static DWORD pipe_name_read(const char *folder, const char *name, char out[static PIPE_NAME_SIZE])
 {
     char letters[LETTERS + 1] = "", *path = gm_path_join(folder, name);
@@ -156,7 +161,7 @@ static DWORD pipe_name_read(const char *folder, const char *name, char out[stati
                : ERROR_FILE_NOT_FOUND;
 }
 
-/* The server may learn who we are, but may not act in our name. */
+/* SECURITY_IDENTIFICATION lets the server learn who we are, but not impersonate us. */
 static DWORD pipe_open(const char *pipe_name, unsigned patience_s, struct gm_channel **out)
 {
     const DWORD flags = FILE_FLAG_OVERLAPPED | SECURITY_SQOS_PRESENT | SECURITY_IDENTIFICATION;

@@ -12,7 +12,8 @@ enum {
     STREAMS = 3,
     POLL_MS = 10,
     PIPE_BYTES = 64 << 10,
-    WRITE_BYTES = 4096, /* A write that does not block is taken whole or not at all. */
+    /* Writes are kept this small, because a non-blocking write succeeds whole or not at all. */
+    WRITE_BYTES = 4096,
     COMMAND_CHARS = 32767,
     ENVIRONMENT_BYTES = 1 << 20,
     STOPPED_CODE = 128 + 15, /* These are the codes that a shell gives for SIGTERM and SIGKILL. */
@@ -31,10 +32,11 @@ static void pipe_close(intptr_t *pipe)
     *pipe = 0;
 }
 
-/* ---- what a child is given ---- */
+/* ---- a child's program, command line and streams ---- */
 
-/* Windows would also look in the current folder, which may hold other people's files. Batch files
-   are not found, because cmd.exe reads commands in their arguments. */
+/* Searches PATH for the program. Windows' own search would also look in the current folder, which
+   may hold other people's files. Batch files are never run, because cmd.exe would interpret
+   commands in their arguments. */
 static DWORD program_find(const char *program, wchar_t out[static GM_WIDE_PATH_MAX])
 {
     char path[GM_PATH_MAX];
@@ -51,13 +53,15 @@ static DWORD program_find(const char *program, wchar_t out[static GM_WIDE_PATH_M
         folders = folders[length] != '\0' ? folders + length + 1 : NULL;
     }
     const DWORD code = folders != NULL ? gm_wide_from_path(path, out) : ERROR_FILE_NOT_FOUND;
-    /* Programs find their own files by this path, and many do not expect the prefix. */
+    /* Drop the prefix \\?\ if possible. Programs find their own files by this path, and many do not
+       expect the prefix. */
     if (code == ERROR_SUCCESS && out[5] == L':' && wcslen(out) < MAX_PATH)
         memmove(out, out + 4, (wcslen(out + 4) + 1) * sizeof *out);
     return code;
 }
 
-/* The C library of the child undoes this. Backslashes are doubled only before a quote. */
+/* Quotes one argument so that the child's C library parses it back unchanged. Backslashes are
+   doubled only before a quote. */
 static void word_append(struct gm_buf *line, const char *word)
 {
     const bool quoted = word[0] == '\0' || strpbrk(word, " \t\n\v\"") != NULL;
@@ -95,7 +99,7 @@ static wchar_t *words_join(const char *const *words, bool as_command)
     return wide;
 }
 
-/* Makes a copy that a child can inherit. A stream that is missing becomes the null device. */
+/* Duplicates a handle so that a child can inherit it. A missing stream becomes the null device. */
 static HANDLE stream_lend(HANDLE stream)
 {
     SECURITY_ATTRIBUTES inherited = {.nLength = sizeof inherited, .bInheritHandle = TRUE};
@@ -109,7 +113,8 @@ static HANDLE stream_lend(HANDLE stream)
 
 /* ---- starting ---- */
 
-/* The child inherits these three handles, and none that another thread is lending meanwhile. */
+/* The child inherits only these three handles, and none that another thread is passing to its own
+   child at the same time. */
 static DWORD process_create(const struct gm_child_setup *setup, HANDLE lent[static STREAMS],
                             DWORD flags, PROCESS_INFORMATION *out)
 {
@@ -145,7 +150,8 @@ static DWORD process_create(const struct gm_child_setup *setup, HANDLE lent[stat
     return code;
 }
 
-/* The child joins its job before it runs, so that nothing that it starts escapes. */
+/* The child starts suspended and is added to its job object first, so that none of its descendants
+   escapes the job. */
 static DWORD child_start(struct gm_child *child, const struct gm_child_setup *setup,
                          const HANDLE streams[static STREAMS], DWORD flags)
 {
@@ -203,8 +209,8 @@ static DWORD streams_make(struct gm_child *child, const struct gm_child_setup *s
     return ERROR_SUCCESS;
 }
 
-/* A new process group ignores Ctrl-C. A child without prompts has a hidden console of its own,
-   unless its errors are to appear in ours. */
+/* The child gets a new process group, which ignores Ctrl-C. Without `prompts` it also gets a hidden
+   console of its own, unless its errors must appear in ours. */
 enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setup *setup,
                               struct gm_error *err)
 {
@@ -220,7 +226,9 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
     if (status == GM_OK)
         status = gm_error_win32(err, child_start(&started, setup, streams, flags), setup->words[0],
                                 "cannot start it");
-    for (int i = 0; i < 2; i++) { /* The third is a copy of the second, or our own. */
+    /* Close the child's stdin and stdout. Its stderr is either its stdout again, or our own
+       stderr. */
+    for (int i = 0; i < 2; i++) {
         if (streams[i] != NULL)
             (void)CloseHandle(streams[i]);
     }
@@ -252,7 +260,7 @@ enum gm_status gm_child_capture(const char *const *words, const atomic_bool *sto
     return gm_error_win32(err, code, words[0], "cannot run");
 }
 
-/* ---- its pipes ---- */
+/* ---- the child's pipes ---- */
 
 size_t gm_child_write(struct gm_child *child, struct gm_bytes bytes)
 {
@@ -275,7 +283,7 @@ size_t gm_child_read(struct gm_child *child, void *out, size_t size_bytes)
     return got;
 }
 
-/* Nothing can wait for an anonymous pipe, and none tells its room, so this looks at intervals. */
+/* Windows can neither wait for an anonymous pipe nor report its free space, so this polls. */
 void gm_child_pipes_wait(const struct gm_child *child, bool to_write, int wait_ms)
 {
     for (int waited_ms = 0; waited_ms < wait_ms; waited_ms += POLL_MS) {
@@ -301,9 +309,9 @@ void gm_child_pipes_close(struct gm_child *child)
     pipe_close(&child->output);
 }
 
-/* ---- its end ---- */
+/* ---- stopping and reaping the child ---- */
 
-/* A program that does not listen for the request is ended, as it would be by SIGTERM. */
+/* A program that does not listen for our stop request is terminated, as SIGTERM would do. */
 void gm_child_stop(const struct gm_child *child)
 {
     if (child->pid != 0 && !gm_stop_send(GetProcessId(handle_of(child->pid))))
@@ -325,7 +333,8 @@ void gm_child_kill_group(struct gm_child *child)
     child->group = 0;
 }
 
-/* What the child has left behind keeps its job until gm_child_kill_group, or until our own end. */
+/* Reaps the child if it exits within `wait_ms`. If descendants are still running, their job object
+   stays open until gm_child_kill_group, or until this process ends. */
 static void child_collect(struct gm_child *child, DWORD wait_ms)
 {
     JOBOBJECT_BASIC_ACCOUNTING_INFORMATION job;

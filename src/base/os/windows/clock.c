@@ -5,7 +5,7 @@
 
 enum { NS_PER_S = 1000000000 };
 
-/* The performance counter goes on while the machine sleeps. */
+/* The performance counter keeps counting while the machine sleeps. */
 uint64_t gm_clock_monotonic_ns(void)
 {
     LARGE_INTEGER now, rate;
@@ -20,8 +20,8 @@ uint64_t gm_clock_unix_s(void)
     return (uint64_t)time(NULL);
 }
 
-/* The conditions of winpthreads know only the time of day. They turn a deadline into a duration
-   when the wait begins, so setting the clock does not change a wait that has begun. */
+/* winpthreads' condition variables support only the wall clock. They turn a deadline into a
+   duration when the wait begins, so setting the clock does not affect a wait that has begun. */
 void gm_clock_deadline(struct timespec *out, uint64_t wait_ms)
 {
     (void)clock_gettime(CLOCK_REALTIME, out);
@@ -40,7 +40,8 @@ bool gm_clock_locks_init(pthread_mutex_t *lock, pthread_cond_t *cond)
     return ready;
 }
 
-/* Sleep counts ticks of the scheduler, and may return before the time is over. */
+/* Sleep() counts scheduler ticks and may return early, so it is repeated until the time has
+   passed. */
 void gm_clock_wait_ms(uint64_t wait_ms)
 {
     const uint64_t began_ns = gm_clock_monotonic_ns();

@@ -11,14 +11,14 @@
 
 enum { OUTPUTS = 2, TYPED_CHARS = 8192, CTRL_Z = 0x1a };
 
-/* The console belongs to the shell, which gets it back as it was. */
+/* The console's original settings, which are restored for the shell when the process exits. */
 static struct {
     UINT code_page;
     HANDLE outputs[OUTPUTS]; /* NULL for a stream that is no console */
     DWORD modes[OUTPUTS];
 } before;
 
-/* Returns the stream's console, or NULL. _isatty would also take the null device for one. */
+/* Returns the stream's console, or NULL. _isatty is not used, since it is also true for NUL. */
 static HANDLE console_of(FILE *stream)
 {
     const int fd = _fileno(stream);
@@ -29,7 +29,8 @@ static HANDLE console_of(FILE *stream)
 
 void gm_console_restore(void)
 {
-    for (int i = OUTPUTS - 1; i >= 0; i--) { /* Both may be the same console. */
+    /* Restore in reverse order, since stdout and stderr may be the same console. */
+    for (int i = OUTPUTS - 1; i >= 0; i--) {
         if (before.outputs[i] != NULL)
             (void)SetConsoleMode(before.outputs[i], before.modes[i]);
     }
@@ -37,7 +38,8 @@ void gm_console_restore(void)
         (void)SetConsoleOutputCP(before.code_page);
 }
 
-/* This handler is asked last, so it runs only when the process is about to be ended. */
+/* This control handler is called last, so it runs only when the process is about to be
+   terminated. */
 static BOOL WINAPI console_leave(DWORD what)
 {
     (void)what;
@@ -61,7 +63,7 @@ void gm_console_prepare(void)
                                           ENABLE_PROCESSED_OUTPUT |
                                           ENABLE_VIRTUAL_TERMINAL_PROCESSING);
     }
-    /* PowerShell also decodes a program's piped output by this code page. */
+    /* PowerShell also uses the console's code page to decode a program's piped output. */
     before.code_page = GetConsoleOutputCP();
     (void)SetConsoleOutputCP(CP_UTF8);
     (void)SetConsoleCtrlHandler(console_leave, TRUE);
@@ -84,8 +86,8 @@ unsigned gm_terminal_columns(FILE *stream)
 
 /* ---- printing ---- */
 
-/* These replace MinGW's own printf, which hands over one byte at a time. A console and the standard
-   error have no buffer, so each byte would be a call of the system, and letters would be cut up. */
+/* The functions below replace MinGW's printf, which writes one byte at a time. Consoles and stderr
+   are unbuffered, so each byte would be a system call, and UTF-8 characters would be split. */
 
 static bool text_put(FILE *stream, const char *text, int length)
 {
@@ -93,7 +95,7 @@ static bool text_put(FILE *stream, const char *text, int length)
                             (stream == stderr && before.outputs[1] != NULL);
     if (!is_console)
         return fwrite(text, 1, (size_t)length, stream) == (size_t)length;
-    /* Wine's fwrite would cut the text up again. */
+    /* Use _write, because Wine's fwrite would split the text up again. */
     return fflush(stream) == 0 && _write(_fileno(stream), text, (unsigned)length) >= 0;
 }
 
@@ -135,7 +137,7 @@ int __mingw_printf(const char *restrict format, ...)
     return length;
 }
 
-/* ---- lines ---- */
+/* ---- reading lines ---- */
 
 static bool room_ensure(char **line, size_t *room_bytes, size_t size_bytes)
 {
@@ -149,7 +151,8 @@ static bool room_ensure(char **line, size_t *room_bytes, size_t size_bytes)
     return true;
 }
 
-/* A console gives letters beyond ASCII reliably only in UTF-16. Ctrl-Z is its end of input. */
+/* Reads a line from a console, which returns non-ASCII characters reliably only as UTF-16. Ctrl-Z
+   ends the input. */
 static size_t typed_line_read(HANDLE console, char **line, size_t *room_bytes)
 {
     wchar_t typed[TYPED_CHARS + 1];

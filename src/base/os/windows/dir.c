@@ -9,15 +9,16 @@
 
 enum { UNIQUE_LETTERS = 6 };
 
-/* It holds no handle, which would keep the folders above it from being moved. */
+/* An open folder is only a path, since a handle would keep its parent folders from being moved. */
 struct gm_dir {
-    SRWLOCK guard; /* over `path` */
+    SRWLOCK guard; /* protects `path` */
     char path[GM_PATH_MAX];
     HANDLE lock; /* NULL until gm_dir_try_lock has succeeded */
     char name[];
 };
 
-/* A folder that exists may also be refused for a lack of rights, as a drive's root is. */
+/* Creating a folder that already exists, such as a drive's root, may also fail for lack of rights,
+   so any failure on an existing path is reported as ERROR_ALREADY_EXISTS. */
 static DWORD folder_make(const char *path, bool is_private)
 {
     wchar_t wide[GM_WIDE_PATH_MAX];
@@ -101,7 +102,8 @@ struct ancestor {
     const struct ancestor *parent;
 };
 
-/* `path` is a buffer that the folders below extend. Its size bounds the depth. */
+/* Appends `path` and all folders below it. The recursion extends `path` in place, so the buffer's
+   size bounds the depth. */
 static enum gm_status tree_walk(char path[static GM_PATH_MAX], const struct ancestor *parent,
                                 struct gm_names *out)
 {
@@ -171,7 +173,8 @@ enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other, s
     return GM_OK;
 }
 
-/* Returns the path of a name in the folder. One that is cut off is still too long to be opened. */
+/* Returns the path of `name` inside the folder. The buffer has one extra byte, so that a truncated
+   path is still too long to open. */
 #define INSIDE(dir, name) path_inside(dir, name, (char[GM_PATH_MAX + 1]){""})
 
 static const char *path_inside(struct gm_dir *dir, const char *name,
@@ -200,8 +203,8 @@ enum gm_status gm_dir_sync(struct gm_dir *dir, struct gm_error *err)
     return GM_OK;
 }
 
-/* A folder has no bytes to lock. The lock is a kernel object that is named after the folder, and
-   exists as long as somebody has it open. */
+/* A folder has no bytes to lock. The lock is instead a mutex that is named after the folder's file
+   id, and exists as long as some process has it open. */
 enum gm_status gm_dir_try_lock(struct gm_dir *dir, struct gm_error *err)
 {
     char name[80];

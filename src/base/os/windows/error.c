@@ -28,7 +28,8 @@ static enum gm_status status_of(DWORD code)
     switch (code) {
     case ERROR_FILE_NOT_FOUND:
     case ERROR_PATH_NOT_FOUND:
-    case ERROR_INVALID_NAME: /* No file can have such a name, as with a pattern or a URL. */
+    /* The name is one that no file can have, such as a glob pattern or a URL. */
+    case ERROR_INVALID_NAME:
     case ERROR_INVALID_DRIVE:
     case ERROR_BAD_PATHNAME:
     case ERROR_BAD_NET_NAME:
@@ -50,7 +51,8 @@ static enum gm_status status_of(DWORD code)
     }
 }
 
-/* Windows says only "Path not found" or "Invalid name" of a name that no file can have. */
+/* Adds to the error which part of the path Windows forbids as a name, since its own message is only
+   "Path not found" or "Invalid name". */
 static void name_blame(const char *path, struct gm_error *err)
 {
     for (const char *name = path + gm_path_root_length(path); *name != '\0';) {
@@ -89,7 +91,7 @@ enum gm_status gm_error_reword(struct gm_error *err, enum gm_status status, cons
     return status;
 }
 
-/* The C library keeps the system's code beside errno, unless the failure was its own. */
+/* The C library keeps the Windows error code in _doserrno, unless the failure was its own. */
 enum gm_status gm_error_stdio(struct gm_error *err, const char *path, const char *what)
 {
     const DWORD code = errno == ENOSPC   ? ERROR_DISK_FULL

@@ -15,17 +15,18 @@ enum {
     UNIQUE_LETTERS = 6,
 };
 
-static const uint64_t AT_END = UINT64_MAX;            /* This offset makes a write append. */
-static const uint64_t LOCKED_BYTE = INT64_MAX - 1;    /* Nobody reads or writes so far out. */
-static const int64_t UNIX_EPOCH = 116444736000000000; /* in a file time's units of 100 ns */
+static const uint64_t AT_END = UINT64_MAX; /* This offset makes a write append. */
+/* The byte that gm_file_try_lock locks, which is far beyond any real data. */
+static const uint64_t LOCKED_BYTE = INT64_MAX - 1;
+static const int64_t UNIX_EPOCH = 116444736000000000; /* 1970 as a FILETIME, in units of 100 ns */
 
 NTSYSAPI LONG NTAPI RtlGetLastNtStatus(void);
 
 struct gm_file {
     HANDLE handle;
-    FILE *stream; /* NULL without GM_FILE_STDIO. It owns the handle. */
+    FILE *stream; /* NULL without GM_FILE_STDIO. A stream owns `handle`. */
     unsigned flags;
-    wchar_t *path; /* as it was opened, or NULL for the standard input */
+    wchar_t *path; /* the path at the time of opening, or NULL for the standard input */
     char name[];
 };
 
@@ -42,7 +43,8 @@ static OVERLAPPED place_at(uint64_t offset_bytes)
 
 /* ---- opening and closing ---- */
 
-/* A file that another program has deleted keeps its name until everybody has closed it. */
+/* A file that another program has deleted keeps its name until everybody has closed it. It counts
+   as missing, and a call that would create it waits. */
 DWORD gm_handle_open(const wchar_t *path, DWORD access, DWORD disposition, DWORD flags,
                      bool is_private, HANDLE *out)
 {
@@ -59,7 +61,7 @@ DWORD gm_handle_open(const wchar_t *path, DWORD access, DWORD disposition, DWORD
     }
 }
 
-/* Takes over the handle, also if it returns NULL. */
+/* Wraps a handle in a stdio stream. It takes ownership of the handle, even if it returns NULL. */
 static FILE *stream_of(HANDLE handle, int flags, const char *mode)
 {
     const int fd = _open_osfhandle((intptr_t)handle, flags | _O_BINARY | _O_NOINHERIT);
@@ -71,7 +73,7 @@ static FILE *stream_of(HANDLE handle, int flags, const char *mode)
     return stream;
 }
 
-/* Takes over the handle. */
+/* Takes ownership of the handle, even on failure. */
 static DWORD file_new(HANDLE handle, unsigned flags, const char *name, const wchar_t *path,
                       struct gm_file **out)
 {
@@ -99,7 +101,8 @@ static DWORD file_new(HANDLE handle, unsigned flags, const char *name, const wch
     return ERROR_SUCCESS;
 }
 
-/* Other reparse points, such as OneDrive's, are ordinary files to their users. */
+/* Whether the handle is a symbolic link or a junction. Other reparse points, such as OneDrive's,
+   count as ordinary files. */
 static bool is_link(HANDLE handle)
 {
     FILE_ATTRIBUTE_TAG_INFO tag;
@@ -213,7 +216,8 @@ static enum gm_status piece_read(struct gm_file *file, OVERLAPPED *place, void *
     if (code == ERROR_SUCCESS || code == ERROR_HANDLE_EOF || code == ERROR_BROKEN_PIPE)
         return GM_OK;
     if (gm_handle_info(file->handle, &info) == ERROR_SUCCESS && info.kind == GM_KIND_FOLDER)
-        code = ERROR_DIRECTORY_NOT_SUPPORTED; /* The system says "Incorrect function". */
+        /* Windows' own error for reading a folder is the unhelpful "Incorrect function". */
+        code = ERROR_DIRECTORY_NOT_SUPPORTED;
     return gm_error_win32(err, code, file->name, "cannot read");
 }
 
@@ -275,7 +279,7 @@ enum gm_status gm_file_seek(struct gm_file *file, uint64_t offset_bytes, struct 
                : gm_error_stdio(err, file->name, "cannot read");
 }
 
-/* A scanner may have mapped the part that is cut off. */
+/* Truncation is retried, because a virus scanner may have mapped the part that is cut off. */
 enum gm_status gm_file_resize(struct gm_file *file, uint64_t size_bytes, struct gm_error *err)
 {
     FILE_END_OF_FILE_INFO end = {.EndOfFile.QuadPart = (LONGLONG)size_bytes};
@@ -288,7 +292,7 @@ enum gm_status gm_file_resize(struct gm_file *file, uint64_t size_bytes, struct 
     return gm_error_win32(err, code, file->name, "cannot write");
 }
 
-/* Only a handle that may write can flush. */
+/* FlushFileBuffers needs write access, so a read-only file is reopened for writing. */
 enum gm_status gm_file_sync(struct gm_file *file, struct gm_error *err)
 {
     const bool writes = (file->flags & GM_FILE_WRITE) != 0;
@@ -320,8 +324,8 @@ FILE *gm_file_stdio(struct gm_file *file)
     return file->stream;
 }
 
-/* The C library has no streams in memory. A temporary file stays in the system's cache, and goes
-   with its handle. */
+/* The Windows C library has no open_memstream. A temporary file serves instead: it stays in the
+   system's cache, and is deleted when it is closed. */
 FILE *gm_memory_stream_open(struct gm_memory_stream *memory)
 {
     char path[GM_PATH_MAX], letters[17] = "";
@@ -356,9 +360,9 @@ char *gm_memory_stream_close(struct gm_memory_stream *memory)
     return memory->text;
 }
 
-/* ---- locks, facts and hints ---- */
+/* ---- locks, metadata and hints ---- */
 
-/* Windows keeps readers and writers away from locked bytes, so no real byte is locked. */
+/* Locks on Windows are mandatory, so a byte far beyond the file's data is locked instead. */
 enum gm_status gm_file_try_lock(struct gm_file *file, struct gm_error *err)
 {
     OVERLAPPED place = place_at(LOCKED_BYTE);
@@ -400,7 +404,7 @@ DWORD gm_handle_info(HANDLE handle, struct gm_file_info *out)
         .name_count = sizes.DeletePending ? 0 : sizes.NumberOfLinks,
         .accessed_unix_s = unix_ns_of(times.LastAccessTime) / 1000000000,
         .written_unix_s = unix_ns_of(times.LastWriteTime) / 1000000000,
-        /* FAT records no time of change. */
+        /* FAT records no change time, so the write time stands in for it. */
         .changed_ns =
             unix_ns_of(times.ChangeTime.QuadPart != 0 ? times.ChangeTime : times.LastWriteTime),
     };
@@ -420,18 +424,20 @@ enum gm_status gm_file_disk(struct gm_file *file, struct gm_disk *out, struct gm
     *out = (struct gm_disk){0};
     if (file->path == NULL || gm_path_from_wide(file->path, path) != ERROR_SUCCESS)
         return GM_OK;
-    path[gm_path_name(path) - path] = '\0'; /* The file may have been renamed since. */
+    /* Use the file's folder, since the file itself may have been renamed after it was opened. */
+    path[gm_path_name(path) - path] = '\0';
     return gm_error_reword(err, gm_path_disk(path, out, err), file->name, "cannot stat");
 }
 
-/* Callers open up files that were made private. None closes one that was not. */
+/* Callers only ever widen access to a file that was created private, so that is the only change
+   supported here. */
 void gm_file_mode_set(struct gm_file *file, gm_file_mode mode)
 {
     if ((mode & 077) != 0 && (file->flags & GM_FILE_PRIVATE) != 0)
         gm_security_inherit(file->path);
 }
 
-/* Asking for less than a file has would cut it. */
+/* The allocation is only ever increased, since a smaller one would truncate the file. */
 enum gm_status gm_file_reserve(struct gm_file *file, uint64_t offset_bytes, uint64_t size_bytes,
                                struct gm_error *err)
 {
@@ -448,13 +454,13 @@ enum gm_status gm_file_reserve(struct gm_file *file, uint64_t offset_bytes, uint
                : GM_OK;
 }
 
-/* The cache manager begins to write within a second by itself. */
+/* There is nothing to do, since Windows' cache manager starts writing within a second by itself. */
 void gm_file_write_ahead(struct gm_file *file)
 {
     (void)file;
 }
 
-/* The cache forgets a file when somebody opens it without buffering. */
+/* Windows drops a file from its cache when the file is opened without buffering. */
 void gm_file_cache_drop(struct gm_file *file)
 {
     HANDLE direct = ReOpenFile(file->handle, GENERIC_READ, SHARE_ALL, FILE_FLAG_NO_BUFFERING);

@@ -1,5 +1,5 @@
-/* The method is Boldo and Melquiond's (2008): a sum that is rounded to odd can be rounded again
-   without harm. */
+/* Emulates fused multiply-add by Boldo and Melquiond's method (2008): a sum that is first rounded
+   to odd can be rounded again without a double rounding error. */
 #include "base/os/windows/fused.h"
 
 #include <math.h>
@@ -49,7 +49,8 @@ double gm_fma_emulate(double a, double b, double c)
     return (product + c) + sum_to_odd(sum_error(product, c), error);
 }
 
-/* The reference of the self-test calls fmaf billions of times, so the CPU is asked only once. */
+/* The self-test's reference code calls fmaf billions of times, so the CPU's support for FMA is
+   checked only once. */
 static bool has_instruction;
 
 __attribute__((constructor)) static void instruction_find(void)

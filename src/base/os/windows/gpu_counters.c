@@ -32,7 +32,7 @@ bool gm_gpu_memory_is_paged(void)
     return true;
 }
 
-/* ---- which adapter it is ---- */
+/* ---- finding the GPU's adapter id ---- */
 
 static bool property_read(HDEVINFO set, SP_DEVINFO_DATA *device, const DEVPROPKEY *key, void *out,
                           DWORD size_bytes)
@@ -41,7 +41,7 @@ static bool property_read(HDEVINFO set, SP_DEVINFO_DATA *device, const DEVPROPKE
     return SetupDiGetDevicePropertyW(set, device, key, &type, out, size_bytes, NULL, 0);
 }
 
-/* Windows gives a device's slot and function as one address. */
+/* Parses a PCI address such as "0000:65:00.0". Windows combines slot and function in one number. */
 static bool pci_parse(const char *pci, uint32_t *bus, uint32_t *address)
 {
     char *end = strchr(pci, ':');
@@ -53,7 +53,7 @@ static bool pci_parse(const char *pci, uint32_t *bus, uint32_t *address)
     return *end == '.';
 }
 
-/* The counters name an adapter by an identifier that lasts only until its driver restarts. */
+/* Finds the LUID by which the counters name a GPU. It is valid only until the driver restarts. */
 static bool luid_find(const char *pci, LUID *out)
 {
     static const GUID display = {
@@ -84,7 +84,8 @@ static bool luid_find(const char *pci, LUID *out)
 
 /* ---- the counters ---- */
 
-/* "Local Usage" is what lies in the card now. "Dedicated Usage" is known to grow without reason. */
+/* The counter "Local Usage" is the memory that is resident on the GPU now. "Dedicated Usage" is
+   avoided, because it is known to grow spuriously. */
 static bool query_open(struct gm_gpu_counters *c)
 {
     void *pdh = gm_library_open("pdh.dll");
@@ -119,7 +120,9 @@ void gm_gpu_counters_close(struct gm_gpu_counters *counters)
     gm_mem_free(counters);
 }
 
-/* An instance is named as in "pid_1234_luid_0x00000000_0x0000C3A1_phys_0_eng_2_engtype_3D". */
+/* Parses a counter instance's name, such as
+   "pid_1234_luid_0x00000000_0x0000C3A1_phys_0_eng_2_engtype_3D". Returns false for other GPUs and
+   for video engines. */
 static bool instance_read(const wchar_t *name, LUID luid, uint32_t *pid)
 {
     unsigned high, low;
@@ -127,7 +130,8 @@ static bool instance_read(const wchar_t *name, LUID luid, uint32_t *pid)
            high == (unsigned)luid.HighPart && wcsstr(name, L"_engtype_Video") == NULL;
 }
 
-/* A load needs two collections, so the first has none, and nor has that of a new process. */
+/* Utilization is computed from two samples, so it is missing on the first read, and for a process
+   that has just started. */
 static bool counter_read(const struct gm_gpu_counters *counters, PDH_HCOUNTER counter,
                          void (*take)(void *ctx, const struct gm_gpu_count *count), void *ctx)
 {

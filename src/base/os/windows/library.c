@@ -4,8 +4,8 @@
 
 #include "base/os/windows/native.h"
 
-/* The usual search would try the current folder and PATH, where others may have put a DLL. These
-   flags also hold for the DLLs that this one needs. */
+/* The default search would try the current folder and PATH, where others may have planted a DLL.
+   The flags also apply to the DLLs that this one depends on. */
 void *gm_library_open(const char *name)
 {
     wchar_t wide[MAX_PATH];

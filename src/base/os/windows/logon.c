@@ -24,7 +24,7 @@ static enum gm_status last_failure(struct gm_error *err, const char *what)
     return failure(err, what, HRESULT_FROM_WIN32(GetLastError()));
 }
 
-/* Returns a string of COM, which any function for wide strings takes too, or NULL. */
+/* Converts UTF-8 to a COM string, which also works as an ordinary wide string, or returns NULL. */
 static BSTR text_widen(const char *text)
 {
     const int chars = MultiByteToWideChar(CP_UTF8, 0, text, -1, NULL, 0);
@@ -88,7 +88,7 @@ static HRESULT task_register(ITaskFolder *folder, BSTR name, const char *xml)
     return result;
 }
 
-/* Without `xml`, the task is removed. */
+/* Registers the task that `xml` defines, or removes the task if `xml` is NULL. */
 static HRESULT task_change(const char *name, const char *xml)
 {
     ITaskFolder *folder;
@@ -120,9 +120,10 @@ enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err)
                : failure(err, "the Task Scheduler does not remove the task", result);
 }
 
-/* ---- the program ---- */
+/* ---- starting the program ---- */
 
-/* A terminal may keep its programs in a job that ends with it, and not every job may be left. */
+/* A terminal may keep its programs in a job object that is killed with it, so the program tries to
+   break away from the job. Not every job allows that, hence the second attempt. */
 enum gm_status gm_logon_program_start(const char *program, const char *folder, struct gm_error *err)
 {
     STARTUPINFOW startup = {.cb = sizeof startup};

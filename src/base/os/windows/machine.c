@@ -15,7 +15,8 @@ static bool text_take(const wchar_t *wide, char out[static GM_MACHINE_TEXT_SIZE]
     return fits;
 }
 
-/* GetVersionEx tells a program only of the versions that its manifest knows. */
+/* RtlGetVersion is used because GetVersionEx reports only versions that the program's manifest
+   lists. */
 void gm_machine_names_read(struct gm_machine_names *out)
 {
     OSVERSIONINFOW version = {.dwOSVersionInfoSize = sizeof version};
@@ -49,7 +50,7 @@ bool gm_machine_has_arm_dot(void)
     return false;
 }
 
-/* ---- what Linux tells in /proc and /sys ---- */
+/* ---- facts that Linux provides in /proc and /sys ---- */
 
 bool gm_machine_cpu_name(char out[static GM_MACHINE_TEXT_SIZE])
 {
@@ -64,7 +65,8 @@ bool gm_machine_cpu_name(char out[static GM_MACHINE_TEXT_SIZE])
     return text_take(name + wcsspn(name, L" "), out) && out[0] != '\0';
 }
 
-/* Windows promises no more memory than RAM and the page file can hold, so that is a limit too. */
+/* Windows never commits more memory than RAM and the page file can hold, so the remaining commit
+   limit also caps what is available. */
 bool gm_machine_memory_available(uint64_t *out_bytes)
 {
     MEMORYSTATUSEX memory = {.dwLength = sizeof memory};
@@ -74,7 +76,7 @@ bool gm_machine_memory_available(uint64_t *out_bytes)
     return known;
 }
 
-/* The kernel's time includes the idle time. */
+/* The kernel time that GetSystemTimes reports includes the idle time. */
 bool gm_machine_cpu_times(double *all_s, double *idle_s)
 {
     FILETIME idle = {0}, kernel = {0}, user = {0};
@@ -84,7 +86,8 @@ bool gm_machine_cpu_times(double *all_s, double *idle_s)
     return known;
 }
 
-/* A card without its vendor's driver is listed too, with Windows' basic one. */
+/* This also finds a card that lacks its vendor's driver and runs on Windows' basic display
+   driver. */
 bool gm_machine_has_gpu(unsigned pci_vendor)
 {
     DISPLAY_DEVICEW adapter = {.cb = sizeof adapter};
@@ -99,8 +102,8 @@ bool gm_machine_has_gpu(unsigned pci_vendor)
 
 /* ---- the user's folders ---- */
 
-/* XDG's variables hold here too. Caches get a folder of their own, so that whoever empties it loses
-   no key. */
+/* The XDG variables are honoured on Windows too. Caches get a separate folder, so that a user who
+   empties it does not delete a signing key. */
 enum gm_status gm_user_folder(enum gm_user_folder which, char out[static GM_PATH_MAX])
 {
     static const struct {
@@ -128,7 +131,8 @@ static struct {
     char home[GM_PATH_MAX], temporary[GM_PATH_MAX];
 } folders = {.once = INIT_ONCE_STATIC_INIT};
 
-/* The home is the one that Python finds, since the Hub's cache is shared with it. */
+/* The home folder is USERPROFILE, as in Python, because the Hugging Face cache is shared with
+   Python programs. */
 static BOOL CALLBACK folders_find(INIT_ONCE *once, void *parameter, void **context)
 {
     wchar_t wide[MAX_PATH + 2];
@@ -141,7 +145,8 @@ static BOOL CALLBACK folders_find(INIT_ONCE *once, void *parameter, void **conte
         gm_path_from_wide(wide, folders.temporary) != ERROR_SUCCESS)
         memcpy(folders.temporary, "./", 3);
     if (folders.temporary[gm_path_root_length(folders.temporary)] != '\0')
-        folders.temporary[strlen(folders.temporary) - 1] = '\0'; /* It ends in a separator. */
+        /* Drop the separator that GetTempPathW puts at the end. */
+        folders.temporary[strlen(folders.temporary) - 1] = '\0';
     return TRUE;
 }
 

@@ -41,10 +41,10 @@ void gm_heap_trim(void)
     (void)_heapmin();
 }
 
-/* ---- searching ---- */
+/* ---- substring search ---- */
 
-/* Returns where the greatest suffix begins, in the order of bytes or its reverse, and finds that
-   suffix's period. */
+/* Returns where the lexicographically greatest suffix begins, under the normal or the reversed
+   order of bytes, and sets *period to that suffix's period. */
 static size_t greatest_suffix(const uint8_t *text, size_t size, bool reversed, size_t *period)
 {
     size_t best = 0, rival = 1, same = 0;
@@ -66,8 +66,9 @@ static size_t greatest_suffix(const uint8_t *text, size_t size, bool reversed, s
     return best;
 }
 
-/* This is the two-way search of Crochemore and Perrin, which needs no table. It compares the part's
-   right half first. If the part is periodic, `known` bytes still match after a shift. */
+/* This is the two-way search of Crochemore and Perrin, which needs no table. It compares the right
+   half of `part` first. If `part` is periodic, its first `known` bytes still match after a
+   shift. */
 void *gm_mem_find(const void *whole, size_t whole_bytes, const void *part, size_t part_bytes)
 {
     const uint8_t *text = whole, *word = part;

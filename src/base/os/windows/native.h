@@ -10,7 +10,7 @@
 
 /* Reports a code of GetLastError as base/os/error.h describes. ERROR_SUCCESS gives GM_OK. */
 enum gm_status gm_error_win32(struct gm_error *err, DWORD code, const char *path, const char *what);
-/* Writes the system's words for a code, as one line without a full stop. Returns `out`. */
+/* Writes the system's message for an error code, as one line without a full stop. Returns `out`. */
 const char *gm_win32_reason(DWORD code, char out[static GM_ERROR_TEXT_SIZE]);
 
 /* Returns ERROR_SUCCESS for a call that has succeeded, and otherwise its error. */
@@ -19,9 +19,9 @@ static inline DWORD gm_win32_code(BOOL done)
     return done ? ERROR_SUCCESS : GetLastError();
 }
 
-/* Virus scanners, indexers and backup programs hold a file for a moment after it has changed. A
-   caller that has met one asks here, with a zeroed *waited_ms at first. This waits a little, and
-   returns whether another try is due. */
+/* Backs off when a file is locked, as virus scanners, indexers and backup programs briefly do after
+   it has changed. It waits a little, and returns whether the caller should try again. *waited_ms
+   must be 0 for the first call. */
 bool gm_hold_wait(unsigned *waited_ms);
 
 /* ---- text and paths ---- */
@@ -35,47 +35,48 @@ DWORD gm_text_from_wide(const wchar_t *wide, char *out, size_t size_bytes) GM_MU
 /* Makes the absolute path with the prefix \\?\, to which the limit of 260 characters does not
    apply. Devices such as NUL get the prefix \\.\ instead. */
 DWORD gm_wide_from_path(const char *path, wchar_t out[static GM_WIDE_PATH_MAX]) GM_MUST_USE;
-/* Makes a path in the program's form, without such a prefix. */
+/* Converts a wide Windows path to the program's form: UTF-8 with forward slashes, and without the
+   prefix \\?\. */
 DWORD gm_path_from_wide(const wchar_t *wide, char out[static GM_PATH_MAX]) GM_MUST_USE;
 /* Fills `count` characters with random digits and small letters. It adds no terminating zero. */
 void gm_letters_draw(char *out, size_t count);
 
 /* ---- files ---- */
 
-/* This is CreateFileW for a file that others may go on using. It waits for a hold to end. `flags`
-   are the FILE_FLAG_ ones, and `is_private` is about a file that is made. */
+/* Calls CreateFileW with sharing enabled, and retries while another program briefly locks the file.
+   `flags` are FILE_FLAG_ values. `is_private` applies only if the file is created. */
 DWORD gm_handle_open(const wchar_t *path, DWORD access, DWORD disposition, DWORD flags,
                      bool is_private, HANDLE *out) GM_MUST_USE;
 DWORD gm_handle_info(HANDLE handle, struct gm_file_info *out) GM_MUST_USE;
-/* This is gm_file_open for a file whose errors give `name`. */
+/* Works like gm_file_open, but error messages call the file `name`. */
 enum gm_status gm_file_open_named(const char *path, const char *name, unsigned flags,
                                   struct gm_file **out, struct gm_error *err) GM_MUST_USE;
-/* Waits until the names in a folder would survive a power cut, if its file system can. */
+/* Flushes a folder's entries to disk, if its file system supports that. */
 void gm_folder_flush(const char *path);
-/* Moves a folder by moving what is in it, and moves that back after a failure. */
+/* Moves a folder entry by entry, and moves the entries back after a failure. */
 DWORD gm_folder_move_by_entries(const char *from, const char *to) GM_MUST_USE;
 
-/* ---- rights ---- */
+/* ---- access rights ---- */
 
-/* Returns the attributes of an object that this user owns and nobody else may open. What is made in
-   such a folder inherits that. They last as long as the process. */
+/* Returns security attributes for an object that this user owns and nobody else may open. Files
+   created in such a folder inherit them. The attributes stay valid until the process ends. */
 SECURITY_ATTRIBUTES *gm_security_private(void);
 /* Gives a file the rights that it would have inherited from its folder. */
 void gm_security_inherit(wchar_t *path);
 /* Sets is_ours, is_private and others_write, for a handle with the right READ_CONTROL. The system
-   and its administrators do not count as other users, since nothing keeps them out. */
+   and its administrators do not count as other users, since no permission can keep them out. */
 void gm_security_describe(HANDLE handle, struct gm_file_info *info);
 
 /* ---- processes and the console ---- */
 
-/* Asks a process to finish. Returns false unless it is this user's, and has called gm_stop_start.
- */
+/* Asks a process to exit. Returns false unless it belongs to this user and has called
+   gm_stop_start. */
 bool gm_stop_send(DWORD process_id);
 /* Converts a length of time that the system gives as a FILETIME. */
 double gm_filetime_s(FILETIME time);
 /* Prepares the standard streams as gm_process_start describes, until the process ends. */
 void gm_console_prepare(void);
-/* Restores what the shell expects of its console. It takes no lock of the C library. */
+/* Restores the console's modes and code page for the shell. It takes no lock of the C library. */
 void gm_console_restore(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* Questions about a path, and links. spelling.c has the form of paths, and rename.c changes and
-   removes names. */
+/* Queries about paths, and the creation of links. spelling.c converts the form of paths, and
+   rename.c renames and removes files. */
 #include "base/os/path.h"
 
 #include <string.h>
@@ -18,7 +18,8 @@ static DWORD path_open(const char *path, DWORD access, DWORD flags, HANDLE *out)
                                                   flags | FILE_FLAG_BACKUP_SEMANTICS, false, out);
 }
 
-/* Some drivers of RAM disks cannot name an open file. There the path is only made absolute. */
+/* Some RAM disk drivers cannot report an open file's final path. There the path is only made
+   absolute. */
 enum gm_status gm_path_resolve(const char *path, char out[static GM_PATH_MAX], struct gm_error *err)
 {
     wchar_t wide[GM_WIDE_PATH_MAX];
@@ -46,9 +47,10 @@ enum gm_status gm_path_current(char out[static GM_PATH_MAX], struct gm_error *er
                           "cannot find");
 }
 
-/* ---- questions ---- */
+/* ---- querying a path ---- */
 
-/* These rights conflict with nobody's hold on the file. */
+/* Reading attributes needs only access rights that never conflict with another program's open
+   handle. */
 static enum gm_status info_read(const char *path, DWORD flags, struct gm_file_info *out,
                                 struct gm_error *err)
 {
@@ -102,7 +104,7 @@ bool gm_path_is_readable(const char *path)
     return path_opens(path, GENERIC_READ, 0);
 }
 
-/* A program may be named without its ending, also to gm_child_spawn. */
+/* A program may be named without its ".exe", here as in gm_child_spawn. */
 bool gm_path_is_program(const char *path)
 {
     char whole[GM_PATH_MAX];
@@ -130,7 +132,7 @@ uint64_t gm_path_size_bytes(const char *path)
     return gm_path_info(path, &info, NULL) == GM_OK ? info.size_bytes : 0;
 }
 
-/* The system wants a folder, and for the root of a share also a separator at its end. */
+/* GetDiskFreeSpaceExW needs a folder, and for the root of a share also a trailing separator. */
 enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_error *err)
 {
     char folder[GM_PATH_MAX + 1];
@@ -145,7 +147,9 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_err
     DWORD code = gm_wide_from_path(folder, wide);
     if (code == ERROR_SUCCESS)
         code = gm_win32_code(GetDiskFreeSpaceExW(wide, &available, &size, &free));
-    if (code == ERROR_SUCCESS) /* Under a quota the size is the user's, but what is free is not. */
+    /* Under a disk quota, `size` is the user's quota but `free` is the whole disk's, so it is
+       capped. */
+    if (code == ERROR_SUCCESS)
         *out = (struct gm_disk){.size_bytes = size.QuadPart,
                                 .free_bytes = gm_u64_min(free.QuadPart, size.QuadPart),
                                 .available_bytes = available.QuadPart};
@@ -167,7 +171,8 @@ enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *e
     return gm_error_win32(err, code, to, "cannot link");
 }
 
-/* Only administrators and users in developer mode may make one. Wine claims to have made it. */
+/* Only administrators and users in developer mode may create symbolic links. Wine reports success
+   without creating one, so the result is checked. */
 static bool symbolic_link_make(const char *target, bool to_folder, const char *path)
 {
     wchar_t text[GM_WIDE_PATH_MAX], link[GM_WIDE_PATH_MAX];
@@ -194,8 +199,8 @@ enum gm_status gm_path_alias(const char *target, const char *path, struct gm_err
                : gm_path_link(real, path, err);
 }
 
-/* NTFS writes its journal then. A user may lack the right to ask, and other file systems the means,
-   and neither is a reason to fail. */
+/* Flushing a folder makes NTFS write its journal. Errors are ignored, since a user may lack the
+   right to flush, and other file systems may not support it. */
 void gm_folder_flush(const char *path)
 {
     HANDLE handle;

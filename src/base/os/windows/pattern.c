@@ -1,5 +1,5 @@
-/* The shell's patterns, which Windows lacks. They compare bytes and tell capitals from small
-   letters, so that a job's pattern finds the same files as on Linux. */
+/* Shell glob patterns, which Windows lacks. They compare bytes and are case-sensitive, so that a
+   pattern in a job file finds the same files as on Linux. */
 #include <ctype.h>
 #include <string.h>
 
@@ -8,14 +8,14 @@
 
 /* ---- matching ---- */
 
-/* Reads one character of a pattern, with its escape. */
+/* Consumes one character of a pattern, together with a backslash that escapes it. */
 static unsigned char literal_take(const char **at)
 {
     *at += (*at)[0] == '\\' && (*at)[1] != '\0';
     return (unsigned char)*(*at)++;
 }
 
-/* Reads a class such as "[:digit:]" if one is at *at, and adds to *found whether it has `c`. */
+/* Consumes a class such as "[:digit:]" if one is at *at, and sets *found if it contains `c`. */
 static bool class_take(const char **at, unsigned char c, bool *found)
 {
     static const struct {
@@ -35,7 +35,7 @@ static bool class_take(const char **at, unsigned char c, bool *found)
     return false;
 }
 
-/* Reads one element other than a star, and returns whether it matches `c`. */
+/* Consumes one pattern element other than `*`, and returns whether it matches `c`. */
 static bool element_take(const char **at, unsigned char c)
 {
     if (**at == '?') {
@@ -56,7 +56,7 @@ static bool element_take(const char **at, unsigned char c)
             }
             found |= low <= c && c <= high;
         }
-        if (*in == ']') { /* Otherwise the bracket is an ordinary character. */
+        if (*in == ']') { /* Without a closing bracket, '[' is an ordinary character. */
             *at = in + 1;
             return found != negated;
         }
@@ -64,7 +64,7 @@ static bool element_take(const char **at, unsigned char c)
     return strcmp(*at, "\\") != 0 && literal_take(at) == c;
 }
 
-/* Only the last star ever needs to take more, so the time is at most the product of the lengths. */
+/* Backtracking goes only to the last `*`, so the time is at most the product of the two lengths. */
 bool gm_pattern_matches(const char *pattern, const char *text)
 {
     const char *after_star = NULL, *star_end = NULL;
@@ -84,7 +84,7 @@ bool gm_pattern_matches(const char *pattern, const char *text)
     return pattern[strspn(pattern, "*")] == '\0';
 }
 
-/* ---- finding ---- */
+/* ---- finding the files that match ---- */
 
 /* Moves the parts before the first wildcard from *pattern to the end of `path`. Returns false if
    they do not fit. */
@@ -105,8 +105,8 @@ static bool literals_move(const char **pattern, char path[static GM_PATH_MAX])
     return false;
 }
 
-/* `path` is what has been matched so far. It is empty, or ends in a slash, or `pattern` begins with
-   one. */
+/* Appends the paths below `path` that match the rest of the pattern. `path` is what has been
+   matched so far: it is empty or ends in a slash, unless `pattern` begins with one. */
 static enum gm_status matches_add(char path[static GM_PATH_MAX], const char *pattern,
                                   struct gm_names *out)
 {

@@ -25,7 +25,8 @@ bool gm_power_battery_read(bool *on_battery)
     return status.ACLineStatus <= ONLINE || status.BatteryFlag == NO_BATTERY;
 }
 
-/* Only the window's own thread may give the reason for which it delays a shutdown. */
+/* Only the window's own thread may set the reason for delaying a shutdown, so other threads ask for
+   that with MESSAGE_HOLD. */
 static bool message_handle(void *ctx, UINT message, WPARAM wparam, LPARAM lparam)
 {
     struct gm_power *power = ctx;
@@ -63,10 +64,11 @@ struct gm_power *gm_power_open(const char *reason, void (*heard)(void *ctx, enum
                               .Flags = POWER_REQUEST_CONTEXT_SIMPLE_STRING,
                               .Reason.SimpleReasonString = power->reason};
     power->request = PowerCreateRequest(&context);
-    /* A laptop with Modern Standby announces its sleep only to those who have asked. */
+    /* A laptop with Modern Standby announces its sleep only to windows that have registered. */
     power->notification =
         RegisterSuspendResumeNotification(power->window.hwnd, DEVICE_NOTIFY_WINDOW_HANDLE);
-    /* The higher level has the worker told before the tray program, whose end would kill it. */
+    /* A higher shutdown level makes Windows notify the worker before the tray program, whose exit
+       would kill the worker. */
     (void)SetProcessShutdownParameters(0x300, 0);
     return power;
 }
@@ -83,7 +85,7 @@ void gm_power_close(struct gm_power *power)
     gm_mem_free(power);
 }
 
-/* Windows counts the calls for a request, so each is made only at a change. */
+/* Power requests are reference-counted, so each call is made only when the state changes. */
 bool gm_power_hold(struct gm_power *power, bool holds, bool blocks_sleep)
 {
     if (holds != power->holds && PostMessageW(power->window.hwnd, MESSAGE_HOLD, holds, 0))

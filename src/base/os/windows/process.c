@@ -6,21 +6,23 @@
 
 enum { KILLED_CODE = 128 + 9, STREAMS_MAX = 2048 };
 
-/* The C library would end the process for an argument that others answer with EINVAL, such as a
-   year that strftime cannot write. */
+/* By default, the C library ends the process on an invalid argument, such as a year that strftime
+   cannot write. With this empty handler the call fails with EINVAL, as on other systems. */
 static void argument_forgive(const wchar_t *expression, const wchar_t *function,
                              const wchar_t *file, unsigned line, uintptr_t reserved)
 {
     (void)expression, (void)function, (void)file, (void)line, (void)reserved;
 }
 
-/* The program's manifest asks for UTF-8, so that main, getenv and the libraries all have it. */
+/* The program's manifest selects the UTF-8 code page, which main's arguments, getenv and all
+   libraries then use. */
 enum gm_status gm_process_start(struct gm_error *err)
 {
-    /* These are the program's folder, the system's, and any that a driver adds for its own parts.
-     */
+    /* Load DLLs only from the program's folder, the system's, and any that a driver adds for its
+       own parts. */
     (void)SetDefaultDllDirectories(LOAD_LIBRARY_SEARCH_DEFAULT_DIRS);
-    /* Nobody may be there to close a dialog about an empty drive or a failed assertion. */
+    /* Suppress dialogs about an empty drive or a failed assertion, as nobody may be there to close
+       them. */
     (void)SetErrorMode(SEM_FAILCRITICALERRORS | SEM_NOOPENFILEERRORBOX);
     (void)_set_error_mode(_OUT_TO_STDERR);
     (void)_set_invalid_parameter_handler(argument_forgive);
@@ -69,7 +71,7 @@ static BOOL CALLBACK program_note(INIT_ONCE *once, void *path, void **context)
     return gm_process_program(path, NULL) == GM_OK;
 }
 
-/* The library is always linked into the program here. */
+/* On Windows, the library is always linked statically into the program. */
 const char *gm_process_module(void)
 {
     static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
@@ -77,14 +79,15 @@ const char *gm_process_module(void)
     return InitOnceExecuteOnce(&once, program_note, path, NULL) ? path : NULL;
 }
 
-/* Nothing can overwrite a running program. If it was moved aside, this starts its successor. */
+/* A running program's file cannot be overwritten on Windows. If an upgrade has moved it aside, this
+   path starts the new version. */
 const char *gm_process_program_again(void)
 {
     const char *path = gm_process_module();
     return path != NULL ? path : "gradmill";
 }
 
-/* The Task Scheduler asks for no signs of life. */
+/* There is nothing to do, since the Task Scheduler expects no readiness or watchdog messages. */
 void gm_process_notify(const char *message)
 {
     (void)message;

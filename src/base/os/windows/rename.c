@@ -1,6 +1,6 @@
-/* Renaming and removing. NTFS can take the name from an open file in one step. FAT, network shares
-   and Wine cannot, so there the file is first moved aside, and goes when its last user closes it.
- */
+/* Renaming and removing files. NTFS can replace or unlink an open file in one step. FAT, network
+   shares and Wine cannot, so there the file is first moved aside to a hidden name, and disappears
+   when its last user closes it. */
 #include <stddef.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@
 
 enum { ASIDE_LETTERS = 12 };
 
-/* Windows 10 has these, which MinGW's headers lack in part. */
+/* Windows 10 has these constants, but MinGW's headers lack some of them. */
 enum {
     DISPOSITION_INFO_EX = 21,
     DISPOSE_DELETE = 0x1,
@@ -27,7 +27,8 @@ static bool is_unsupported(DWORD code)
            code == ERROR_NOT_SUPPORTED || code == ERROR_CALL_NOT_IMPLEMENTED;
 }
 
-/* A hold on the target of a rename, or on a file in a folder, is reported as a lack of rights. */
+/* Whether the error may mean that another program has the file open. For a rename's target, or a
+   file in a renamed folder, Windows reports that as ERROR_ACCESS_DENIED. */
 static bool may_be_held(DWORD code)
 {
     return code == ERROR_SHARING_VIOLATION || code == ERROR_ACCESS_DENIED;
@@ -39,7 +40,7 @@ static bool is_folder(const wchar_t *path)
     return attributes != INVALID_FILE_ATTRIBUTES && (attributes & FILE_ATTRIBUTE_DIRECTORY) != 0;
 }
 
-/* Opens the name itself, and not where a link leads. */
+/* Opens a file for renaming or deleting, without following a link. */
 static DWORD name_open(const wchar_t *path, HANDLE *out)
 {
     return gm_handle_open(path, DELETE | FILE_READ_ATTRIBUTES, OPEN_EXISTING,
@@ -58,7 +59,8 @@ static DWORD aside_move(const wchar_t *path, wchar_t aside[static GM_WIDE_PATH_M
     return code != ERROR_SUCCESS ? code : gm_win32_code(MoveFileExW(path, aside, 0));
 }
 
-/* A file that cannot be deleted, as a running program, stays under its hidden name. */
+/* Deletes a file that was moved aside. One that cannot be deleted, such as a running program, stays
+   under its hidden name. */
 static void aside_delete(const wchar_t *aside)
 {
     if (!DeleteFileW(aside) && SetFileAttributesW(aside, FILE_ATTRIBUTE_NORMAL))
@@ -84,7 +86,8 @@ static DWORD name_remove(const char *path, bool folder)
         code = gm_win32_code(SetFileInformationByHandle(
             handle, (FILE_INFO_BY_HANDLE_CLASS)DISPOSITION_INFO_EX, &flags, sizeof flags));
     (void)CloseHandle(handle);
-    /* Access is denied to a file that somebody has mapped. */
+    /* If the one-step delete is unsupported, or denied because the file is memory-mapped, fall back
+       to the older calls. */
     if (!is_unsupported(code) && code != ERROR_ACCESS_DENIED)
         return code;
     if (is_folder(wide))
@@ -141,7 +144,8 @@ static DWORD rename_in_two_steps(const wchar_t *from, const wchar_t *to)
     return code;
 }
 
-/* Two steps are taken only if the target stays open, and not for the moment of a scanner. */
+/* Retries an atomic rename first, and moves the target aside only if it stays open for longer than
+   a virus scanner would keep it. */
 static DWORD rename_patiently(const wchar_t *from, const wchar_t *to)
 {
     enum { ONE_STEP_PATIENCE_MS = 100 };
@@ -165,7 +169,8 @@ static DWORD rename_patiently(const wchar_t *from, const wchar_t *to)
     }
 }
 
-/* No file system of Windows moves a folder while a file in it is open, as a checkpoint's may be. */
+/* Windows cannot move a folder while a file in it is open, as a checkpoint's may be, so such a
+   folder is moved entry by entry. */
 static DWORD name_change(const char *from, const char *to)
 {
     wchar_t old[GM_WIDE_PATH_MAX], fresh[GM_WIDE_PATH_MAX];
@@ -190,7 +195,7 @@ static DWORD entry_move(const char *from, const char *to, const char *name)
     return code;
 }
 
-/* Waits until nobody holds an entry, so that a folder does not wait while it is half moved. */
+/* Waits until no other program locks any entry, so that the move does not stall halfway. */
 static DWORD entries_await(const char *folder, const struct gm_names *names)
 {
     DWORD code = ERROR_SUCCESS;

@@ -1,5 +1,5 @@
-/* Owners and access lists. Questions about Linux's device files and posted files are answered here
-   too, in the negative. */
+/* File owners and access control lists on Windows. This file also has the stubs of access.h, link.h
+   and posted.h, which work only on Linux. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -36,7 +36,7 @@ static struct {
     SECURITY_ATTRIBUTES attributes;
 } us;
 
-/* A process may always read its own token, and nothing here allocates. */
+/* This cannot fail, since a process may always read its own token, and nothing here allocates. */
 static BOOL CALLBACK us_find(INIT_ONCE *once, void *parameter, void **context)
 {
     HANDLE token = NULL;
@@ -67,9 +67,9 @@ SECURITY_ATTRIBUTES *gm_security_private(void)
     return &us.attributes;
 }
 
-/* ---- objects ---- */
+/* ---- the rights of files and pipes ---- */
 
-/* An empty list that is not protected is filled from the folder's. */
+/* Windows fills an empty, unprotected ACL with the entries inherited from the folder. */
 void gm_security_inherit(wchar_t *path)
 {
     ACL empty;
@@ -79,7 +79,8 @@ void gm_security_inherit(wchar_t *path)
             NULL, NULL, &empty, NULL);
 }
 
-/* The owner's rights are those of a user who is judged separately. */
+/* Whether a SID is somebody other than this user, the system or the administrators. The OWNER
+   RIGHTS SID does not count, because the owner is checked separately. */
 static bool is_stranger(PSID sid)
 {
     return !EqualSid(sid, us.user.token.User.Sid) && !IsWellKnownSid(sid, WinLocalSystemSid) &&
@@ -87,7 +88,8 @@ static bool is_stranger(PSID sid)
            !IsWellKnownSid(sid, WinCreatorOwnerRightsSid);
 }
 
-/* Entries that deny are passed over, so this errs only towards caution. */
+/* Returns the rights that the ACL grants to other users. Deny entries are ignored, so the result
+   can only overstate those rights. */
 static ACCESS_MASK strangers_rights(ACL *list)
 {
     ACCESS_MASK rights = 0;
@@ -101,7 +103,8 @@ static ACCESS_MASK strangers_rights(ACL *list)
     return rights;
 }
 
-/* An owner may change the list, and a file system without lists lets everybody in. */
+/* A file is not private if another user owns it, since an owner may change the ACL, or if it has no
+   ACL, which lets everybody in. */
 static void descriptor_describe(PSECURITY_DESCRIPTOR descriptor, struct gm_file_info *info)
 {
     PSID owner;
@@ -138,7 +141,7 @@ void gm_security_describe(HANDLE handle, struct gm_file_info *info)
     }
 }
 
-/* ---- what only Linux has ---- */
+/* ---- stubs for what only Linux has ---- */
 
 bool gm_access_lasts(const char *path, char group[static GM_GROUP_NAME_SIZE])
 {

@@ -11,9 +11,10 @@
 #include <winternl.h>
 #include <wtsapi32.h>
 
-/* ---- who is there ---- */
+/* ---- whether somebody is using the machine ---- */
 
-/* A session at the logon screen is only connected, and becomes active when its user is in. */
+/* Whether a user is logged in and active in another session. A session at the logon screen is
+   merely connected, and does not count. */
 static bool other_is_active(void)
 {
     WTS_SESSION_INFOW *sessions;
@@ -28,7 +29,8 @@ static bool other_is_active(void)
     return active;
 }
 
-/* A maximized window has a caption, and the desktop's wallpaper belongs to the shell. */
+/* Whether the foreground window is full-screen. A maximized window is excluded by its caption, and
+   the desktop's wallpaper because it belongs to the shell. */
 static bool foreground_fills_screen(void)
 {
     const HWND window = GetForegroundWindow();
@@ -47,8 +49,8 @@ static bool foreground_fills_screen(void)
            place.bottom >= screen.rcMonitor.bottom;
 }
 
-/* The shell's answer QUNS_BUSY is not used, because an invisible overlay, such as that of NVIDIA's
-   own app, causes it all day. */
+/* The state QUNS_BUSY is not taken to mean full-screen, because an invisible overlay, such as that
+   of NVIDIA's own app, causes it all day. */
 bool gm_session_read(struct gm_session *out)
 {
     LASTINPUTINFO input = {.cbSize = sizeof input};
@@ -60,7 +62,8 @@ bool gm_session_read(struct gm_session *out)
         state = QUNS_ACCEPTS_NOTIFICATIONS;
     if (CallNtPowerInformation(SystemExecutionState, NULL, 0, &needs, sizeof needs) != 0)
         needs = 0;
-    /* The ticks wrap after 49 days, and injected input may carry a time that is yet to come. */
+    /* The tick count wraps after 49 days, and injected input may carry a timestamp in the
+       future. */
     const DWORD ago_ms = GetTickCount() - input.dwTime;
     const bool locked = state == QUNS_NOT_PRESENT;
     *out = (struct gm_session){
@@ -72,7 +75,7 @@ bool gm_session_read(struct gm_session *out)
     return true;
 }
 
-/* ---- what runs ---- */
+/* ---- running processes ---- */
 
 bool gm_processes_visit(bool (*visit)(void *ctx, uint32_t pid, const char *file), void *ctx)
 {
@@ -92,8 +95,8 @@ bool gm_processes_visit(bool (*visit)(void *ctx, uint32_t pid, const char *file)
     return true;
 }
 
-/* This needs only the least of the rights to a process, and reads none of its memory, which the
-   anti-cheat software of games would resent. */
+/* This needs only the weakest access right to the process, and reads none of its memory, which
+   would alarm the anti-cheat software of games. */
 void gm_process_arguments_read(uint32_t pid, char *out, size_t size_bytes)
 {
     enum { COMMAND_LINE_INFORMATION = 60, LINE_CHARS = 8192 };

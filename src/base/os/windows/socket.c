@@ -11,7 +11,7 @@
 
 enum {
     HOST_CHARS = 1025,
-    KEEPALIVE_PROBES = 10, /* Windows gives up after so many. */
+    KEEPALIVE_PROBES = 10, /* Windows gives up after this many unanswered probes. */
     HANDLE_STEP = 4,
     HANDLE_GAP_MAX = 1024,
 };
@@ -30,7 +30,7 @@ static BOOL CALLBACK winsock_load(INIT_ONCE *once, void *parameter, void **conte
     return WSAStartup(MAKEWORD(2, 2), &about) == 0;
 }
 
-/* If this fails, the next call of Winsock says so. */
+/* A failure is ignored here, because the next Winsock call reports it. */
 static void winsock_start(void)
 {
     static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
@@ -49,7 +49,7 @@ bool gm_ip_parse(const char *text, struct gm_ip *out)
 {
     *out = (struct gm_ip){0};
     if (text[strspn(text, "0123456789abcdefABCDEF.:")] != '\0')
-        return false; /* Some versions would take brackets. */
+        return false; /* Some versions of Windows' inet_pton would accept brackets. */
     if (inet_pton(AF_INET, text, out->bytes) == 1)
         out->version = 4;
     else if (inet_pton(AF_INET6, text, out->bytes) == 1)
@@ -80,7 +80,7 @@ bool gm_ip_is_loopback(const struct gm_ip *ip)
            (ip->version == 6 && memcmp(ip->bytes, &(uint8_t[16]){[15] = 1}, sizeof ip->bytes) == 0);
 }
 
-/* An empty name would stand for this machine. */
+/* An empty name is refused, because Windows would resolve it to this machine. */
 enum gm_status gm_host_resolve(const char *host, bool numeric_only, struct gm_host_addresses *out,
                                struct gm_error *err)
 {
@@ -135,7 +135,7 @@ gm_socket gm_socket_new(int family, int type, int protocol)
                       WSA_FLAG_OVERLAPPED | WSA_FLAG_NO_HANDLE_INHERIT);
 }
 
-/* Unless a port is taken exclusively, another user's program may bind it too. */
+/* Without SO_EXCLUSIVEADDRUSE, another user's program could bind the same port. */
 enum gm_status gm_socket_listen(const struct gm_ip *ip, uint16_t port, int backlog, gm_socket *out,
                                 struct gm_error *err)
 {
@@ -169,7 +169,8 @@ void gm_socket_shutdown(gm_socket socket)
     (void)shutdown(socket, SD_BOTH);
 }
 
-/* Returns 0 if the handle is no IP socket, or has no such end. */
+/* Returns a socket's local port, or its peer's. Returns 0 if the handle is not an IP socket, or has
+   no such port. */
 static uint16_t port_of(gm_socket socket, bool of_peer)
 {
     union address at = {.room = {.ss_family = AF_UNSPEC}};
@@ -186,16 +187,16 @@ uint16_t gm_socket_port(gm_socket socket)
     return port_of(socket, false);
 }
 
-/* Sockets count as pipes. Winsock asks the driver of any handle that it is given, and would wait
-   behind a thread that is reading or writing a standard stream. */
+/* GetFileType reports sockets as pipes. The standard streams are excluded, because Winsock queries
+   the driver of any handle, and would block behind a thread that is reading or writing one. */
 static bool may_be_socket(HANDLE handle)
 {
     return handle != GetStdHandle(STD_INPUT_HANDLE) && handle != GetStdHandle(STD_OUTPUT_HANDLE) &&
            handle != GetStdHandle(STD_ERROR_HANDLE) && GetFileType(handle) == FILE_TYPE_PIPE;
 }
 
-/* Windows has no list of a process's sockets. Its handles are multiples of four, and freed ones are
-   used again before the table grows, so the search ends at a long gap. */
+/* Windows cannot list a process's sockets, so handle values are tried in turn. They are multiples
+   of four, and freed ones are reused before the table grows, so the search ends at a long gap. */
 gm_socket gm_socket_find(uint16_t near_port, uint16_t far_port)
 {
     winsock_start();
@@ -210,7 +211,7 @@ gm_socket gm_socket_find(uint16_t near_port, uint16_t far_port)
     return GM_SOCKET_NONE;
 }
 
-/* Keepalives watch an idle connection, and TCP_MAXRT one whose data is not confirmed. */
+/* Keepalives time out an idle connection, and TCP_MAXRT one with unacknowledged data. */
 void gm_socket_watch(gm_socket socket, unsigned silence_s)
 {
     const ULONG silence_ms = 1000 * silence_s, ask_after_ms = silence_ms / 3;
@@ -260,7 +261,8 @@ void gm_socket_waiter_wake(struct gm_socket_waiter *waiter)
     (void)SetEvent(waiter->woken);
 }
 
-/* The event tells only of changes, so the socket's present state is polled once it is armed. */
+/* WSAEventSelect signals only changes, so the socket's current state is polled once the event is
+   armed. */
 void gm_socket_wait(struct gm_socket_waiter *waiter, gm_socket socket, unsigned states, int wait_ms)
 {
     const bool reads = (states & GM_SOCKET_READABLE) != 0;

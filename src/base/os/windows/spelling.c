@@ -1,5 +1,5 @@
-/* How texts and paths are spelled: in UTF-8 with slashes by the program, and in UTF-16 with
-   backslashes by the system. */
+/* Converts texts and paths between the program's form, which is UTF-8 with slashes, and Windows'
+   form, which is UTF-16 with backslashes. */
 #include <assert.h>
 #include <string.h>
 #include <wchar.h>
@@ -22,7 +22,7 @@ DWORD gm_text_from_wide(const wchar_t *wide, char *out, size_t size_bytes)
         WideCharToMultiByte(CP_UTF8, 0, wide, -1, out, (int)size_bytes, NULL, NULL) > 0);
 }
 
-/* File names do not tell capitals from small letters here. */
+/* Only lowercase letters are used, because Windows' file names are case-insensitive. */
 void gm_letters_draw(char *out, size_t count)
 {
     static const char letters[] = "0123456789abcdefghijklmnopqrstuv";
@@ -34,7 +34,7 @@ void gm_letters_draw(char *out, size_t count)
         out[i] = letters[(unsigned char)out[i] % (sizeof letters - 1)];
 }
 
-/* ---- the program's form ---- */
+/* ---- paths in the program's form ---- */
 
 static bool is_separator(char c)
 {
@@ -57,7 +57,8 @@ void gm_path_import(char *path)
         memmove(path, path + 4, strlen(path + 4) + 1);
 }
 
-/* "C:name" and "/name" depend on the current folder, but no folder can be put before them. */
+/* "C:name" and "/name" count as having a root. They depend on the current folder, but they cannot
+   be appended to another folder. */
 size_t gm_path_root_length(const char *path)
 {
     if (has_drive(path))
@@ -65,7 +66,7 @@ size_t gm_path_root_length(const char *path)
     if (!is_separator(path[0]) || !is_separator(path[1]))
         return is_separator(path[0]);
     size_t length = 2;
-    for (int part = 0; part < 2; part++) { /* the server and its share */
+    for (int part = 0; part < 2; part++) { /* skip the names of the server and the share */
         length += strcspn(path + length, SEPARATORS);
         length += is_separator(path[length]);
     }
@@ -93,10 +94,10 @@ DWORD gm_path_from_wide(const wchar_t *wide, char out[static GM_PATH_MAX])
     return ERROR_SUCCESS;
 }
 
-/* ---- the system's form ---- */
+/* ---- paths in Windows' form ---- */
 
-/* Portable code tries Linux's own folders. Here "/proc" would be C:\proc, which every user of the
-   machine may make and fill with lies. */
+/* Whether the path is in one of Linux's system folders, which portable code tries to read. On
+   Windows "/proc" would be C:\proc, which any user could create and fill with false data. */
 static bool is_of_linux(const char *path)
 {
     static const char *const folders[] = {"/dev", "/proc", "/run", "/sys"};
@@ -127,8 +128,8 @@ static DWORD full_path_make(const char *path, wchar_t out[static GM_WIDE_PATH_MA
     return ERROR_SUCCESS;
 }
 
-/* Windows cancels ".." against the name before it without looking at the disk. A path that leads
-   through a file or through nothing must lead nowhere, as it does on Linux. */
+/* Checks that each ".." follows an existing folder. Windows removes ".." together with the name
+   before it without looking at the disk, but such a path must fail as it does on Linux. */
 static bool ascents_are_real(char *path, wchar_t scratch[static GM_WIDE_PATH_MAX])
 {
     bool real = true;
@@ -152,7 +153,8 @@ DWORD gm_wide_from_path(const char *path, wchar_t out[static GM_WIDE_PATH_MAX])
     if (snprintf(ours, sizeof ours, "%s", path) >= GM_PATH_MAX)
         return ERROR_FILENAME_EXCED_RANGE;
     gm_path_import(ours);
-    /* A colon would name a hidden stream of another file, and the others are wildcards. */
+    /* A colon would name an alternate data stream of another file, and the other characters are
+       wildcards or reserved. */
     if (strpbrk(ours + gm_path_root_length(ours), ":*?\"<>|") != NULL)
         return ERROR_INVALID_NAME;
     if (ours[0] == '\0' || is_of_linux(ours) || !ascents_are_real(ours, out))

@@ -1,5 +1,6 @@
-/* The console reports Ctrl-C, Ctrl-Break and the closing of its window. A parent needs no console:
-   it sets an event that is named after this process. That and Ctrl-Break stand for SIGTERM. */
+/* Requests to stop on Windows. The console reports Ctrl-C, Ctrl-Break and the closing of its
+   window. A parent process needs no console: it sets an event that is named after this process.
+   That event and Ctrl-Break both act as SIGTERM. */
 #include "base/os/stop.h"
 
 #include <assert.h>
@@ -8,11 +9,11 @@
 #include "base/os/clock.h"
 #include "base/os/windows/native.h"
 
-/* The events are indexed by the requests, and one more wakes the thread at its end. */
+/* There is one event for each gm_stop_request, and CLOSING tells the listening thread to exit. */
 enum { CLOSING = GM_STOP_HANGUP + 1, EVENT_COUNT, NAME_SIZE = 48 };
 
 static atomic_bool has_grace, listening;
-/* They stay open once they are made, because the console's thread may set one at any time. */
+/* The events are never closed, because the console's handler thread may set one at any time. */
 static HANDLE events[EVENT_COUNT];
 
 static const char *event_name(DWORD process_id, char out[static NAME_SIZE])
@@ -31,8 +32,8 @@ bool gm_stop_send(DWORD process_id)
     return sent;
 }
 
-/* After anything but a key, the system ends the process once this returns, or after some seconds.
- */
+/* Handles a console event. For any but Ctrl-C and Ctrl-Break, Windows ends the process when this
+   returns or after some seconds, so the handler blocks to leave time for an orderly exit. */
 static BOOL WINAPI console_hear(DWORD what)
 {
     if (!atomic_load(&listening))
@@ -45,8 +46,8 @@ static BOOL WINAPI console_hear(DWORD what)
     return TRUE;
 }
 
-/* An event of our name that exists already is somebody else's, and is not listened to. The handler
-   is never removed, because that would wait for one that is running. */
+/* If an event with our name already exists, somebody else made it, and it is ignored. The console
+   handler is never removed, because removal would wait for a handler that is running. */
 static BOOL CALLBACK events_make(INIT_ONCE *once, void *parameter, void **context)
 {
     char name[NAME_SIZE];
@@ -65,7 +66,8 @@ static BOOL CALLBACK events_make(INIT_ONCE *once, void *parameter, void **contex
     return TRUE;
 }
 
-/* ExitProcess would run the drivers' and the C library's handlers, which may block. */
+/* TerminateProcess is used because ExitProcess would run the exit handlers of drivers and the C
+   library, which may block. */
 static void process_end(int code)
 {
     gm_console_restore();
@@ -130,7 +132,7 @@ void gm_stop_end(struct gm_stop *stop)
     (void)pthread_join(stop->thread, NULL);
 }
 
-/* A write raises no signal here. */
+/* There is nothing to do, since a failed write raises no signal on Windows. */
 void gm_write_signals_ignore(void)
 {
 }

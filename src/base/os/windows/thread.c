@@ -11,8 +11,8 @@ void gm_thread_priority_idle(void)
 
 /* ---- locales ---- */
 
-/* The library has no other host here than our program, which stays in the C locale. So a locale is
-   only a name. */
+/* On Windows the library is only ever embedded in our own program, which stays in the C locale. So
+   a locale is just a placeholder. */
 struct gm_locale {
     char unused;
 };
@@ -59,7 +59,7 @@ void gm_write_signals_restore(struct gm_write_signals before)
     (void)before;
 }
 
-/* ---- semaphores, which are their handles ---- */
+/* ---- semaphores: a gm_semaphore pointer is the Windows handle itself ---- */
 
 struct gm_semaphore *gm_semaphore_new(void)
 {

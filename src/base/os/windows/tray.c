@@ -16,18 +16,18 @@ enum { MESSAGE_ICON = WM_APP, ICON_PIXELS = 32, SUBPIXELS = 4 };
 
 struct gm_tray {
     struct gm_window window;
-    UINT taskbar_created; /* Explorer sends this message when it has started again. */
+    UINT taskbar_created; /* Explorer sends this message when it has restarted. */
     HANDLE chosen;
     volatile LONG command;
     volatile LONG is_lost; /* The taskbar has restarted since the icon was added. */
-    SRWLOCK lock;          /* It guards `face` against the window's thread. */
+    SRWLOCK lock;          /* protects `face`, which the window's thread reads */
     struct gm_tray_face face;
-    /* Only the caller's thread uses the rest. */
+    /* Only the caller's thread uses the fields from here on. */
     NOTIFYICONDATAW icon;
     bool is_added;
 };
 
-/* Cuts a text that does not fit. */
+/* Converts UTF-8 to UTF-16, and truncates a text that does not fit. */
 static void text_widen(const char *text, wchar_t *out, size_t chars)
 {
     wchar_t whole[2 * GM_PATH_MAX];
@@ -38,7 +38,8 @@ static void text_widen(const char *text, wchar_t *out, size_t chars)
 
 /* ---- the icon ---- */
 
-/* The icon is a mill wheel, with a rim, a hub and eight paddles. Its radius is 1. */
+/* Whether the point (x, y) is part of the icon: a mill wheel of radius 1, with a rim, a hub and
+   eight paddles. */
 static bool wheel_covers(double x, double y)
 {
     const double radius = sqrt(x * x + y * y);
@@ -74,7 +75,8 @@ static HICON icon_draw(uint32_t color)
 
 /* ---- the menu ---- */
 
-/* A single ampersand would underline the next letter and vanish. */
+/* Ampersands are doubled, since in a menu a single one would vanish and underline the next
+   letter. */
 static void item_append(HMENU menu, const struct gm_tray_item *item)
 {
     char escaped[2 * GM_TRAY_TEXT_SIZE], *end = escaped;
@@ -95,7 +97,7 @@ static void command_post(struct gm_tray *tray, int command)
     (void)SetEvent(tray->chosen);
 }
 
-/* Unless its window is in the foreground, a menu does not close at a click beside it. */
+/* The window is brought to the foreground, or the menu would not close on a click outside it. */
 static void menu_show(struct gm_tray *tray)
 {
     const HMENU menu = CreatePopupMenu();
@@ -126,7 +128,7 @@ static bool message_handle(void *ctx, UINT message, WPARAM wparam, LPARAM lparam
     return message == MESSAGE_ICON;
 }
 
-/* ---- the caller's side ---- */
+/* ---- the functions of tray.h, which run in the caller's thread ---- */
 
 struct gm_tray *gm_tray_open(void)
 {
@@ -143,7 +145,7 @@ struct gm_tray *gm_tray_open(void)
         gm_mem_free(tray);
         return NULL;
     }
-    /* A program that was started as an administrator would not hear Explorer otherwise. */
+    /* Without this filter, a program running as administrator would not get Explorer's message. */
     (void)ChangeWindowMessageFilterEx(tray->window.hwnd, tray->taskbar_created, MSGFLT_ALLOW, NULL);
     tray->icon = (NOTIFYICONDATAW){.cbSize = sizeof tray->icon,
                                    .hWnd = tray->window.hwnd,

@@ -12,7 +12,8 @@ static LRESULT CALLBACK window_call(HWND hwnd, UINT message, WPARAM wparam, LPAR
         PostQuitMessage(0);
         return 0;
     }
-    /* By default WM_CLOSE would destroy the window under its owner. */
+    /* WM_CLOSE is swallowed, since by default it would destroy the window while it is still in
+       use. */
     if ((window != NULL && window->handle(window->ctx, message, wparam, lparam)) ||
         message == WM_CLOSE)
         return 0;
@@ -25,7 +26,8 @@ static DWORD WINAPI window_main(void *arg)
     struct gm_window *window = arg;
     const WNDCLASSW class = {
         .lpfnWndProc = window_call, .hInstance = GetModuleHandleW(NULL), .lpszClassName = CLASS};
-    (void)RegisterClassW(&class); /* It fails for a second window, which finds the class there. */
+    /* This fails harmlessly for a second window, since the class is already registered. */
+    (void)RegisterClassW(&class);
     const HWND hwnd = CreateWindowExW(WS_EX_TOOLWINDOW, CLASS, window->title, WS_POPUP, 0, 0, 0, 0,
                                       NULL, NULL, class.hInstance, NULL);
     window->hwnd = hwnd;

@@ -1,5 +1,5 @@
-/* A window that is never shown, with a thread that serves its messages. Windows sends its news of
-   power, shutdown and the taskbar only to windows. */
+/* A hidden window, with a thread that handles its messages. It is needed because Windows sends
+   notifications about power, shutdown and the taskbar only to windows. */
 #ifndef GM_BASE_OS_WINDOWS_WINDOW_H
 #define GM_BASE_OS_WINDOWS_WINDOW_H
 
@@ -8,11 +8,12 @@
 #include <windows.h>
 
 struct gm_window {
-    /* The thread calls this, and passes a message on to the system unless it returns true. */
+    /* The window's thread calls this for each message. Unless it returns true, the message goes on
+       to the system's default handler. */
     bool (*handle)(void *ctx, UINT message, WPARAM wparam, LPARAM lparam);
     void *ctx;
     const wchar_t *title;
-    /* gm_window_open sets the rest. */
+    /* gm_window_open sets the fields from here on. */
     HWND hwnd;
     HANDLE thread, ready;
 };
