@@ -37,7 +37,8 @@ enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64
     return GM_OK;
 }
 
-/* An empty word is refused: an unset shell variable must not lift the restriction. */
+/* Adds a comma-separated list of workers. An empty name is an error, so that an unset shell
+   variable cannot lift the restriction. */
 static enum gm_status words_add(struct gm_buf *list, const char *text, struct gm_error *err)
 {
     for (;;) {
@@ -71,7 +72,8 @@ static enum gm_status workers_read(const struct gm_args *args,
         if (strcmp(args->repeats[i].name, "--workers") == 0)
             status = words_add(&list, args->repeats[i].value, err);
     }
-    if (status == GM_OK && list.size_bytes == 0) /* it comes from the environment */
+    /* The option was not on the command line, so `value` is from the environment. */
+    if (status == GM_OK && list.size_bytes == 0)
         status = words_add(&list, value, err);
     if (status == GM_OK && (list.size_bytes != 3 || memcmp(list.data, "any", 3) != 0))
         memcpy(room, list.data, out->size_bytes = list.size_bytes);
@@ -79,7 +81,7 @@ static enum gm_status workers_read(const struct gm_args *args,
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "--workers");
 }
 
-/* The keys of every --pay, one after the other. */
+/* Loads the public key of every --pay option into `out`, of which *list becomes a view. */
 static enum gm_status payees_read(const struct gm_args *args,
                                   struct gm_key_public out[static GM_PAYEES_MAX],
                                   struct gm_bytes *list, struct gm_error *err)
@@ -106,7 +108,8 @@ static enum gm_status second_read(const struct gm_args *args, struct gm_key_publ
     return GM_OK;
 }
 
-/* From the command line only: GRADMILL_PRIORITY is a worker's scheduling class. */
+/* Reads --priority only from the command line, since GRADMILL_PRIORITY means a worker's scheduling
+   class. */
 static enum gm_status priority_read(const struct gm_args *args, uint64_t *out, struct gm_error *err)
 {
     const char *text = gm_args_given(args, "--priority");

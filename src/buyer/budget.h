@@ -21,27 +21,28 @@
      "send the job's data only to these workers: names, groups and keys, separated by commas. "    \
      "The broker and its operator's trusted workers always get it",                                \
      NULL}
-/* Read with gm_args_given: an id in the environment would be shared by unrelated commands. */
+/* Read this option with gm_args_given, because an id from the environment would be shared by
+   unrelated commands. */
 #define GM_ID_OPTION                                                                               \
     {"--id", "TEXT",                                                                               \
      "a name for this request: repeated with the same id, it is booked only once",                 \
      NULL}
 /* clang-format on */
 
-/* `usual` where the option is not given. */
+/* These parse --max-price and --redo, and give `usual` if the option is absent. */
 enum gm_status gm_budget_price(const struct gm_args *args, uint64_t usual, uint64_t *out,
                                struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64_t *out_ppm,
                               struct gm_error *err) GM_MUST_USE;
 
-/* A budget with the lists that it points to, so it cannot be copied. */
+/* A budget together with the lists that it points to. The struct must therefore not be copied. */
 struct gm_budget_options {
     struct gm_market_budget budget;
     struct gm_key_public payees[GM_PAYEES_MAX];
     struct gm_key_public second;
     uint8_t workers[GM_ADMITTED_BYTES_MAX];
 };
-/* From the options of `submit`. */
+/* Reads the budget from the options of `gradmill submit`. */
 enum gm_status gm_budget_read(const struct gm_args *args, struct gm_budget_options *out,
                               struct gm_error *err) GM_MUST_USE;
 

@@ -15,7 +15,7 @@ enum { TRANSFER_EVERY_NS = 100 * 1000 * 1000 };
 
 struct gradmill_broker {
     struct gm_market_settings settings;
-    atomic_bool reached; /* it has answered some call */
+    atomic_bool reached; /* The broker has answered at least one call on this handle. */
     bool queues, is_private, hurries;
 };
 
@@ -39,7 +39,7 @@ const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker
     return &broker->settings;
 }
 
-/* ---- events ---- */
+/* ---- warnings and progress events ---- */
 
 static void tell(void *ctx, const char *line)
 {
@@ -86,7 +86,8 @@ static void transfer_tell(struct gm_buyer *buyer)
                             "total_bytes", (json_int_t)buyer->transfer.total_bytes));
 }
 
-/* More than the total may move, because small blobs travel with their lengths. */
+/* Counts transferred bytes for progress events. The count is capped at the total, which it could
+   exceed because small blobs are sent with their lengths. */
 static void transfer_moved(void *ctx, uint64_t size_bytes)
 {
     struct gm_buyer *buyer = ctx;
@@ -109,7 +110,7 @@ static void transfer_expect(void *ctx, uint64_t total_bytes)
     transfer_tell(buyer);
 }
 
-/* ---- a call ---- */
+/* ---- running a library call ---- */
 
 void gm_buyer_endure(struct gm_buyer *buyer)
 {
@@ -123,7 +124,8 @@ static void client_stop(void *client)
     gm_client_stop(client);
 }
 
-/* A search that is cut short can look like another failure, such as a job that is not found. */
+/* Runs `work`, and reports any failure after a cancel as GM_CANCELLED, since an interrupted lookup
+   can look like another error, such as a job that is not found. */
 static enum gm_status work_run(struct gm_buyer *buyer, gm_buyer_fn *work, struct gm_error *err)
 {
     GM_TRY(gm_call_wake_begin(buyer->call, client_stop, buyer->market.client, err));
@@ -219,7 +221,7 @@ enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choi
     return gm_market_job_find(&buyer->market, buyer->operand, choice, id, err);
 }
 
-/* ---- the handle ---- */
+/* ---- the gradmill_broker handle ---- */
 
 const struct gm_option gm_market_options[] = {GM_MARKET_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -228,7 +230,8 @@ struct opening {
     gradmill_broker **out;
 };
 
-/* Without a line there is nothing to redeem, and nobody is dialled. */
+/* Reads the handle's settings. It connects to the broker only if there is a join line, whose
+   invitation it redeems. */
 static enum gm_status broker_set_up(struct gm_call *call, const char *line, gradmill_broker *broker,
                                     struct gm_error *err)
 {

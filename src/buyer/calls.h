@@ -1,4 +1,4 @@
-/* The work behind the library's functions for a buyer. */
+/* The implementations of the library's public functions for submitting and managing jobs. */
 #ifndef GM_BUYER_CALLS_H
 #define GM_BUYER_CALLS_H
 
@@ -6,13 +6,13 @@
 
 void gm_buyer_close(gradmill_broker *broker); /* NULL is allowed. */
 enum gm_status gm_buyer_account_report(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
-/* The second argument is the line, or NULL. */
+/* `line` is the join line, a string with the broker's address, key and invitation, or NULL. */
 enum gm_status gm_buyer_join_run(struct gm_call *call, void *line,
                                  struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_buyer_shares_list(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_buyer_explanation_get(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_buyer_offers_list(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
-/* This submits a single job; sweep/calls.h chooses between it and a sweep. */
+/* Submits a single job. sweep/calls.h chooses between this and a hyperparameter sweep. */
 enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_buyer_jobs_list(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_buyer_job_cancel(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
@@ -20,7 +20,8 @@ enum gm_status gm_buyer_all_cancel(struct gm_buyer *buyer, struct gm_error *err)
 enum gm_status gm_buyer_budget_add(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_buyer_priority_set(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 
-/* These do what the public functions of the same names do, since a pool calls them too. */
+/* These implement the public gradmill_* functions of the same names. They are declared here because
+   the code in src/pool/ calls them too. */
 gradmill_status gm_broker_open_call(gradmill_context *context, const char *line,
                                     gradmill_options options, gradmill_broker **broker);
 gradmill_status gm_broker_workers_call(gradmill_context *context, gradmill_broker *broker);
@@ -32,9 +33,9 @@ gradmill_status gm_job_recheck_call(gradmill_context *context, gradmill_broker *
                                     const char *job, gradmill_options options);
 gradmill_status gm_job_fetch_call(gradmill_context *context, gradmill_broker *broker,
                                   const char *job, gradmill_options options);
-/* The result has the latest "step" whose weights can be fetched, the same in "updates", the
-   "best_step" or 0, and the job's "save_every", "fed" and "doubtful". GRADMILL_NOT_FOUND: the
-   broker has no weights of this job. */
+/* Reports which weights of a job the broker keeps. The result has the latest "step" that can be
+   fetched, that step counted in "updates", the "best_step" or 0, and the job's "save_every", "fed"
+   and "doubtful". Returns GRADMILL_NOT_FOUND if the broker has no weights of this job. */
 gradmill_status gm_job_kept_call(gradmill_context *context, gradmill_broker *broker,
                                  const char *job);
 

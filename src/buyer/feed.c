@@ -16,19 +16,22 @@
 #include "train/run/value.h"
 
 enum {
-    POLL_MS_MIN = 20, /* between two questions: a quarter of the wait so far */
+    /* The polling interval is a quarter of the wait so far, within these bounds. */
+    POLL_MS_MIN = 20,
     POLL_MS_MAX = 1000,
-    TELL_MS = 5000, /* between two lines about the job */
+    TELL_MS = 5000, /* The least time between two progress lines. */
 };
 
 struct feeding {
     struct gm_buyer *buyer;
     struct gm_feeder feeder;
     struct gm_submission submission;
-    struct gm_reward_source rewards; /* of GRPO */
-    uint64_t count; /* of the broker's feeds, as far as this process knows; 0: it has not asked */
-    bool stopped;   /* The last request has ended the job early, and a rollback may undo that. */
-    bool over;      /* The job has ended, and its last answers are only scored. */
+    struct gm_reward_source rewards; /* Only GRPO jobs use this. */
+    /* The steps that the broker has data for, as far as this process knows, or 0 before it has
+       asked. */
+    uint64_t count;
+    bool stopped; /* The last request has ended the job early, and a rollback may undo that. */
+    bool over;    /* The job has ended, and its last answers are only scored. */
     uint64_t moved_ms, told_ms;
     char told[GM_WIRE_TEXT_MAX + 1];
 };
@@ -56,7 +59,8 @@ static bool trains(const struct feeding *f)
     return f->feeder.composed->recipe.fed == GM_FED_ROWS_AND_PROMPTS;
 }
 
-/* Now and then it says what the job does, which may be to wait for credits or for a worker. */
+/* Sleeps for one polling interval. Every few seconds it reports the job's status, such as that it
+   waits for credits or for a worker. */
 static enum gm_status job_await(struct feeding *f, struct gm_error *err)
 {
     struct gm_job_view view;
@@ -79,7 +83,7 @@ static enum gm_status job_await(struct feeding *f, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- the folder ---- */
+/* ---- the output folder ---- */
 
 static const char answers_name[] = "answers.jsonl";
 
@@ -127,7 +131,7 @@ static void step_tell(struct feeding *f, uint32_t step, const struct gm_rollouts
              (unsigned long long)steps, (double)figures.reward, (double)figures.answer_tokens);
 }
 
-/* Whether the broker's steps before this one end with a whole evaluation. */
+/* Returns whether the step before `step` was the last batch of an evaluation. */
 static bool is_evaluated(const struct feeding *f, uint32_t step)
 {
     const uint32_t batches = gm_composed_schedule(f->feeder.composed).eval_batches;
@@ -135,7 +139,8 @@ static bool is_evaluated(const struct feeding *f, uint32_t step)
            gm_feeder_batch(f->feeder.composed, step - 1).validation == batches;
 }
 
-/* Whether the job ends with the history's evaluation after so many updates. */
+/* Returns whether the job ends after `updates` updates, which takes a complete evaluation at that
+   point. */
 static bool is_last(const struct feeding *f, uint32_t updates)
 {
     const struct gm_reward_point *point =
@@ -145,7 +150,8 @@ static bool is_last(const struct feeding *f, uint32_t updates)
            updates >= gm_reward_last_step(&f->rewards, gm_run_best_reward(&f->rewards.history));
 }
 
-/* A worker uploads its state when its segment ends, which at an older broker takes a timeout. */
+/* Waits until the broker has the weights after `step`. The worker uploads them only when its
+   multi-step lease ends, so this asks for that. An older broker waits for a timeout instead. */
 static enum gm_status state_await(struct feeding *f, uint32_t step, const struct gm_hash *answers,
                                   struct gm_error *err)
 {
@@ -192,7 +198,8 @@ static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
     return gm_feeder_halt(&f->feeder, step, &answers->name, true, err);
 }
 
-/* The rewards are on the disk before the broker has anything that follows from them. */
+/* Scores a step's generated answers and supplies the next step's data. The rewards are synced to
+   disk before the broker gets anything that depends on them. */
 static enum gm_status answers_reward(struct feeding *f, uint32_t step,
                                      struct gm_fed_answers *answers, struct gm_error *err)
 {
@@ -209,7 +216,7 @@ static enum gm_status answers_reward(struct feeding *f, uint32_t step,
     return GM_OK;
 }
 
-/* ---- the loop ---- */
+/* ---- the loop that supplies each step's data ---- */
 
 static bool has_answers(const struct gm_msg_feeds *feeds)
 {
@@ -217,8 +224,8 @@ static bool has_answers(const struct gm_msg_feeds *feeds)
     return memcmp(feeds->answers, none, sizeof none) != 0;
 }
 
-/* If the record has lost the batches of an evaluation before that of `step`, they are scored again,
-   because a part of the held-out prompts must not choose the best step. */
+/* Scores the evaluation's batches before `step` again if the reward log has lost them, because the
+   best step must not be chosen from only a part of the held-out prompts. */
 static enum gm_status evaluation_recover(struct feeding *f, uint32_t step, struct gm_error *err)
 {
     const struct gm_composed *composed = f->feeder.composed;
@@ -258,7 +265,8 @@ static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *fe
     return status;
 }
 
-/* Its rewards may differ, and only those that the broker has taken belong in a record. */
+/* Gives way to another process that has fed this step. This process's rewards for it are retracted,
+   since they may differ, and the log must hold only those that the broker has used. */
 static enum gm_status feeder_yield(struct feeding *f, struct gm_error *err)
 {
     GM_TRY(gm_reward_source_retract(
@@ -268,8 +276,8 @@ static enum gm_status feeder_yield(struct feeding *f, struct gm_error *err)
                         (unsigned long long)f->count);
 }
 
-/* Whatever the broker has lost or dropped is simply fed again. So a feed that it does not take is
-   no error if the job has changed meanwhile. */
+/* Supplies the data of each step until the job ends. Whatever the broker has lost or dropped is
+   sent again, so a rejected step is no error if the job has changed meanwhile. */
 static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
 {
     struct gm_msg_feeds feeds, failed = {.count = UINT64_MAX};
@@ -340,7 +348,8 @@ static enum gm_status step_write(const struct feeding *f, const struct gm_fed_an
     return status;
 }
 
-/* Of a cancelled job, too: it has paid for so many steps. */
+/* Writes the answers of the first `steps` steps. This is done for a cancelled job too, since it has
+   paid for them. */
 static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
                                   struct gm_json_lines *out, struct gm_error *err)
 {
@@ -361,7 +370,8 @@ static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
     return gm_json_lines_sync(out, err);
 }
 
-/* Only now, since any answer can be replaced for as long as the job runs. */
+/* Writes answers.jsonl. This waits for the job's end, since any answer can be replaced while the
+   job runs. */
 static enum gm_status answers_write(struct feeding *f, const struct gm_job_view *view,
                                     struct gm_error *err)
 {
@@ -383,7 +393,7 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
     return status;
 }
 
-/* ---- all of it ---- */
+/* ---- running the whole job ---- */
 
 static void outcome_tell(struct feeding *f, uint32_t updates)
 {
@@ -391,7 +401,8 @@ static void outcome_tell(struct feeding *f, uint32_t updates)
     const struct gm_run_facts run = {
         .rewarded = true, .step = updates, .best = gm_run_best_reward(history), .rewards = history};
     char decline[GM_RUN_DECLINE_CHARS];
-    if (gm_run_decline(&run, decline)) /* The warning is left to `fetch`, which follows. */
+    /* This is only a note, since the `fetch` that follows prints the warning. */
+    if (gm_run_decline(&run, decline))
         tell(f, "%s", decline);
     if (updates < f->feeder.composed->job->train.steps)
         tell(f, "stopped early, after step %u", updates);
@@ -405,7 +416,8 @@ static void outcome_tell(struct feeding *f, uint32_t updates)
                     run.best.step, f->submission.folder);
 }
 
-/* Nothing is fed after the last answers, so they are scored now unless they ended the job. */
+/* Completes the reward log. No step follows the last answers, so they are scored here, unless their
+   scores were what stopped the job early. */
 static enum gm_status rewards_finish(struct feeding *f, const struct gm_job_view *view,
                                      struct gm_error *err)
 {
@@ -457,7 +469,8 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
     const enum gm_status status = job_feed(f, err);
     if (status == GM_OK)
         return job_finish(f, err);
-    /* Another process feeds it, or a private pool says itself what becomes of its job. */
+    /* No hint is needed if another process feeds the job, or in a private pool, which prints its
+       own. */
     if (status == GM_BUSY || f->buyer->is_private)
         return status;
     gm_call_log(f->buyer->call, GM_LOG_WARN,

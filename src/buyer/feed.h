@@ -1,7 +1,8 @@
-/* Submitting a job that its buyer feeds, and feeding it until it ends.
+/* Submits a job whose data the buyer supplies step by step, as in GRPO, and supplies it until the
+   job ends.
 
-   The folder --out keeps the id of the submission and the rewards. The broker has all else, so the
-   same call goes on with the job after any interruption, and nothing is computed twice. */
+   The folder --out keeps the submission's id and the rewards. The broker has everything else, so
+   repeating the call resumes the job after any interruption, and nothing is computed twice. */
 #ifndef GM_BUYER_FEED_H
 #define GM_BUYER_FEED_H
 

@@ -18,7 +18,8 @@ static const char *path_make(char out[static GM_PATH_MAX], const struct gm_submi
     return out;
 }
 
-/* A crash before the last renaming is harmless: the job waits, and the next submit comes here. */
+/* A crash before the last rename is harmless, since the job waits and the next submit saves the
+   weights again. */
 enum gm_status gm_feed_best_save(const struct gm_submission *submission, uint32_t step,
                                  const struct gm_reward_history *rewards, struct gm_error *err)
 {

@@ -54,7 +54,7 @@ static float validation_of(const struct gm_fetched *fetched, uint32_t step)
     return gm_best_loss(gm_buf_view(&fetched->curve), step);
 }
 
-/* Of a round, that of its last inner step. */
+/* Returns the learning rate of a step, or under DiLoCo that of the round's last inner step. */
 static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
 {
     const struct gm_recipe *recipe = &fetched->recipe;
@@ -63,7 +63,8 @@ static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
         gm_diloco_is_outer(recipe) ? gm_diloco_steps_after(&recipe->diloco, step + 1) - 1 : step);
 }
 
-/* What `train` leaves beside the model, as far as a broker records it. */
+/* Writes the loss log that `train` leaves beside a model, with the metrics that the broker
+   records. */
 static void log_write(const struct gm_fetched *fetched, const struct gm_reward_history *rewards,
                       const char *dir)
 {
@@ -89,9 +90,9 @@ static void log_write(const struct gm_fetched *fetched, const struct gm_reward_h
     gm_loss_log_close(&log, dir, fetched->recipe.name);
 }
 
-/* The logs are written without a word about failures. A log that fills the disk makes the next file
-   fail too, but a drawing that does not fit gives its room back. It is smaller than the log and
-   its frame together. */
+/* Detects that loss.svg was not written because the disk is full, since the log writer reports no
+   failures. A log that fills the disk makes the next file fail too, but a failed plot frees its
+   space again. The plot is smaller than the log plus FRAME_BYTES. */
 static enum gm_status drawing_check(const char *dir, struct gm_error *err)
 {
     enum { FRAME_BYTES = 8192 };
@@ -108,15 +109,15 @@ static enum gm_status drawing_check(const char *dir, struct gm_error *err)
 
 /* ---- provenance ---- */
 
-/* What is known before the download. */
+/* The provenance that is gathered before the download. */
 struct claim {
-    json_t *origin; /* of --job, or NULL */
-    json_t *state;  /* that is asked for, or NULL if it is not kept */
+    json_t *origin; /* The origin of the job file given with --job, or NULL. */
+    json_t *state;  /* The hashes of the requested state, or NULL if the broker does not keep it. */
     uint64_t step;
 };
 
-/* `counted` is the state's step as the record counts it. Returns NULL if the broker has no such
-   state any more. */
+/* Returns the hashes of the state after `step` as JSON, or NULL if the broker no longer has it.
+   `counted` is the step number to write in provenance.json. */
 static json_t *state_ask(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                          uint32_t step, uint32_t counted)
 {
@@ -128,8 +129,8 @@ static json_t *state_ask(struct gm_market *market, const uint8_t id[static GM_ID
     return state;
 }
 
-/* The states that the broker keeps. They are left out unless the last one is the same before and
-   after, because a job that goes back meanwhile gets others. */
+/* Returns the hashes of the checkpoints that the broker keeps. The list is empty if the last one
+   has changed during the download, because a job that was rolled back gets other checkpoints. */
 static json_t *states_ask(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                           const struct gm_fetched *fetched, const struct claim *claim)
 {
@@ -148,7 +149,8 @@ static json_t *states_ask(struct gm_market *market, const uint8_t id[static GM_I
     return states;
 }
 
-/* A state that is not kept is left to the download, which explains that. */
+/* Gathers the provenance before the download. A missing state is no error here, since the download
+   explains that better. */
 static enum gm_status claim_begin(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                   uint64_t step, struct claim *claim, struct gm_error *err)
 {
@@ -171,7 +173,8 @@ static void claim_fini(struct claim *claim)
     json_decref(claim->state);
 }
 
-/* The folder of the job's submit may be the one with its rewards, or stand for the job. */
+/* Looks for the record of the job's file. The folder of the job's submit may be the one with its
+   rewards, or may have been given in place of the job's name. */
 static json_t *origin_find(const struct gm_buyer *buyer, const struct gm_hash *recipe,
                            const char *folder)
 {
@@ -193,7 +196,8 @@ static json_t *report_json(const struct gm_job_view *view)
                          view->disputed_steps != 0 || view->second == GM_SECOND_EVEN);
 }
 
-/* GRPO's loss says nothing of how good the model is. */
+/* Collects the facts for the result's files. A GRPO job's losses are left out, since they say
+   nothing about the model's quality. */
 static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
                                     const struct gm_reward_history *rewards)
 {
@@ -219,7 +223,8 @@ static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
                     : gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX)};
 }
 
-/* Completes the facts from the broker and from `folder`, where the job may have been submitted. */
+/* Completes the result's facts from the broker and from `folder`, where the job may have been
+   submitted, and writes them to `dir`. */
 static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
                                     const struct gm_job_view *view, const struct claim *claim,
                                     struct gm_run_facts *facts, const char *folder, const char *dir,
@@ -282,7 +287,8 @@ static const char *rewards_folder(const struct gm_call *call, const char *dir)
     return named != NULL ? named : dir;
 }
 
-/* A broker never sees the rewards. They only describe the weights, so `fetch` does without them. */
+/* Reads the rewards from the submit's folder, since a broker never sees them. They only describe
+   the weights, so their absence is just a warning. */
 static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched, const char *dir,
                          const uint8_t job[static GM_ID_BYTES], struct gm_reward_history *out)
 {
@@ -322,7 +328,8 @@ static enum gm_status folder_finish(struct gm_buyer *buyer, const struct gm_fetc
     return GM_OK;
 }
 
-/* A download that fails only knows that a blob is not there. The job's status says why. */
+/* Replaces a download's bare "not found" error by the job's status text, which says why blobs are
+   missing. */
 static enum gm_status failure_explain(const struct gm_job_view *view, enum gm_status status,
                                       struct gm_error *err)
 {
@@ -341,7 +348,7 @@ static void lag_tell(struct gm_call *call, const struct gm_job_view *before, uin
                     (unsigned long long)step);
 }
 
-/* All that another broker needs to go on with it. */
+/* Downloads a full checkpoint, with all that another broker needs to resume the job. */
 static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                const char *dir, struct gm_error *err)
 {
@@ -360,7 +367,7 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
                     gm_job_view_unit(&view), (unsigned long long)view.step, gm_job_view_unit(&view),
                     (unsigned long long)step);
     else
-        gm_buyer_doubt_tell(buyer, &view); /* the doubt arose during the download */
+        gm_buyer_doubt_tell(buyer, &view); /* The weights became suspect during the download. */
     return gm_call_result(
         buyer->call,
         gm_job_rounds_add(
@@ -368,7 +375,8 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
         err);
 }
 
-/* A broker may know the loss of a step whose weights it does not keep. */
+/* Returns whether the broker has the weights of the best step. It may know the loss of a step whose
+   weights it does not keep. */
 static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                          uint32_t step)
 {
@@ -379,8 +387,8 @@ static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID
     return state.step == step;
 }
 
-/* With held-out prompts the result counts updates, as `train` does. Without them it keeps the
-   broker's count, which released programs expect. */
+/* For a job with held-out prompts, makes the result count updates, as `train` does. Other jobs keep
+   the broker's step count, which released programs expect. */
 static void held_out_add(json_t *result, const struct gm_fetched *fetched,
                          const struct gm_job_view *view, const char *folder,
                          const struct gm_reward_history *rewards)
@@ -456,7 +464,8 @@ static enum gm_status page_write(struct gm_market *market, const uint8_t id[stat
     return status;
 }
 
-/* The weights are good without their page, but must not lie beside that of an earlier fetch. */
+/* Saves job.html. A failure is only a warning, but the page of an earlier fetch is always removed,
+   since it would describe other weights. */
 static void page_save(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES], const char *dir)
 {
     struct gm_error why;
@@ -480,7 +489,8 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     struct claim claim;
     struct gm_result_notes notes;
     struct gm_reward_history rewards = {.count = 0};
-    struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
+    /* The weights may become suspect, or be cleared, during the download. */
+    struct gm_job_view before, after;
     GM_TRY(gm_outdir_idle_check(buyer->call, dir, err));
     GM_TRY(gm_job_view_get(market, id, &before, err));
     if (before.fed == GM_FED_PROMPTS)

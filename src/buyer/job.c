@@ -52,10 +52,12 @@ gradmill_status gm_job_status_call(gradmill_context *context, gradmill_broker *b
 struct watch {
     struct gm_buyer *buyer;
     struct gm_job_view view;
-    json_t *status;          /* the last such event */
-    uint64_t step;           /* the last that was reported */
-    struct gm_buf evaluated; /* a byte for each step up to the last evaluation: it was reported */
-    float loss_validation;   /* the job's, when the curve was last read */
+    json_t *status; /* The last "status" event that was emitted. */
+    uint64_t step;  /* The last step that was reported. */
+    /* A byte for each step up to the last evaluation, set once that step's evaluation was
+       reported. */
+    struct gm_buf evaluated;
+    float loss_validation; /* The job's validation loss when its loss curve was last read. */
 };
 
 static void evaluation_tell(struct watch *watch, uint64_t step, float loss)
@@ -81,7 +83,8 @@ static void step_tell(struct watch *watch, float loss)
                             "tokens_per_s", (json_int_t)watch->view.tokens_per_s));
 }
 
-/* Point N has the evaluation after N steps, and the loss of step N + 1. */
+/* Emits events for new points of the loss curve. Point N has the evaluation after N steps, and the
+   loss of step N + 1. */
 static void points_tell(struct watch *watch, uint64_t first, struct gm_bytes points)
 {
     for (uint32_t i = 0; i < points.size_bytes / GM_POINT_BYTES; i++) {
@@ -94,8 +97,9 @@ static void points_tell(struct watch *watch, uint64_t first, struct gm_bytes poi
     }
 }
 
-/* Only what is new is read, as a long job's curve has megabytes. Evaluations run beside the
-   training, and one that a later one has overtaken is found at the end. */
+/* Reads and reports only the new part of the loss curve, since a long job's curve has megabytes.
+   Evaluations run alongside training, so one that finished out of order is found by a full read at
+   the end. */
 static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_error *err)
 {
     const float before = watch->loss_validation, now = watch->view.loss_validation;
@@ -117,7 +121,8 @@ static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_erro
         return gm_error_set(err, GM_CANCELLED, "stopped");
     if (watch->evaluated.status != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    return status == GM_REFUSED ? GM_OK : status; /* a former buyer may still see the status */
+    /* A key that is no longer a buyer may see the job's status, but is refused its curve. */
+    return status == GM_REFUSED ? GM_OK : status;
 }
 
 static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
@@ -134,7 +139,8 @@ static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
     return GM_OK;
 }
 
-/* A broker does not know what a failover has cost it, and older ones give no reason. */
+/* Warns that the job was rolled back. It supplies a reason if there is none, since a broker does
+   not know what it lost in a failover, and older brokers never give one. */
 static void setback_tell(struct gm_call *call, const struct gm_job_view *before,
                          struct gm_job_view *now)
 {
@@ -186,10 +192,12 @@ gradmill_status gm_job_watch_call(gradmill_context *context, gradmill_broker *br
 
 /* ---- watching all jobs ---- */
 
-/* Maps each job's id to whether it has yet to be watched. */
+/* The state of watching all jobs. `pending` maps each job's id to whether it has yet to be
+   watched. */
 struct sweep {
     json_t *pending;
-    bool begun; /* a job that is found from now on counts even if it has ended */
+    /* The first listing is done, so a job found from now on is watched even if it has ended. */
+    bool begun;
 };
 
 static enum gm_status sweep_add(void *ctx, const struct gm_job_view *job, struct gm_error *err)
@@ -205,7 +213,8 @@ static enum gm_status sweep_add(void *ctx, const struct gm_job_view *job, struct
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* A list has only the newest jobs, so the running ones are asked for by themselves too. */
+/* Adds newly seen jobs. The broker's list has only the newest jobs, so the running ones are also
+   requested separately. */
 static enum gm_status sweep_list(struct gm_market *market, struct sweep *sweep,
                                  struct gm_error *err)
 {
@@ -232,8 +241,8 @@ static bool sweep_is_over(const struct sweep *sweep)
     return over;
 }
 
-/* A submit that waits at the limit on running jobs is unknown to the broker. So after the last job
-   has ended, it gets the time for a few attempts. */
+/* Refreshes the list of jobs. The broker does not know of a submit that is waiting at the limit on
+   running jobs, so after the last job has ended this allows time for a few of its retries. */
 static enum gm_status sweep_update(struct gm_market *market, struct sweep *sweep,
                                    struct gm_error *err)
 {
@@ -286,8 +295,8 @@ gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker
 
 /* ---- cancelling ---- */
 
-/* Waits a little for the refund and for the last steps' weights. The job is cancelled whatever
-   happens here, so a failure only leaves the view as it was. */
+/* Waits briefly for a cancelled job's refund and its last weights. The job is cancelled in any
+   case, so a failure only leaves the view as it was. */
 static void closing_wait(struct gm_market *market, struct gm_job_view *view, unsigned *waited_ms)
 {
     for (;; *waited_ms += POLL_MS) {
@@ -304,7 +313,8 @@ static void closing_wait(struct gm_market *market, struct gm_job_view *view, uns
     }
 }
 
-/* Several jobs share `waited_ms`, so that the wait does not grow with their number. */
+/* Waits for a cancelled job to settle, and warns about what is unfinished. Several jobs share
+   `waited_ms`, so that the wait does not grow with their number. */
 static void cancel_follow(struct gm_buyer *buyer, struct gm_job_view *view, unsigned *waited_ms)
 {
     const struct gm_job_view before = *view;
@@ -353,8 +363,9 @@ enum gm_status gm_buyer_job_cancel(struct gm_buyer *buyer, struct gm_error *err)
 struct cancelling {
     struct gm_buyer *buyer;
     size_t count;
-    bool funded;         /* a job had credits left */
-    struct gm_buf begun; /* the views of the jobs that have steps to lose */
+    bool funded; /* Some cancelled job had credits left. */
+    /* The struct gm_job_view of each job that has computed steps, which it could lose. */
+    struct gm_buf begun;
 };
 
 static enum gm_status listed_cancel(void *ctx, const struct gm_job_view *job, struct gm_error *err)
@@ -373,7 +384,7 @@ static enum gm_status matches_cancel(struct gm_buyer *buyer, struct cancelling *
     const struct gm_jobs_filter filter = {.match = buyer->operand, .running = true, .own = true};
     uint8_t id[GM_ID_BYTES];
     size_t before;
-    do { /* a list has a greatest length */
+    do { /* The broker's list is limited in length, so this repeats while it is full. */
         before = all->count;
         GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_cancel, all, err));
     } while (all->count - before >= GM_JOBS_LISTED_MAX);

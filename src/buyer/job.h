@@ -4,8 +4,9 @@
 
 #include "call/record.h"
 
-/* Does what gradmill_job_watch does for each job that the key sees running, and for each that is
-   submitted meanwhile. A job that fails does not end the wait; the first failure is returned. */
+/* Works like gradmill_job_watch for every running job that the key can see, including those
+   submitted meanwhile. A failed job does not end the wait, and the first failure is returned at the
+   end. */
 gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker);
 
 #endif

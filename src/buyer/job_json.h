@@ -1,4 +1,5 @@
-/* A job's status as the library reports it. All of these give NULL without memory. */
+/* A job's status as the JSON that the library reports. All functions return NULL if memory runs
+   out. */
 #ifndef GM_BUYER_JOB_JSON_H
 #define GM_BUYER_JOB_JSON_H
 
@@ -6,15 +7,16 @@
 #include "client/market.h"
 
 json_t *gm_text_json(const char *text);
-json_t *gm_credits_json(uint64_t nano); /* a decimal string */
-json_t *gm_loss_json(float loss);       /* null unless it is finite */
+json_t *gm_credits_json(uint64_t nano); /* Returns the credits as a decimal string. */
+json_t *gm_loss_json(float loss);       /* Returns JSON null unless the loss is finite. */
 
 json_t *gm_job_view_json(const struct gm_job_view *view);
-/* Adds the job's budget and cost, as far as it has them, and returns the object. */
+/* Adds the job's budget and cost, if it has them, and returns the object. */
 json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view);
-/* The same with `replicas` and `inner_steps`, which only a DiLoCo job has. */
+/* Adds `replicas` and `inner_steps` for a DiLoCo job, and returns the object. */
 json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
-/* The same with what client/assurance.h says, as figures and as text. */
+/* Adds how well the job was verified (client/assurance.h), as numbers and as text, and returns the
+   object. */
 json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view);
 /* Adds the share of the work that audits cannot reach. It takes the object, and frees it on
  * failure. */

@@ -33,8 +33,8 @@ static enum gm_status setting_copy(char out[static GM_CONFIG_TEXT_SIZE], const c
     return GM_OK;
 }
 
-/* The key of --key, else the one that is remembered, else a new one. Only that one is created: a
-   mistyped path must not become a second identity. */
+/* Loads the key that --key names, or else the one in the config file, or else user.key. Only
+   user.key is created if it is missing, so that a mistyped path cannot become a second identity. */
 static enum gm_status key_choose(const struct gm_args *args, struct gm_config *config,
                                  struct gm_key *out, struct gm_error *err)
 {

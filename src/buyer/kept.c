@@ -1,4 +1,4 @@
-/* Asking which weights a broker has of a job, without its job file. */
+/* Asks a broker which of a job's weights it keeps, without needing the job file. */
 #include "buyer/calls.h"
 #include "buyer/fetch.h"
 

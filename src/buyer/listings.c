@@ -1,4 +1,5 @@
-/* What a broker says about buyers' shares, about workers, and about why something waits. */
+/* Fetches a broker's reports: the buyers' fair shares, the list of workers, and explanations of why
+   something waits. */
 #include <string.h>
 
 #include "base/json/json_decode.h"
@@ -56,7 +57,7 @@ static json_t *presence_json(const struct gm_msg_worker_info *info)
                      "tasks_dropped", (json_int_t)info->dropped);
 }
 
-/* An older broker says nothing about machines. */
+/* Adds the worker's machines and their activity, which an older broker does not report. */
 static void machines_add(json_t *worker, struct gm_bytes json)
 {
     static const char *const fields[] = {"activity", "activity_why", "machines"};
@@ -94,7 +95,8 @@ static json_t *worker_json(const struct gm_msg_worker_info *info)
     return worker;
 }
 
-/* How many there are to ask about: none by an older broker, or for another key than its own. */
+/* Gets the number of workers to list. It is 0 from an older broker, and for any key but the
+   broker's own. */
 static enum gm_status workers_count(struct gm_market *market, uint64_t *out, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_BROKER_ASK};
@@ -115,7 +117,7 @@ static enum gm_status partition_workers_list(struct gm_market *market, json_t *l
         struct gm_reply reply;
         GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_WORKER_INFO, &reply, err));
         const struct gm_msg_worker_info *info = &reply.message.worker_info;
-        /* In order, so that it ends whatever the broker says. */
+        /* The keys must ascend, so that the loop ends whatever the broker replies. */
         more = memcmp(info->key, request.worker_ask.after, GM_KEY_BYTES) > 0;
         memcpy(request.worker_ask.after, info->key, GM_KEY_BYTES);
         const enum gm_status status = more ? gm_json_append(list, worker_json(info), err) : GM_OK;
@@ -137,7 +139,7 @@ gradmill_status gm_broker_workers_call(gradmill_context *context, gradmill_broke
 
 /* ---- explanations ---- */
 
-/* A job, a lease's id, or a key: 64 hex digits or a file. */
+/* Parses what is to be explained: a job, a lease's id, or a key as 64 hex digits or a file. */
 static enum gm_status what_read(struct gm_market *market, const char *text,
                                 uint8_t out[static GM_KEY_BYTES], struct gm_bytes *what,
                                 struct gm_error *err)
@@ -149,7 +151,8 @@ static enum gm_status what_read(struct gm_market *market, const char *text,
     const enum gm_status status = gm_market_key_find(market, text, &key, err);
     if (status != GM_OK && gm_job_of_folder(text, out))
         return gm_market_job_find(market, text, GM_JOB_ONLY_RUNNING, out, err);
-    const bool folder = gm_path_is_folder(text); /* a fed job's folder often has its name */
+    /* A job's output folder often has the job's name. */
+    const bool folder = gm_path_is_folder(text);
     if ((status == GM_NOT_FOUND || (status != GM_OK && folder)) && strchr(text, '/') == NULL &&
         strstr(text, ".pub") == NULL)
         return gm_market_job_find(market, text, GM_JOB_ONLY_RUNNING, out, err);

@@ -14,7 +14,8 @@
 
 /* ---- private datasets (federated/site.h) ---- */
 
-/* "CARD POLICY": the next line's two parts. What workers say is cut where it does not fit. */
+/* One line "CARD POLICY" of a worker's list of private datasets: the dataset's description and its
+   privacy policy. A list that was too long has been truncated. */
 struct told {
     struct gm_bytes card, policy;
 };
@@ -54,7 +55,7 @@ static json_t *sites_json(struct gm_bytes sites)
     while (sites.size_bytes > 0) {
         const struct told told = told_next(&sites);
         json_t *site = site_json(&told);
-        if (site != NULL) /* else it is no card */
+        if (site != NULL) /* A line without a valid dataset card is skipped. */
             (void)json_array_append_new(list, site);
     }
     return list;
@@ -62,7 +63,8 @@ static json_t *sites_json(struct gm_bytes sites)
 
 /* ---- devices ---- */
 
-/* Only for a worker that recomputes: an older one may not know adapters or NF4 at all. */
+/* Use this only for a worker that can recompute activations, since an older one may not support
+   LoRA adapters or NF4 at all. */
 static struct gm_fine_tuning fine_tuning_of(const struct gm_msg_offer *offer)
 {
     return (struct gm_fine_tuning){

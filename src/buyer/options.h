@@ -1,4 +1,4 @@
-/* The options of the buyer's calls that a pool or a sweep makes too. */
+/* The option tables of those buyer's calls that pools and sweeps also make. */
 #ifndef GM_BUYER_OPTIONS_H
 #define GM_BUYER_OPTIONS_H
 

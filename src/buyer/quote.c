@@ -14,7 +14,7 @@
 
 enum { NOTES_MAX = 13 };
 
-/* What the figures alone do not say. */
+/* Sentences that accompany a quote, with caveats that its numbers do not show. */
 struct notes {
     size_t count;
     char at[NOTES_MAX][GM_WIRE_TEXT_MAX];
@@ -169,7 +169,8 @@ static const char *mode_name(const struct gm_estimate *quote)
     return quote->rounds.replicas != 0 ? "rounds" : quote->in_segments ? "segments" : "shards";
 }
 
-/* With one key and with two, whichever the job has chosen. */
+/* Returns the estimate with or without a second worker repeating every step, whichever the job
+   itself has chosen. */
 static const struct gm_estimate *choice_of(const struct gm_market_quote *quoted, bool twins)
 {
     return twins == quoted->replicated ? &quoted->quote : &quoted->other;

@@ -1,11 +1,11 @@
-/* A quote as figures, with "text" that says the same for people. */
+/* A job's estimated cost and time as JSON, with a "text" member that says the same in words. */
 #ifndef GM_BUYER_QUOTE_H
 #define GM_BUYER_QUOTE_H
 
 #include "call/json.h"
 #include "client/terms.h"
 
-/* NULL without memory. */
+/* Returns NULL if memory runs out. */
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,
                              const struct gm_market_budget *budget, const char *currency);
 

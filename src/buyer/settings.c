@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The config file is read only when it is needed, so that a broken one stops nobody else. */
+/* Gets a setting from its option, or else from the config file. That file is read only when needed,
+   so that a broken one does not stop commands which have all their options. */
 static enum gm_status setting(const struct gm_args *args, const char *name,
                               struct gm_config *config, const char *remembered, const char **out,
                               struct gm_error *err)
@@ -36,7 +37,8 @@ enum gm_status gm_market_settings_check(const struct gm_args *args, struct gm_er
     return setting(args, "--key", &config, config.key, &value, err);
 }
 
-/* The remembered proxy is the way to the remembered broker, and perhaps to no other. */
+/* The proxy in the config file is used only for the broker in that file, since it may not lead to
+   others. */
 static enum gm_status proxy_choose(const struct gm_args *args, const struct gm_config *config,
                                    bool remembered, struct gm_market_settings *out,
                                    struct gm_error *err)

@@ -1,5 +1,6 @@
-/* Which broker to talk to, and with which key: from a line, the options, the environment and what
-   `gradmill join` remembered, in that order. */
+/* Decides which broker to connect to, and with which key. The settings come from a join line (the
+   string that `gradmill join` takes), the options, the environment and the config file, in that
+   order. */
 #ifndef GM_BUYER_SETTINGS_H
 #define GM_BUYER_SETTINGS_H
 
@@ -22,9 +23,9 @@
      NULL}
 /* clang-format on */
 
-/* It holds copies, and may be copied. Wipe the key when done (gm_key_wipe). */
+/* The struct owns all its data, and may be copied. Wipe the key when done (gm_key_wipe). */
 struct gm_market_settings {
-    struct gm_join_line line; /* the address and the broker's key, wherever they came from */
+    struct gm_join_line line; /* The broker's address and public key, from whichever source. */
     char proxy[GM_CONFIG_TEXT_SIZE];
     bool has_proxy;
     struct gm_key key;
@@ -32,20 +33,22 @@ struct gm_market_settings {
 
 /* Whether an option, the environment or the config file names a broker. */
 bool gm_market_named(const struct gm_args *args);
-/* GM_USAGE names a setting that is nowhere. No key is read. */
+/* Checks that the required settings are present, without reading the key. Returns GM_USAGE, with
+   the setting's name, if one is missing. */
 enum gm_status gm_market_settings_check(const struct gm_args *args,
                                         struct gm_error *err) GM_MUST_USE;
-/* `args` has GM_MARKET_OPTIONS, and `line` may be NULL. GM_USAGE: a setting is nowhere. With a line
-   and no key, user.key in the config folder is used, and created if need be. Nobody is dialled:
-   gm_market_join redeems the invitation of out->line. */
+/* Reads the settings from `args`, which must have GM_MARKET_OPTIONS, and from the join line, which
+   may be NULL. Returns GM_USAGE if a setting is missing. With a join line and no key, user.key in
+   the config folder is used, and created if necessary. This does not connect: gm_market_join
+   redeems the invitation in out->line. */
 enum gm_status gm_market_settings_read(const struct gm_args *args, const char *line,
                                        struct gm_market_settings *out,
                                        struct gm_error *err) GM_MUST_USE;
-/* The same without a key. */
+/* Works like gm_market_settings_read, but does not read the user's key. */
 enum gm_status gm_market_broker_read(const struct gm_args *args, const char *line,
                                      struct gm_market_settings *out,
                                      struct gm_error *err) GM_MUST_USE;
-/* Ready for gm_market_dial. It points into the settings. */
+/* Returns a client that is ready for gm_market_dial, and points into the settings. */
 struct gm_market gm_market_of(const struct gm_market_settings *settings);
 
 #endif

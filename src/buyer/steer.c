@@ -1,4 +1,5 @@
-/* Changing what a job may spend, when it runs, and what becomes of steps that are in doubt. */
+/* Changes a running job's budget and priority, and decides whether its suspect steps are
+   recomputed. */
 
 #include "base/os/clock.h"
 #include "base/text.h"
@@ -50,7 +51,7 @@ enum gm_status gm_buyer_priority_set(struct gm_buyer *buyer, struct gm_error *er
         json_pack("{s:o, s:i}", "job", gm_json_hex(id, sizeof id), "priority", (int)priority), err);
 }
 
-/* ---- rechecks ---- */
+/* ---- recomputing suspect steps ---- */
 
 static enum gm_status choice_read(const struct gm_args *args, struct gm_recheck_order *out,
                                   struct gm_error *err)
@@ -68,7 +69,8 @@ static enum gm_status choice_read(const struct gm_args *args, struct gm_recheck_
                : gm_error_set(err, GM_USAGE, "--budget: expected more than 0 credits");
 }
 
-/* A job whose NaN the buyer contests is a running job again, which is awaited to its end. */
+/* Waits until the recheck has ended. If the buyer `contests` a claim of NaN, the job runs again,
+   and this waits for its end. */
 static enum gm_status recheck_wait(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                    bool contests, struct gm_job_view *view, struct gm_error *err)
 {

@@ -25,7 +25,7 @@ static enum gm_status text_write(const struct gm_submission *submission, const c
     return status;
 }
 
-/* The id comes last, as it is the user's text. */
+/* Writes submission.txt. The id comes last, since it is arbitrary text from the user. */
 static enum gm_status submission_write(const struct gm_submission *submission, struct gm_error *err)
 {
     char recipe[GM_HASH_HEX_SIZE], job[GM_JOB_HEX_SIZE], text[SUBMISSION_BYTES];
@@ -35,7 +35,8 @@ static enum gm_status submission_write(const struct gm_submission *submission, s
     return text_write(submission, submission_name, text, err);
 }
 
-/* A broker has only the recipe, so the settings after --set would otherwise be lost. */
+/* Saves the job file with the --set options applied. The broker gets only the compiled recipe, so
+   these settings would otherwise be lost. */
 static enum gm_status settings_write(const struct gm_submission *submission, struct gm_error *err)
 {
     if (submission->composed->job == NULL)
@@ -47,7 +48,7 @@ static enum gm_status settings_write(const struct gm_submission *submission, str
     return status;
 }
 
-/* A job that was refused must not keep its corrected version out of the folder. */
+/* Removes submission.txt after a refusal, so that a corrected job can use the same folder. */
 static void submission_remove(const struct gm_submission *submission)
 {
     char *path = gm_path_join(submission->folder, submission_name);
@@ -70,7 +71,7 @@ static bool submission_parse(struct gm_submission *submission, struct gm_bytes b
     return gm_hex_decode(submission->job, GM_ID_BYTES, job);
 }
 
-/* Takes the id and the job of an earlier submit, or draws an id. */
+/* Reads the request id and job id of an earlier submit, or else makes a random request id. */
 static enum gm_status submission_read(struct gm_submission *submission, bool has_results,
                                       struct gm_error *err)
 {
@@ -167,7 +168,8 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
         submission_remove(submission);
     if (status != GM_EXISTS || gm_job_view_get(market, submission->job, &view, NULL) != GM_OK)
         return status;
-    /* A buyer must not believe that a job is restricted when it is not. */
+    /* The options of the first submit stay in force, so this fails rather than let the buyer
+       believe that the job is restricted to these workers. */
     if (!submission->composed->recipe.fed &&
         budget.workers.size_bytes + budget.second.size_bytes > 0)
         return gm_error_set(err, GM_EXISTS,

@@ -37,7 +37,8 @@ static json_t *sent_json(const struct gm_market_sent *sent)
     return object;
 }
 
-/* The refusal is the error, so the balance is left out if it cannot be had. */
+/* Reports that the job was refused for lack of credits. The balance is left out if it cannot be
+   fetched, so that the refusal stays the error. */
 static enum gm_status lack_report(struct gm_buyer *buyer, struct gm_error *err)
 {
     json_t *result = NULL;
@@ -64,12 +65,13 @@ struct submission {
     struct gm_buyer *buyer;
     const struct gm_market_budget *budget;
     struct gm_market_sent *sent;
-    bool awaited; /* the folder --out is ready for the weights, which the caller has to fetch */
-    bool misread; /* the folder may be of this job as an earlier release has read its prompts */
+    bool awaited; /* The folder --out is ready for the weights, which the caller has to fetch. */
+    /* The folder may belong to this same job, with its prompts parsed as an earlier release did. */
+    bool misread;
 };
 
-/* Weights are never replaced, not even the job's own: a broker that has removed the job would train
-   it again, and `train` may have used the folder since. */
+/* Refuses a folder that has weights, even the job's own: a broker that has removed the job would
+   train it again, and `train` may have used the folder since. */
 static enum gm_status folder_check(struct gm_call *call, const char *folder, struct gm_error *err)
 {
     char *weights = gm_result_files_weights(folder);
@@ -150,10 +152,11 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (gm_args_has(args, "--dry-run"))
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";
-    buyer->market.transfer.endures = true; /* only from this call's first answer on */
+    /* Retries begin only after this call's first reply from the broker. */
+    buyer->market.transfer.endures = true;
     enum gm_status status;
     uint32_t retries = 0;
-    do /* the folder's record leads a repetition to the same job */
+    do /* A retry reaches the same job, through submission.txt in the --out folder. */
         status = state != NULL ? gm_market_give(state, job_send, &submission, err)
                                : source_send(&submission, &source, err);
     while (gm_args_has(args, "--out") &&

@@ -50,8 +50,9 @@ static enum gm_status value_take(struct gm_args *args, size_t index, const char 
     return GM_OK;
 }
 
-/* The shells of Windows hand on some paths otherwise than their users mean them. A folder named "~"
-   must never come of that, because the command that seems to remove it removes the home folder. */
+/* Normalizes a path argument, and rejects two mistakes of Windows shells: a stray quote and an
+   unexpanded "~". A folder named "~" must never be created, because the obvious command to remove
+   it removes the home folder. */
 static enum gm_status path_import(char *path, struct gm_error *err)
 {
     const bool has_quote = strchr(path, '"') != NULL;
@@ -70,7 +71,7 @@ static enum gm_status path_import(char *path, struct gm_error *err)
     return GM_OK;
 }
 
-/* One option at argv[*at]; moves past its value. */
+/* Parses the option at argv[*at], and advances *at to its value if that is a separate argument. */
 static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, int *at,
                                    struct gm_error *err)
 {
@@ -89,7 +90,7 @@ static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, 
     if (equals == NULL && *at + 1 >= argc)
         return gm_error_set(err, GM_USAGE, "%s needs a value: %s", argument, option->value);
     char *value = equals != NULL ? equals + 1 : argv[++*at];
-    /* The help's word for a value tells whether it can be a path. */
+    /* The value's placeholder in the help text, such as FILE, tells whether it can be a path. */
     if (gm_text_word_find("DIR FILE KEY MODEL ROLE=PATH", option->value) != NULL)
         GM_TRY(path_import(value, err));
     return value_take(args, index, value, err);

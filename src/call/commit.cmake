@@ -1,4 +1,4 @@
-# Writes the commit of the source tree SOURCE as C into OUT, unless it is there already.
+# Writes a C file OUT with the git commit of the source tree SOURCE, unless OUT is up to date.
 execute_process(COMMAND git -C ${SOURCE} --git-dir=.git rev-parse --short=12 HEAD
                 OUTPUT_VARIABLE commit OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 if(NOT commit MATCHES "^[0-9a-f]+$")

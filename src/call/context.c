@@ -29,17 +29,18 @@ struct gradmill_context {
     struct gradmill_record result;
 
     atomic_bool cancelled;
-    struct gm_semaphore *changed; /* the only thing that a signal handler may wake a thread with */
+    /* A semaphore, because a signal handler can safely wake a thread with nothing else. */
+    struct gm_semaphore *changed;
     struct {
         pthread_t thread;
-        void (*wake)(void *ctx); /* NULL: there is no thread */
+        void (*wake)(void *ctx); /* The cancellation callback, or NULL if there is no thread. */
         void *ctx;
         atomic_bool ending;
     } waker;
 };
 
 struct gradmill_tool_results {
-    json_t *list; /* It has a null for each result that is not set. */
+    json_t *list; /* A JSON array, with null for each result that is not set yet. */
     bool out_of_memory;
 };
 
@@ -128,9 +129,10 @@ const gradmill_record *gradmill_context_result(const gradmill_context *context)
     return context != NULL ? &context->result : &empty;
 }
 
-/* ---- a call ---- */
+/* ---- running a call ---- */
 
-/* The field that tells a program why a call has failed; NULL: there is none. */
+/* Returns the name of the result field that tells a program why a call has failed, or NULL if the
+   reason has none. */
 static const char *reason_field(enum gm_reason reason)
 {
     return reason == GM_REASON_JOB_LOST        ? "job_lost"
@@ -154,7 +156,8 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
         return GRADMILL_USAGE;
     const struct gm_verb_text text = {.name = verb, .options = table != NULL ? table : none};
     struct gm_call call = {.context = context, .cancelled = &context->cancelled};
-    /* An argument may be a string of the last result or error, so they last until the end. */
+    /* The previous result and error stay valid until the call ends, since an argument may point
+       into them. */
     struct gradmill_record last = context->result;
     struct gm_error err = {.status = GM_OK};
     context->result = (struct gradmill_record){.object = NULL};
@@ -242,7 +245,7 @@ enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewar
     const gradmill_status status =
         call->context->reward(call->context->user, &record, rewards, count);
     (void)gm_locale_use(locale);
-    (void)gm_fpmode_enter(); /* it may have loaded a library that flushes denormals */
+    (void)gm_fpmode_enter(); /* The callback may have loaded a library that flushes denormals. */
     gm_record_fini(&record);
     if (status == GRADMILL_OK)
         return GM_OK;
@@ -268,7 +271,7 @@ enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results, struct 
     struct gm_locale *locale = gm_locale_use(gm_locale_host());
     const gradmill_status status = context->tools(context->user, &batch, &set, count);
     (void)gm_locale_use(locale);
-    (void)gm_fpmode_enter(); /* as after the reward function */
+    (void)gm_fpmode_enter(); /* The callback may have changed the floating-point mode. */
     gm_record_fini(&batch);
     if (status != GRADMILL_OK)
         return gm_error_set(err, status == GRADMILL_CANCELLED ? GM_CANCELLED : GM_INVALID,
@@ -306,7 +309,7 @@ void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *form
 
 static void warning_log(void *call, const char *line)
 {
-    gm_call_log(call, GM_LOG_WARN, "%s", strchr(line, ' ') + 1); /* without "warning:" */
+    gm_call_log(call, GM_LOG_WARN, "%s", strchr(line, ' ') + 1); /* Skips the prefix "warning:". */
 }
 
 void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings)
@@ -314,9 +317,10 @@ void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings)
     gm_warnings_tell(warnings, warning_log, call);
 }
 
-/* ---- waking work that waits ---- */
+/* ---- cancelling work that blocks ---- */
 
-/* It lasts until it is joined, so a process that is ended while it drains leaks no thread. */
+/* Calls the cancellation callback. The thread keeps running until it is joined, so that a process
+   which is ended during a graceful shutdown leaks no finished thread. */
 static void *waker_main(void *arg)
 {
     gradmill_context *context = arg;

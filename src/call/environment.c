@@ -9,10 +9,10 @@
 
 enum { VARIABLE_CHARS = 64, LINE_CHARS = 192 };
 
-/* docs/reference/cli.md lists these. */
+/* The options that officially have an environment variable, as listed in docs/reference/cli.md. */
 static const char meant[] = "broker broker-key device join key priority proxy threads";
 
-/* Releases have read these too. The list never grows. */
+/* Options whose variables are read only because earlier releases did so. This list never grows. */
 static const char tolerated[] =
     "account address audit-samples away backend base batch-out blobs blobs-at broker-line budget "
     "burn chain claims compare copies credits-help currency deposit desks dir disk down "
@@ -27,7 +27,7 @@ static const char tolerated[] =
     "top-k traffic-reset-day trouble unfunded-jobs unfunded-staged unpack until up uses weight "
     "weights-out window workers";
 
-/* In these verbs, an option of such a name has never had a variable. */
+/* In these subcommands, the option has never had an environment variable. */
 static const struct {
     const char *verbs, *option;
 } exceptions[] = {{"account payout", "dir"},
@@ -38,7 +38,7 @@ static const struct {
                   {"pause resume", "device"},
                   {"verify", "base"}};
 
-/* Options that say the same thing in different ways. */
+/* Pairs of alternative options. Giving one side makes the other side's variables be ignored. */
 static const char *const rivals[][2] = {{"join", "broker broker-key"},
                                         {"prompt", "prompt-tokens prompts"},
                                         {"prompt-tokens", "prompts"},
@@ -92,7 +92,8 @@ void gm_environment_take(struct gm_args *args)
     }
 }
 
-/* A verb and the library calls that it makes read the same variables. The value may be a secret. */
+/* Each variable is reported only once, since a subcommand and its library calls read the same ones.
+   The value is not printed, because it may be a secret. */
 void gm_environment_tell(const struct gm_args *args, void (*tell)(void *ctx, const char *line),
                          void *ctx)
 {

@@ -1,15 +1,16 @@
-/* Which options can be set by a variable, such as GRADMILL_THREADS for --threads. */
+/* Sets options from environment variables, such as --threads from GRADMILL_THREADS. */
 #ifndef GM_CALL_ENVIRONMENT_H
 #define GM_CALL_ENVIRONMENT_H
 
 #include "call/args.h"
 
-/* Fills in the options that are not given, unless a given one takes their place. */
+/* Fills in absent options from their variables, unless the user has given an alternative option. */
 void gm_environment_take(struct gm_args *args);
-/* Names each variable that has set an option and is not meant for use, once in a process. */
+/* Reports, once per process, each variable that has set an option but is supported only for
+   compatibility. */
 void gm_environment_tell(const struct gm_args *args, void (*tell)(void *ctx, const char *line),
                          void *ctx);
-/* Names the variable in an error that begins with the option which it has set. */
+/* If an error's text begins with an option that a variable has set, appends the variable's name. */
 void gm_environment_blame(const struct gm_args *args, struct gm_error *err);
 
 #endif

@@ -10,9 +10,9 @@ enum { WORD_CHARS = 32, LINE_CHARS = 128 };
 #define MARKET "--broker --broker-key --proxy --key"
 #define DEVICE "--device --backend --threads --level --memory --host-memory --reserve-memory"
 
-/* A form is "with" or "without" one of several marks. A mark is an option, the first operand's own
-   word, or in capitals any operand. Of several rows for one option, the first that applies is told.
- */
+/* Each row lists the options that one form of a subcommand ignores. A form is "with" or "without"
+   one of several marks, where a mark is an option, a literal first operand, or in capitals any
+   operand. If several rows have an option, the first that applies is reported. */
 static const struct row {
     const char *verb, *form, *ignored;
 } rows[] = {
@@ -69,7 +69,7 @@ static bool has_mark(const struct gm_args *args, const char *mark)
     return gm_args_chosen(args, mark);
 }
 
-/* Finds the first of the form's marks that the command has. */
+/* Finds the first of the options or operands named in `form` that the command line has. */
 static bool mark_find(const struct gm_args *args, const char *form, char out[static WORD_CHARS])
 {
     for (const char *at = strchr(form, ' '); at != NULL; at = strchr(at + 1, ' ')) {
@@ -80,7 +80,7 @@ static bool mark_find(const struct gm_args *args, const char *form, char out[sta
     return false;
 }
 
-/* Returns whether the command has the row's form, and if so appends the reason to the line. */
+/* Returns whether the row applies to this command line, and if so appends the reason to `line`. */
 static bool row_explain(const struct row *row, const struct gm_args *args, const char *named,
                         char line[static LINE_CHARS])
 {

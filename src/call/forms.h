@@ -6,9 +6,9 @@
 
 #include "call/args.h"
 
-/* Tells of each option on the command line that has no effect. Variables are left out, since they
-   are set for many commands at once. `named` is a form that only the verb can recognize, such as
-   "for a job", or else "". */
+/* Warns about each option on the command line that has no effect. Environment variables are not
+   reported, since they are set for many commands at once. `named` is a form of the command that
+   only the caller can recognize, such as "for a job", or else "". */
 void gm_forms_tell(const struct gm_args *args, const char *named,
                    void (*tell)(void *ctx, const char *line), void *ctx);
 

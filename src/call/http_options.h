@@ -14,7 +14,7 @@ enum { GM_HTTP_TOKEN_SIZE = 257 };
             "a file with the access token that other machines need for those pages", NULL          \
     }
 
-/* The first line of the file; "" without the option. */
+/* Reads the first line of the --http-token file, or gives "" if the option is absent. */
 enum gm_status gm_http_token_read(const struct gm_args *args, char out[static GM_HTTP_TOKEN_SIZE],
                                   struct gm_error *err) GM_MUST_USE;
 

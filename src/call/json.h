@@ -1,4 +1,4 @@
-/* JSON values from bytes that Jansson would not take. */
+/* Helpers that make JSON values from raw bytes, which Jansson would reject. */
 #ifndef GM_CALL_JSON_H
 #define GM_CALL_JSON_H
 
@@ -9,11 +9,12 @@
 
 #include "base/status.h"
 
-/* Values for json_pack's "o": 32 bytes as hex; a text that may hold any bytes, of which those that
-   are not UTF-8 become U+FFFD. NULL without memory. */
+/* These make JSON strings for json_pack's "o": the bytes in hex, and a text in which invalid UTF-8
+   becomes U+FFFD. They return NULL if memory runs out. */
 json_t *gm_json_hex(const uint8_t *bytes, size_t size_bytes);
 json_t *gm_json_text(const char *bytes, size_t size_bytes);
-/* Takes the item. NULL, which Jansson gives for want of memory, is GM_NO_MEMORY. */
+/* Appends the item and takes ownership of it. A NULL item, as Jansson returns when memory runs out,
+   gives GM_NO_MEMORY. */
 enum gm_status gm_json_append(json_t *list, json_t *item, struct gm_error *err) GM_MUST_USE;
 
 #endif

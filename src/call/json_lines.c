@@ -17,7 +17,8 @@ enum gm_status gm_json_lines_open(struct gm_json_lines *lines, const char *path,
     return gm_error_set(err, GM_BUSY, "%s: another run is writing it", path);
 }
 
-/* Of a last line that is no JSON. Only what we may have written is ever removed. */
+/* Returns whether a last line that is not valid JSON is one of ours that was truncated. Only such a
+   line is ever removed. */
 static bool is_cut_off(const struct gm_json_lines *lines, const char *line, size_t size)
 {
     return lines->begins == NULL ||

@@ -1,4 +1,5 @@
-/* Passes the options of a verb or of a call on to a function of the library. */
+/* Forwards the options of a subcommand or library call to another library function, as a list of
+   "name=value" strings. */
 #ifndef GM_CALL_OPTION_LIST_H
 #define GM_CALL_OPTION_LIST_H
 
@@ -10,9 +11,10 @@ struct gm_option_list {
     struct gm_buf text;
 };
 
-/* Those of the command line that are in `table`; the library reads the environment itself. */
+/* Lists the explicitly given options that are in `table`. The library reads the environment
+   itself. */
 enum gm_status gm_option_list_pick(struct gm_option_list *out, const struct gm_args *args,
                                    const struct gm_option *table, struct gm_error *err) GM_MUST_USE;
-void gm_option_list_fini(struct gm_option_list *options); /* zeroed is allowed */
+void gm_option_list_fini(struct gm_option_list *options); /* The struct may be all zeros. */
 
 #endif

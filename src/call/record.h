@@ -1,4 +1,5 @@
-/* Results and events of the library, as its own code and the command line see them. */
+/* The definition of gradmill_record, the library's type for results and events, for its own code
+   and the command line. */
 #ifndef GM_CALL_RECORD_H
 #define GM_CALL_RECORD_H
 
@@ -6,8 +7,8 @@
 #include <jansson.h>
 
 struct gradmill_record {
-    json_t *object; /* NULL: it has no fields */
-    char *json;     /* written when it is first asked for */
+    json_t *object; /* NULL if the record has no fields. */
+    char *json;     /* The serialized object, cached on first use. */
 };
 
 void gm_record_fini(struct gradmill_record *record);

@@ -1,4 +1,4 @@
-/* The option of the verbs that use machines over SSH. */
+/* The --ssh option of the subcommands that use other machines over SSH. */
 #ifndef GM_CALL_SSH_OPTION_H
 #define GM_CALL_SSH_OPTION_H
 

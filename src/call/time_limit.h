@@ -4,12 +4,12 @@
 
 #include "call/args.h"
 
-/* The times are those of the monotonic clock. */
+/* A command's time limits, in ms of the monotonic clock. */
 struct gm_time_limit {
-    bool given;        /* The call has at least one of the three options. */
+    bool given;        /* At least one of --for, --until and --grace was given. */
     uint64_t begin_ms; /* The options were read at this time. */
-    uint64_t end_ms;   /* The call must have ended by this time, unless it is 0. */
-    uint64_t grace_ms; /* It must end this soon after a request to stop, unless it is 0. */
+    uint64_t end_ms;   /* The time by which the call must have ended, or 0 for no limit. */
+    uint64_t grace_ms; /* The time allowed for ending after a request to stop, or 0 for no limit. */
 };
 
 /* The earlier of --for and --until counts, and a duration of 0 sets no limit. The caller gives the

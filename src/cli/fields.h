@@ -9,25 +9,28 @@
 #include "base/status.h"
 #include "call/record.h"
 
-/* A field that holds a whole number, or credits; 0 if there is none. */
+/* These return a field that holds an integer, or an amount of credits in nano-credits, or 0 if it
+   is absent. */
 unsigned long long gm_field_count(const gradmill_record *record, const char *name);
 uint64_t gm_field_nano(const gradmill_record *record, const char *name);
-/* Such credits in the record's "currency", as GM_MONEY has them. */
+/* Formats a field of credits in the record's "currency", as GM_MONEY does. */
 #define GM_FIELD_MONEY(record, name)                                                               \
     GM_MONEY(gm_field_nano(record, name), gradmill_record_text(record, "currency"))
 bool gm_field_is_true(const gradmill_record *record, const char *name);
-/* An object within the record, or an item of a list in it; an empty record if there is none. */
+/* These return a nested object, or an item of a nested list, or an empty record if there is
+   none. */
 gradmill_record gm_field_record(const gradmill_record *record, const char *name);
 gradmill_record gm_field_item(const gradmill_record *record, const char *name, size_t index);
 
-/* As fields of a JSON object that is being printed; `names` has spaces between them. Those that the
-   record lacks are left out. */
+/* Prints the fields in the space-separated list `names`, as members of a JSON object that is
+   already open. Fields that the record lacks are left out. */
 void gm_fields_print(const gradmill_record *record, const char *names);
-/* A line of JSON: these fields as an event, or the whole record. */
+/* These print one line of JSON: the named fields as an event, the whole record, or the record
+   without one field. */
 void gm_event_print(const char *event, const gradmill_record *record, const char *names);
 void gm_record_print(const gradmill_record *record);
 void gm_record_print_without(const gradmill_record *record, const char *name);
-/* GM_IO if anything that was printed is lost. */
+/* Flushes standard output, and returns GM_IO if any output was lost. */
 enum gm_status gm_stdout_flush(struct gm_error *err) GM_MUST_USE;
 
 #endif

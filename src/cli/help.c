@@ -19,7 +19,7 @@ static const struct page {
 };
 
 static const struct group {
-    const char *verbs; /* NULL: all */
+    const char *verbs; /* The subcommands that have this heading, or NULL for all. */
     const char *heading, *options;
 } groups[] = {
 #define GM_HELP(verb, example, options)
@@ -37,7 +37,8 @@ static const struct page *page_find(const char *verb)
     return page;
 }
 
-/* NULL: it is among the main options. */
+/* Returns the heading under which --help-all lists the option, or NULL if it is one of the main
+   options. */
 static const struct group *group_find(const struct page *page, const struct gm_option *option)
 {
     const struct group *group = groups;
@@ -50,7 +51,8 @@ static const struct group *group_find(const struct page *page, const struct gm_o
     return group;
 }
 
-/* Up to the first semicolon that is not in parentheses. */
+/* Returns the length of an option's short help, which ends at the first semicolon outside
+   parentheses. */
 static size_t brief_length(const char *help)
 {
     size_t length = 0;
@@ -59,8 +61,8 @@ static size_t brief_length(const char *help)
     return length;
 }
 
-/* What an option is for stands beside it, or below where there is little room. A default of 0
-   means little without the whole text. */
+/* Prints an option with its description beside it, or below it if there is little room. The short
+   help omits a default of 0, which means little without the full text. */
 static void option_help(const struct gm_option *option, bool all, FILE *stream)
 {
     char help[HELP_SIZE];

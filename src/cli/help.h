@@ -1,4 +1,4 @@
-/* A verb's --help, from its table of options. */
+/* Prints a subcommand's --help from its table of options. */
 #ifndef GM_CLI_HELP_H
 #define GM_CLI_HELP_H
 
@@ -6,7 +6,7 @@
 
 #include "call/args.h"
 
-/* With `all`, that of --help-all. */
+/* Prints the text of --help, or with `all` that of --help-all. */
 void gm_args_help(const struct gm_verb_text *text, bool all, FILE *stream);
 
 #endif

@@ -1,4 +1,5 @@
-/* Reads the line that names a broker from the operands, for `join` and `service install`. */
+/* Reads the join line, which gives a broker's key and address, from the operands of `join` and
+   `service install`. */
 #ifndef GM_CLI_JOIN_H
 #define GM_CLI_JOIN_H
 

@@ -1,5 +1,5 @@
-/* On Windows, these take the place of the verbs that run a broker or keep a site's private data.
-   They have no work, so main refuses them. */
+/* Stubs for Windows of the subcommands that run a broker or keep a site's private data. They have
+   no `run` function, so main refuses them. */
 #include "cli/verb.h"
 
 static const struct gm_option no_options[] = {{NULL, NULL, NULL, NULL}};

@@ -6,10 +6,11 @@
 #include "broker/state/segment/phase.h"
 #include "message/heartbeat.h"
 
-enum { RETURN_TIMES = 4 }; /* of a short suspension */
+/* After a short suspension, workers get this many times its length to reconnect. */
+enum { RETURN_TIMES = 4 };
 
-/* Nobody has to be heard in the next `span_ms`, and open leases get that time in addition. Spans
-   that overlap count once. */
+/* Excuses the workers' silence for the next `span_ms`, and extends open leases by that time.
+   Overlapping spans count once. */
 static void absence_excuse(struct gm_broker *broker, uint64_t span_ms)
 {
     struct gm_broker_absence *absence = &broker->absence;
@@ -31,7 +32,8 @@ static void absence_excuse(struct gm_broker *broker, uint64_t span_ms)
     }
 }
 
-/* Deadlines that must outlast a restart are kept by the calendar, which has not stood still. */
+/* Shifts a lease's wall-clock times by the suspension. Deadlines that must survive a restart use
+   the wall clock, which kept running. */
 static void dates_move(struct gm_broker_lease *lease, uint64_t suspended_ms)
 {
     if (gm_broker_lease_open(lease))
@@ -55,7 +57,8 @@ enum gm_status gm_broker_absence_note(struct gm_broker *broker)
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         dates_move(lease, suspended_ms);
-        if (lease->role == GM_BROKER_PROOF) { /* its device would seem faster than it is */
+        /* A timed proof of capacity would make its device seem faster than it is. */
+        if (lease->role == GM_BROKER_PROOF) {
             lease->granted_here = false;
             lease->upload_mono_ms = 0;
         }

@@ -10,93 +10,111 @@
 #include "trust/account.h"
 #include "trust/token/token_terms.h"
 
-/* What a job may cost, in nano-credits; what is left of it is an account's (ledger.h). */
+/* A job's budget and spending, in nano-credits. The unspent balance is in a ledger account
+   (ledger.h). */
 struct gm_broker_budget {
-    bool priced;             /* submitted to a broker that has a price; else all is for nothing */
-    uint64_t price_max;      /* no lease at a higher one; 0: at any */
-    uint64_t given_nano;     /* ever */
-    uint64_t spent_nano;     /* on workers and on a trusted worker */
-    uint64_t redo_ppm;       /* share of what was given that work done again after lies may take */
-    uint64_t redone_nano;    /* what it took... */
-    uint64_t returned_nano;  /* ...and what liars gave back for it */
-    uint64_t newcomers_nano; /* spent on replays for no other reason than that a key is new */
-    uint64_t rest;           /* of a trusted worker's work: less than a nano-credit, in its parts */
-    uint64_t stopped_unix_ms; /* since when the budget keeps it from going on; 0: it does not */
-    uint64_t repaid_nano;     /* by liars to the owner, after the job's end */
+    /* The job was submitted to a broker that charges a price. Otherwise all its work is free. */
+    bool priced;
+    uint64_t price_max;  /* No task is leased at a higher price. 0 means no limit. */
+    uint64_t given_nano; /* The total that was ever put into the budget. */
+    uint64_t spent_nano; /* Spent on workers, including trusted ones. */
+    /* The share of given_nano that may be spent on redoing work after cheating. */
+    uint64_t redo_ppm;
+    uint64_t redone_nano;   /* The cost of the work that was redone after cheating. */
+    uint64_t returned_nano; /* What cheaters have paid back while the job was running. */
+    /* Spent on replays that were needed only because a worker's key was new. */
+    uint64_t newcomers_nano;
+    /* The fraction of a nano-credit that is carried over from charging trusted workers' work, in
+       parts of GM_COST_UNIT. */
+    uint64_t rest;
+    /* When the job stopped because of its budget, or 0 if it is not stopped. */
+    uint64_t stopped_unix_ms;
+    uint64_t repaid_nano; /* What cheaters have paid back to the job's owner after the job ended. */
 };
 
-/* Escrow by the day on which its work was accepted: [0] is the newest. It counts a worker's work in
-   operations, or its pay in nano-credits. */
+/* An escrow has a bucket for each day on which work was accepted, and [0] is the newest. It counts
+   either a worker's work in flops, or its pay in nano-credits. */
 enum { GM_BROKER_HELD_DAYS = 8, GM_BROKER_HELD_TASKS = 20 };
 struct gm_broker_escrow {
-    uint64_t day; /* of the Unix clock; 0: not known yet */
+    uint64_t day; /* The Unix day of held[0], or 0 until it is known. */
     uint64_t held[GM_BROKER_HELD_DAYS];
-    uint64_t largest[GM_BROKER_HELD_DAYS]; /* of one task, released or not */
+    /* Each day's largest task, whether or not its pay was released. */
+    uint64_t largest[GM_BROKER_HELD_DAYS];
     uint64_t released, voided;
 };
 
 /* A worker's pay over time (income.h). */
 struct gm_broker_income {
-    uint64_t unix_s;                  /* is in the newest periods; 0: nothing was counted yet */
-    uint64_t released_nano, fee_nano; /* pay that left the escrow since then, and its fees */
+    /* A time within the newest periods of `nano`, or 0 if nothing was counted yet. */
+    uint64_t unix_s;
+    /* The pay released from escrow since counting began, and the fees on it. */
+    uint64_t released_nano, fee_nano;
     uint64_t nano[GM_INCOME_PERIODS];
 };
 
-/* A worker's pay. The lots (below) are what is held of it. */
+/* A worker's pay. The part in escrow is itemized in struct gm_broker_lot. */
 struct gm_broker_pay {
     struct gm_broker_escrow escrow;
-    uint64_t pay_rest;   /* less than a nano-credit, in parts of GM_COST_UNIT */
-    uint64_t fee_rest;   /* the same of the fee, in parts of a million */
+    uint64_t pay_rest;   /* Carried-over pay below one nano-credit, in parts of GM_COST_UNIT. */
+    uint64_t fee_rest;   /* Carried-over fee below one nano-credit, in millionths. */
     uint64_t paid_flops; /* accepted work that was paid */
     struct gm_broker_income income;
 };
 
-/* Pay in escrow: of one key, for one day's work on one job. */
+/* The pay that is in escrow for one worker key, for one day's work on one job. */
 struct gm_broker_lot {
     struct gm_key_public key;
-    uint64_t day; /* of the Unix clock */
+    uint64_t day; /* Days since the Unix epoch. */
     struct gm_broker_id job;
-    struct gm_key_public owner; /* who gets it back if the key has lied, when the job is over */
+    /* The job's owner, who gets the pay back if the worker has cheated and the job is over. */
+    struct gm_key_public owner;
     uint64_t nano;
     struct gm_broker_mark mark;
 };
 
 /* An account of the ledger (ledger.h). */
 struct gm_broker_account {
-    struct gm_tlog_row row; /* its name, and what the running day has done to it */
+    struct gm_tlog_row row; /* The account's name, and its changes during the current day. */
     int64_t nano;
     struct gm_broker_mark mark;
 };
 
-/* A request that moved credits, so that it moves none when it is repeated. */
+/* Remembers a request that moved credits, so that a retry does not move them again. */
 struct gm_broker_order {
-    uint64_t number; /* of its posting */
+    uint64_t number; /* The ledger entry that the request produced. */
     struct gm_broker_id request;
     struct gm_broker_mark mark;
 };
 
-/* What the ledger knows besides its accounts. */
+/* The ledger's global state, apart from its accounts. */
 struct gm_broker_book {
-    uint64_t next;                           /* place in the log */
-    uint64_t day;                            /* of the Unix clock; 0: nothing was posted yet */
-    uint64_t price, day_price;               /* of now, and of this day's begin (terms.h) */
-    struct gm_broker_text terms, terms_next; /* tokens: that hold, and that were announced */
-    uint64_t settled_day;                    /* the last one on which chains were; 0: none */
+    uint64_t next;             /* The number of the next ledger entry. */
+    uint64_t day;              /* The current Unix day, or 0 before any posting. */
+    uint64_t price, day_price; /* The price now, and at the start of this day (terms.h). */
+    /* The broker's signed terms of service: those in force, and those announced to follow. */
+    struct gm_broker_text terms, terms_next;
+    /* The last day on which payouts were settled on a blockchain, or 0 if never. */
+    uint64_t settled_day;
     bool dirty;
-    /* Operators who have signed what the broker was started with (terms.h). */
+    /* The operators' signed approvals of the terms that the broker was started with (terms.h). */
     struct gm_broker_text assents[GM_TERMS_OPERATORS_MAX];
     size_t assent_count;
 };
 
-/* Metrics for the next price, since the last one; of this process. */
+/* Supply and demand since the last price change, from which the next price is computed. They are
+   not stored. */
 struct gm_broker_epoch {
-    uint64_t waiting, idle, able, delivered; /* operations (terms.h) */
+    /* In flops: the work that waited, the capacity of idle devices and of all devices, and the work
+       that was delivered (terms.h). */
+    uint64_t waiting, idle, able, delivered;
 };
 /* How busy providers' devices are (income.h). The sums fade within about a day. */
 struct gm_broker_load {
     uint64_t sampled_mono_ms, busy, idle;
     double busy_ms, idle_ms;
-    double able_flops, paid_flops; /* what the busy ones could do by their benchmarks, and did */
+    /* The flops that busy devices could have done by their benchmarks, and the flops that they were
+       paid for. */
+    double able_flops, paid_flops;
 };
 struct gm_broker_market {
     struct gm_broker_load load;
@@ -104,32 +122,34 @@ struct gm_broker_market {
     uint64_t looks, looked_mono_ms, begun_mono_ms;
 };
 
-/* Where pay for work from a day on is to go, on a chain (payout.h). */
+/* A worker's blockchain address for the pay of its work from a given day on (payout.h). */
 enum { GM_BROKER_PAYOUTS_MAX = 4 };
 struct gm_broker_payout {
-    uint64_t from_day; /* of the Unix clock; 0: it also gets what was earned before */
+    uint64_t from_day; /* The first Unix day. With 0, the address also gets all earlier earnings. */
     uint64_t chain;
     uint8_t address[GM_CHAIN_ADDRESS_MAX];
-    uint64_t due_nano; /* free, and not settled yet */
+    uint64_t due_nano; /* Pay that has left escrow, but is not settled on the chain yet. */
 };
 
-/* A key's stake (stake.h). Its credits are in an account. */
+/* A worker's stake (stake.h). The staked credits themselves are in a ledger account. */
 struct gm_broker_stake {
     uint64_t notice_nano,
-        notice_day;       /* that are to come back, and since when; of a liar: of its lie */
-    uint64_t wanted_nano; /* of the pay that is held: for work that was wanted */
+        notice_day; /* The amount being withdrawn, and the day of that request or of a ban. */
+    /* The part of the escrowed pay that was earned while demand had raised the price. */
+    uint64_t wanted_nano;
 };
 
-/* What a lie cost a job, until the liar's stake has paid; or a restore, until the operator has. */
+/* A debt to a job: either the cost of a worker's cheating, until its stake has paid, or the cost of
+   a restore from backup, until the operator has paid. */
 struct gm_broker_debt {
-    struct gm_key_public key; /* the liar's, or the broker's own */
+    struct gm_key_public key; /* The debtor, which is the cheater or the broker itself. */
     struct gm_broker_id job;
     struct gm_key_public owner;
     uint64_t nano;
     struct gm_broker_mark mark;
 };
 
-/* All that broker/billing/ owns. */
+/* The whole billing state, which the code in broker/billing/ owns. */
 struct gm_broker_ledger {
     struct gm_broker_account **accounts; /* sorted by name */
     size_t account_count, account_capacity;
@@ -141,11 +161,12 @@ struct gm_broker_ledger {
     struct gm_broker_order **orders; /* sorted by number */
     size_t order_count, order_capacity;
     struct gm_broker_book book;
-    uint64_t debts_gather_mono_ms; /* when other partitions may be asked again for what is owed */
-    uint64_t debts_logged_nano;    /* what the operator was last told that it owes */
+    /* When other partitions may next be asked for credits to pay debts. */
+    uint64_t debts_gather_mono_ms;
+    uint64_t debts_logged_nano; /* The operator's debt as it was last logged. */
     struct gm_broker_market market;
-    uint64_t paid_mono_ms; /* when it was last looked what pay is free */
-    bool assent_told;      /* the log says that they are needed */
+    uint64_t paid_mono_ms; /* When the escrows were last checked for pay to release. */
+    bool assent_told; /* The warning that new terms need operators' signatures has been logged. */
 };
 
 #endif

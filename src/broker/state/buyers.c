@@ -39,7 +39,8 @@ enum gm_status gm_broker_buyer_get(struct gm_broker *broker, const struct gm_key
     *buyer = (struct gm_broker_buyer){
         .key = *key, .usage.unix_ms = all->unix_ms, .weight = 1, .factor = 1};
     gm_broker_mark_init(&buyer->mark, &broker->marks, GM_ENTRY_USAGE, buyer, NULL);
-    gm_broker_mark_clear(&buyer->mark); /* there is nothing to store before its first charge */
+    /* A new buyer has nothing to store until it is first charged. */
+    gm_broker_mark_clear(&buyer->mark);
     *out = buyer;
     return gm_list_insert((void ***)&all->at, &all->count, &all->capacity, at, buyer);
 }

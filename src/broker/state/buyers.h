@@ -9,48 +9,54 @@
 struct gm_broker;
 struct gm_cbor_reader;
 
-/* The figures decay, so they hold for one moment. */
+/* A buyer's usage for fair share. The values decay with time, and are valid at `unix_ms`. */
 struct gm_broker_usage {
-    double flops; /* leased for the key's jobs */
-    double turn;  /* the same of the recent past, divided by weight and factor: the least is next */
+    double flops; /* The work that was leased for the buyer's jobs. */
+    /* Recent work, divided by the buyer's weight and fair-share factor. The buyer with the least is
+       served next. */
+    double turn;
     uint64_t unix_ms;
-    double recent; /* like `turn`, of gradients alone and without the factor; not stored */
+    /* Like `turn`, but only for gradient work and without the factor. It is not stored. */
+    double recent;
 };
 
 struct gm_broker_buyer {
     struct gm_key_public key;
-    struct gm_broker_usage charged; /* stored; as of the last charge, or zeros */
+    struct gm_broker_usage charged; /* The stored usage as of the last charge, or zeros. */
     struct gm_broker_mark mark;
 
-    /* The rest is counted anew with every tick. */
+    /* The members below are recomputed on every timer tick. */
     struct gm_broker_usage usage;
     uint64_t weight;
-    double factor;       /* the fair-share factor */
-    bool competes;       /* it has a job that could run */
-    bool has_jobs;       /* ended ones included */
-    bool unfunded;       /* what it holds counts against the pool of such keys */
-    uint64_t job_count;  /* running */
-    uint64_t given_nano; /* to the budgets of those */
+    double factor; /* the fair-share factor */
+    bool competes; /* The buyer has a job that could run. */
+    bool has_jobs; /* The buyer has jobs, even if they have ended. */
+    /* The buyer's jobs and uploads count against the shared quota of unfunded keys. */
+    bool unfunded;
+    uint64_t job_count;  /* The buyer's running jobs. */
+    uint64_t given_nano; /* The total that was put into the budgets of the running jobs. */
     uint64_t staged_count, staged_bytes;
 
-    uint64_t refilled_mono_us; /* when its bucket of requests is full again */
+    /* When the token bucket that limits the buyer's requests is full again. */
+    uint64_t refilled_mono_us;
 };
 
 struct gm_broker_buyers {
     struct gm_broker_buyer **at; /* sorted by key */
     size_t count, capacity;
-    uint64_t unix_ms;              /* for which every `usage` holds */
-    struct gm_broker_usage served; /* of the buyer who got the last lease, before it */
-    bool spares;                   /* some staged blobs may be spare */
-    double flops, weight;          /* of all who compete */
+    uint64_t unix_ms; /* The time at which every buyer's `usage` is valid. */
+    /* The usage of the buyer who got the last lease, before it was charged. */
+    struct gm_broker_usage served;
+    bool spares;          /* Some uploaded blobs may be needed only by cancelled jobs. */
+    double flops, weight; /* Totals over the buyers who have a job that could run. */
     struct gm_broker_refusals {
         uint64_t jobs, bytes, requests;
-    } refused; /* by quotas, in this process */
+    } refused; /* What quotas have refused since this process started. */
 };
 
-/* Where the key stands, or would. */
+/* Returns the key's index in the sorted list of buyers, or the index at which to insert it. */
 size_t gm_broker_buyer_place(const struct gm_broker *broker, const struct gm_key_public *key);
-/* Finds or adds. */
+/* Finds the buyer with this key, or adds one. */
 enum gm_status gm_broker_buyer_get(struct gm_broker *broker, const struct gm_key_public *key,
                                    struct gm_broker_buyer **out) GM_MUST_USE;
 void gm_broker_buyers_fini(struct gm_broker_buyers *buyers);

@@ -9,9 +9,9 @@
 #include "trust/cbor/schema.h"
 
 struct gm_broker_device {
-    struct gm_entry_key key; /* the worker's key, then the slot */
+    struct gm_entry_key key; /* The worker's public key, followed by the slot number. */
     struct gm_broker_description said;
-    struct gm_broker_text sites; /* what said.sites points to */
+    struct gm_broker_text sites; /* This owns the bytes that said.sites points to. */
 };
 
 static struct gm_entry_key key_make(const struct gm_key_public *worker, uint32_t slot)
@@ -42,7 +42,7 @@ static void device_free(struct gm_broker_device *device)
     gm_mem_free(device);
 }
 
-/* `said` does not point into the device's own record. */
+/* Creates or updates a device's record. `said` must not point into that record. */
 static enum gm_status device_set(struct gm_broker *broker, const struct gm_entry_key *key,
                                  const struct gm_broker_description *said)
 {
@@ -98,7 +98,8 @@ bool gm_broker_device_describe(const struct gm_broker *broker, const struct gm_b
 #define DEVICE(...) GM_SCHEMA_FIELD(struct gm_broker_description, __VA_ARGS__)
 static const struct gm_schema_field device_fields[] = {
     DEVICE(0, device, &gm_schema_bytes),
-    DEVICE(1, name, &gm_schema_string), /* it may have been cut inside a character */
+    /* The name may have been truncated in the middle of a UTF-8 character. */
+    DEVICE(1, name, &gm_schema_string),
     DEVICE(2, sites, &gm_schema_view),
     DEVICE(3, figures.flops_claimed, &gm_schema_uint),
     DEVICE(4, figures.native, &gm_schema_uint),
@@ -170,7 +171,8 @@ static enum gm_status peer_store(struct gm_broker *broker, const struct gm_broke
 enum gm_status gm_broker_devices_tick(struct gm_broker *broker)
 {
     const uint64_t now = broker->event->now.mono_ms;
-    if (broker->paused[0] != '\0') /* the disk is full */
+    /* Nothing is stored while the broker is paused by a full disk. */
+    if (broker->paused[0] != '\0')
         return GM_OK;
     for (size_t i = 0; i < broker->peer_count; i++)
         GM_TRY(peer_store(broker, broker->peers[i]));

@@ -1,6 +1,6 @@
-/* What connected devices have said about themselves. It is stored, because a worker that is busy
-   when the broker restarts says it again only after its task, and an older one never does. It is
-   for reports only: scheduling trusts only what this process has heard. */
+/* What connected devices have reported about themselves. It is stored, because a worker that is
+   busy when the broker restarts reports again only after its task, and an older worker never does.
+   Only status reports use it, while scheduling trusts only what this process has received. */
 #ifndef GM_BROKER_STATE_DEVICES_H
 #define GM_BROKER_STATE_DEVICES_H
 
@@ -14,15 +14,18 @@ struct gm_broker_description {
         uint64_t flops_claimed, native;
         uint64_t profiles, memory_bytes, host_memory_bytes, recomputes, price_min;
     } figures;
-    uint64_t lora_step_us, qlora_step_us; /* not stored */
-    struct gm_bytes sites;                /* valid until the broker's next step */
+    uint64_t lora_step_us, qlora_step_us; /* These step times are not stored. */
+    /* The worker's private datasets. The bytes are valid until the broker's next event. */
+    struct gm_bytes sites;
 };
 
-/* False: the slot has not been heard by this process, or nothing is known about it. */
+/* Describes one of a peer's devices. Returns false if the device has not contacted this process, or
+   nothing is known about it. */
 bool gm_broker_device_describe(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                uint32_t slot, struct gm_broker_description *out);
 
-/* Stores what has changed, and drops the devices of peers that are forgotten. */
+/* Stores the descriptions that have changed, and deletes those of peers that the broker has
+   forgotten. */
 enum gm_status gm_broker_devices_tick(struct gm_broker *broker) GM_MUST_USE;
 enum gm_status gm_broker_devices_snapshot(const struct gm_broker *broker,
                                           struct gm_broker_out *out) GM_MUST_USE;

@@ -2,8 +2,8 @@
 
 #include <math.h>
 
-/* How much a new sample counts, and the most spreads that it moves anything by: one alone, however
-   far off, changes little. */
+/* A new sample has this weight in the moving averages, and its deviation is clamped to `pull` mean
+   deviations, so that a single outlier changes little. */
 static const double weight = 1.0 / 16, pull = 3;
 
 static void learn(struct gm_drift *drift, double off, double spread)

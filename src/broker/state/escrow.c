@@ -10,7 +10,7 @@ static uint64_t add(uint64_t a, uint64_t b)
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
-/* Moves up to `flops` of one day's from what is held to what is free. */
+/* Releases up to `flops` of the amount that is held for one day. */
 static void day_free(struct gm_broker_escrow *escrow, uint32_t day, uint64_t flops)
 {
     uint64_t freed = flops < escrow->held[day] ? flops : escrow->held[day];
@@ -18,7 +18,8 @@ static void day_free(struct gm_broker_escrow *escrow, uint32_t day, uint64_t flo
     escrow->released = add(escrow->released, freed);
 }
 
-/* A clock that was set back makes pay wait, and frees none. */
+/* Advances the daily buckets to the current day, and releases those that have aged out. A clock
+   that was set back only delays pay. */
 static void day_begin(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 {
     uint64_t day = unix_ms / GM_DAY_MS;
@@ -34,7 +35,7 @@ static void day_begin(struct gm_broker_escrow *escrow, uint64_t unix_ms)
     }
 }
 
-/* All that ever came in. Only gm_broker_escrow_hold changes it. */
+/* Returns all that was ever put in escrow, which only gm_broker_escrow_hold changes. */
 static uint64_t total(const struct gm_broker_escrow *escrow)
 {
     return add(gm_broker_escrow_held(escrow), add(escrow->released, escrow->voided));

@@ -1,4 +1,4 @@
-/* The two small values that all parts of the state are made with. */
+/* Two small types that all of the broker's state uses: an id, and an owned byte string. */
 #ifndef GM_BROKER_STATE_ID_H
 #define GM_BROKER_STATE_ID_H
 

@@ -8,8 +8,8 @@
 #include "trust/cbor/schema.h"
 
 enum {
-    GATHER_MS = 5000,                    /* that the other partitions have to answer */
-    MAIL_BYTES = GM_WIRE_TEXT_MAX + 128, /* at most */
+    GATHER_MS = 5000, /* The other partitions have this long to answer a request for credits. */
+    MAIL_BYTES = GM_WIRE_TEXT_MAX + 128, /* The largest size of an encoded message. */
 };
 
 static const struct gm_schema_field mail_fields[] = {
@@ -55,7 +55,8 @@ bool gm_broker_mail_has_id(const struct gm_broker_mail *mail)
     return !gm_broker_id_equal(&mail->transfer, &(struct gm_broker_id){{0}});
 }
 
-/* Bans and members can be told twice, and whoever wanted credits has asked again. */
+/* Messages about bans and members are safe to send twice. A request for credits is not resent,
+   since its sender has asked again by now. */
 bool gm_broker_mail_repeat(struct gm_broker_mail *mail)
 {
     if (mail->kind != GM_MAIL_GIVE)
@@ -86,7 +87,8 @@ struct gm_broker_gathering *gm_broker_gathering_find(struct gm_broker *broker,
     return NULL;
 }
 
-/* The oldest one gives way. */
+/* Asks every running partition for the key's credits, and tracks the request in place of the oldest
+   one. */
 static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_key_public *key,
                                       uint64_t nano, bool *begun)
 {
@@ -111,7 +113,8 @@ static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_
     return GM_OK;
 }
 
-/* A request that is repeated after all have answered or timed out learns what there is. */
+/* A call after all partitions have answered or timed out starts no new request, so that the caller
+   goes on with the credits that have arrived. */
 enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
                                         uint64_t nano, bool *coming)
 {

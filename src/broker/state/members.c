@@ -70,7 +70,8 @@ bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker
     if (admitted.size_bytes == 0 || gm_broker_is_house(broker, key))
         return true;
     const struct gm_broker_member *member = gm_broker_member_record(broker, key);
-    if (member != NULL && member->removed) /* which an open broker still serves */
+    /* An open broker still serves a removed key, but not for restricted jobs. */
+    if (member != NULL && member->removed)
         return false;
     if (gm_broker_is_named_second(job, key))
         return true;

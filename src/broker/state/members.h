@@ -10,28 +10,30 @@
 struct gm_broker;
 struct gm_broker_job;
 
-/* Records exist on an open broker too. A removed key keeps its record, so that an older copy of the
-   store cannot bring it back. */
+/* A member's record, which exists even on a broker that is open to all. A removed key keeps its
+   record, so that an older copy of the store cannot bring it back. */
 struct gm_broker_member {
     struct gm_key_public key;
-    char name[GM_MEMBER_NAME_SIZE];     /* letters, digits, '.', '_', '-' and '@'; "": none */
-    char groups[GM_MEMBER_GROUPS_SIZE]; /* such names, separated by commas */
+    char name[GM_MEMBER_NAME_SIZE]; /* Letters, digits, '.', '_', '-' and '@', or "" for no name. */
+    char groups[GM_MEMBER_GROUPS_SIZE]; /* The names of the member's groups, separated by commas. */
     uint64_t roles;                     /* a set of enum gm_member_role */
-    bool banned;                        /* by the operator; a proven lie is in gm_broker_worker */
+    /* The operator has banned the key. A ban for proven cheating is in gm_broker_worker. */
+    bool banned;
     bool removed;
-    /* The operator's settings for this key; 0: the broker's default. */
-    uint64_t weight; /* in fair share */
+    /* The operator's settings for this key, where 0 means the broker's default. */
+    uint64_t weight; /* The key's weight in fair-share scheduling. */
     uint64_t jobs_max, stage_bytes_max, requests_per_s;
     uint64_t joined_unix_ms;
-    uint64_t version; /* of two copies of a record, the one with the greater version holds */
-    /* The version at which the operator last set its roles or groups, or removed it. Older
+    uint64_t version; /* When two copies of a record are merged, the greater version wins. */
+    /* The version at which the operator last set the member's roles or groups, or removed it. Older
        invitations do not undo that. */
     uint64_t decided_version;
 };
 
-/* Kept until it has expired, also when it is used up or revoked. */
+/* An invitation to become a member. It is kept until it expires, even if it is used up or
+   revoked. */
 struct gm_broker_invitation {
-    struct gm_hash id; /* the hash of its code */
+    struct gm_hash id; /* The hash of the invitation's code. */
     char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
     uint64_t roles, uses, used, expires_unix_ms;
     bool revoked;
@@ -41,17 +43,17 @@ struct gm_broker_invitation {
 /* NULL if the key has no record, or was removed. */
 struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,
                                                const struct gm_key_public *key);
-/* The same, including removed keys. */
+/* Returns the key's record even if the member was removed, or NULL if there is none. */
 struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
                                                  const struct gm_key_public *key);
 
-/* Where the record of a key is among broker->roster.members, or would be. */
+/* Returns the key's index in broker->roster.members, or the index at which to insert it. */
 size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
                               int *found);
 
-/* Takes the first item off a list that is separated by commas. False: the list is empty. */
+/* Takes the first item off a comma-separated list. Returns false if the list is empty. */
 bool gm_names_next(struct gm_bytes *list, struct gm_bytes *item);
-/* Whether such a list has the name. Case does not matter. */
+/* Returns whether a comma-separated list contains the name, ignoring case. */
 bool gm_names_have(struct gm_bytes list, struct gm_bytes name);
 struct gm_bytes gm_names_view(const char *text);
 
@@ -59,7 +61,7 @@ struct gm_bytes gm_names_view(const char *text);
 bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key);
 
-/* All that broker/members/ owns. */
+/* The whole membership state, which the code in broker/members/ owns. */
 struct gm_broker_roster {
     struct gm_broker_member **members; /* sorted by key */
     size_t member_count, member_capacity;
@@ -68,9 +70,9 @@ struct gm_broker_roster {
     bool closed; /* only members are served */
     struct gm_broker_stored_access {
         uint64_t version, closed;
-        uint64_t partition_count; /* partitions that have been sent all records */
-    } access;                     /* GM_ENTRY_ACCESS */
-    uint64_t members_version;     /* the greatest of any record */
+        uint64_t partition_count; /* The number of partitions that have been sent all records. */
+    } access;                     /* This is stored as the entry GM_ENTRY_ACCESS. */
+    uint64_t members_version;     /* The greatest version of any membership record. */
 };
 
 #endif

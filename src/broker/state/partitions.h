@@ -4,34 +4,40 @@
 
 #include "broker/broker.h"
 
-/* Another broker's of this market (broker/partitions.h). */
+/* What this broker knows of one other partition, which another broker runs
+   (broker/partitions.h). */
 struct gm_broker_partition {
-    uint64_t sent, gone; /* messages to it, and how many of these need not be kept any more */
-    uint64_t seen;       /* messages from it */
+    /* The messages sent to the partition, and how many of them need not be kept any more. */
+    uint64_t sent, gone;
+    uint64_t seen; /* The number of messages received from the partition. */
     bool dirty;
-    /* Of this process: its last notice, and who was sent there since. */
+    /* The members below are not stored: the partition's last status notice, and the workers that
+       were redirected to it since. */
     struct gm_broker_notice notice;
-    uint64_t members_sent; /* the number of the last message about members */
+    /* The sequence number of the last membership message sent to the partition. */
+    uint64_t members_sent;
     uint64_t guests, guests_mono_ms;
 };
 
-/* Credits of a key that the others were asked for; of this process. */
+/* Tracks a request to the other partitions for a key's credits. It is not stored. */
 enum { GM_BROKER_GATHERINGS = 64 };
 struct gm_broker_gathering {
     struct gm_key_public key;
-    uint64_t until_mono_ms; /* it is waited for, or its end is remembered; 0: there is none */
-    uint32_t open;          /* answers that are still to come */
-    uint64_t lacking_nano;  /* of what was asked for */
+    /* Until then the answers are awaited, or the outcome is remembered. 0 marks an unused entry. */
+    uint64_t until_mono_ms;
+    uint32_t open;         /* answers that are still to come */
+    uint64_t lacking_nano; /* The part of the requested credits that has not arrived. */
 };
 
 /* What a broker knows of all partitions. */
 struct gm_broker_partitions {
     bool resumed; /* this process began from a ledger that was already in use */
-    struct gm_broker_partition at[GM_BROKER_PARTITIONS_MAX]; /* by number, from 1 */
+    struct gm_broker_partition at[GM_BROKER_PARTITIONS_MAX]; /* Partition n is at index n - 1. */
     struct gm_broker_gathering gatherings[GM_BROKER_GATHERINGS];
     struct gm_broker_wants {
-        uint64_t workers, trusted; /* tasks without anybody who asks */
-    } wants;                       /* when it was last looked */
+        /* Ready tasks that no waiting worker can take, for ordinary and for trusted workers. */
+        uint64_t workers, trusted;
+    } wants; /* The unmet demand as of the last check. */
 };
 
 #endif

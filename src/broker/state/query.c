@@ -138,8 +138,8 @@ bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_b
     return false;
 }
 
-/* A device that has waited long for its lease is silent until the first heartbeat. One that has
-   waited in vain is silent until its next request. */
+/* A device that has waited long for its lease sends nothing until its first heartbeat, and one that
+   got no lease sends nothing until its next request. So waiting counts as being heard. */
 bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                           uint32_t number, uint64_t mono_ms)
 {

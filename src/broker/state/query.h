@@ -8,40 +8,48 @@
 uint64_t gm_broker_task_flops(const struct gm_broker_job *job, struct gm_task_id id);
 uint64_t gm_broker_lease_flops(const struct gm_broker_job *job,
                                const struct gm_broker_lease *lease);
-/* The result still waits for a replay or a replica. */
+/* Returns whether the task's result still waits for a replay or for a second worker's run. */
 bool gm_broker_task_unconfirmed(const struct gm_broker_task *task);
-/* A replica's lease is known to the task: it runs, or the two differ. */
+/* Returns whether a second worker's run of the task is in progress, or has given a different
+   result. */
 bool gm_broker_replica_open(const struct gm_broker_task *task);
-/* The UPDATE that made the running state, while the optimizer's tensors are still on their way;
-   else NULL. The results that it was made of stay until then. */
+/* Returns the UPDATE task that produced the current state, if its optimizer tensors are still being
+   uploaded, and otherwise NULL. The results that it was computed from are kept until then. */
 const struct gm_broker_task *gm_broker_job_behind(const struct gm_broker_job *job);
 
-/* A result that this update has read, and reads again if it has to be repeated. */
+/* Returns whether the previous step's unfinished UPDATE has read this task's result, and would need
+   it again if it had to be repeated. */
 bool gm_broker_task_awaited(const struct gm_broker_job *job, const struct gm_broker_task *task);
 
-/* Its weights may depend on a wrong result (provenance.h). */
+/* Returns whether the job's weights may depend on a wrong result (provenance.h). */
 bool gm_broker_job_doubtful(const struct gm_broker_job *job);
-/* No task is leased, or waits for a verdict or a replay, and no segment keeps it from moving. */
+/* Returns whether no task is leased or waits for a verdict or a replay, and no segment keeps the
+   job from moving to another step. */
 bool gm_broker_job_idle(const struct gm_broker_job *job);
 
-enum { GM_BROKER_LOSS_CURVE_BLOCK = 512 }; /* points that are stored together */
+/* The loss curve is stored in blocks of this many points. */
+enum { GM_BROKER_LOSS_CURVE_BLOCK = 512 };
 uint32_t gm_broker_loss_curve_blocks(const struct gm_broker_job *job);
 
-/* Waits for its result: LIVE or COMMITTED. */
+/* Returns whether the lease still waits for its result, in state LIVE or COMMITTED. */
 bool gm_broker_lease_open(const struct gm_broker_lease *lease);
-/* It holds its own inputs while it is open, and its job's task does not wait for it. */
+/* Returns whether the lease is detached from its job's task: it holds its own inputs while it is
+   open, and the task does not wait for it. */
 bool gm_broker_lease_apart(const struct gm_broker_lease *lease);
-/* An answer, or its check, is still to come. */
+/* Returns whether the audit still waits for the worker's answer, or for the check of that
+   answer. */
 bool gm_broker_audit_open(const struct gm_broker_lease *lease);
-/* Its worker left an audit challenge unanswered, and a trusted worker has yet to replay it. */
+/* Returns whether the lease's worker left an audit challenge unanswered, and a trusted worker has
+   yet to replay the task. */
 bool gm_broker_unanswered(const struct gm_broker_lease *lease);
-/* Whether some result of this key has such a challenge. */
+/* Returns whether any result of this key has an unanswered audit challenge. */
 bool gm_broker_unanswered_key(const struct gm_broker *broker, const struct gm_key_public *key);
 
-/* The key has not verified work for config.replay_first tasks of this size. */
+/* Returns whether the key's verified work is less than config.replay_first tasks of `flops`
+   each. */
 bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_public *key,
                           uint64_t flops);
-/* Whether a silence since that time is still within what the broker tolerates. */
+/* Returns whether a worker that was last heard at `heard_mono_ms` has not timed out yet. */
 bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms);
 /* Whether the device waits for a task, or has a lease whose heartbeats are not overdue. */
 bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -50,15 +58,17 @@ bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_b
 bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                           uint32_t number, uint64_t mono_ms);
 
-/* Fresh bytes from the event's randomness. */
+/* Fills `out` with fresh random bytes, which are derived from the current event's seed. */
 void gm_broker_draw(struct gm_broker *broker, uint8_t *out, size_t size_bytes);
-/* A job of this key; everybody's, for a trusted worker's key and the broker's own. */
+/* Returns whether the key may see the job: its owner may, and so may trusted workers and the
+   broker's own key. */
 bool gm_broker_job_visible(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key);
-/* An open lease that was challenged and has not uploaded its answer. */
+/* Returns whether the lease is open, and its worker has yet to answer an audit challenge. */
 bool gm_broker_answer_due(const struct gm_broker_lease *lease);
-/* Something was asked for, or will be replayed as too much would have to be asked for, and has not
-   come: if the lease ends now, an answer is owed. */
+/* Returns whether the lease would count as an unanswered challenge if it ended now. That is so
+   while its upload is outstanding and it was chosen for an audit, even if a replay replaces the
+   audit because the answer would be too large. */
 bool gm_broker_challenge_is_open(const struct gm_broker_lease *lease);
 
 #endif

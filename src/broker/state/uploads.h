@@ -1,6 +1,7 @@
-/* Bytes that workers have delivered since this process started, by purpose. They are not stored.
-   A delivery counts once, when it is complete, and with the size of its blobs: the counter of the
-   blob port also has repeated and abandoned uploads, and the buyers' files. */
+/* Counts the bytes that workers have delivered since this process started, by purpose. The counts
+   are not stored. A delivery counts once, when it is complete, with the size of its blobs. The blob
+   port's own counter differs, since it includes repeated and abandoned uploads and the buyers'
+   files. */
 #ifndef GM_BROKER_STATE_UPLOADS_H
 #define GM_BROKER_STATE_UPLOADS_H
 
@@ -10,14 +11,15 @@
 struct gm_broker;
 
 struct gm_broker_uploads {
-    uint64_t result_bytes;  /* outputs of tasks and states of segments, from untrusted workers */
-    uint64_t trusted_bytes; /* the same from trusted workers, which are never audited */
-    uint64_t tiles_bytes, full_set_bytes, operation_bytes; /* answers to audits of tasks */
-    uint64_t evidence_bytes;                               /* for audits and disputes of segments */
-    uint64_t capacity_bytes;                               /* answers in proofs of capacity */
+    uint64_t result_bytes;  /* Results and training states from untrusted workers. */
+    uint64_t trusted_bytes; /* Results and states from trusted workers, which are never audited. */
+    /* Answers to audits of tasks, by the kind of challenge. */
+    uint64_t tiles_bytes, full_set_bytes, operation_bytes;
+    uint64_t evidence_bytes; /* Evidence for audits and disputes of multi-step leases (segments). */
+    uint64_t capacity_bytes; /* answers in proofs of capacity */
 };
 
-/* The lease has delivered `result_bytes` of outputs, and its answer if it has one. */
+/* Counts a lease's `result_bytes` of outputs, and its answer to an audit if it has one. */
 void gm_broker_uploads_note(struct gm_broker *broker, const struct gm_broker_lease *lease,
                             uint64_t result_bytes);
 /* Appends the counters in Prometheus's text format. */

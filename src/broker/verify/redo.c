@@ -26,8 +26,9 @@ static enum gm_status settle(struct gm_broker *broker, struct gm_broker_job *job
         gm_key_public_hex(hex, &lease->key), right ? "right" : "wrong");
 }
 
-/* As of replays, a device's word alone accuses nobody: where it differs, a trusted worker's CPU
-   does the task, too, and must give the same as somebody else. */
+/* Decides whether an unaudited result was right. As in replays, one trusted device's differing
+   result convicts nobody, since the device may be faulty. A trusted worker's CPU must repeat the
+   task, and agree with one of the two. */
 static enum gm_status judge(struct gm_broker *broker, struct gm_broker_job *job,
                             struct gm_broker_lease *lease, const struct gm_broker_lease *trusted)
 {

@@ -21,11 +21,11 @@
 #include "rules/fit.h"
 
 enum {
-    LAG_TIMES =
-        4, /* the usual duration, before a new key gets a backup in a job that was held up... */
-    LAG_MS = 1000,    /* ...and the least time, which a busy machine can add to any task */
-    GROWTH_PART = 16, /* of the usual duration: what one slow result can add to it */
-    REST_MS = 600000, /* for a slot that withheld its result */
+    LAG_TIMES = 4, /* A lease lags at this multiple of the usual time. */
+    /* A younger lease never lags, since a busy machine can add this much to any task. */
+    LAG_MS = 1000,
+    GROWTH_PART = 16, /* One slow result adds at most 1/16 to the usual duration. */
+    REST_MS = 600000, /* A device that withheld its upload gets no task of the job for this long. */
 };
 
 static uint64_t age_ms(const struct gm_broker *broker, const struct gm_broker_lease *lease)
@@ -34,7 +34,8 @@ static uint64_t age_ms(const struct gm_broker *broker, const struct gm_broker_le
         1, gm_broker_listened_ms(broker, lease->granted_mono_ms, broker->event->now.mono_ms));
 }
 
-/* It falls fast and rises slowly, so that a stranger cannot make stalls look usual. */
+/* The estimate falls fast and rises slowly, so that an untrusted worker cannot make stalls look
+   normal. */
 void gm_broker_duration_note(const struct gm_broker *broker, struct gm_broker_job *job,
                              const struct gm_broker_lease *lease)
 {
@@ -65,7 +66,8 @@ bool gm_broker_lease_lags(const struct gm_broker *broker, const struct gm_broker
            age / LAG_TIMES > job->timing.usual_ms;
 }
 
-/* Before the job's first result, the slot that asks is the measure. */
+/* Returns the usual duration of the task. Before the job's first result, it is estimated from the
+   speed of the requesting device. */
 static double usual_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
 {
@@ -77,7 +79,8 @@ static double usual_ms(const struct gm_broker *broker, const struct gm_broker_jo
     return rate == 0 ? HUGE_VAL : 1000 * ceil((double)flops / (double)rate);
 }
 
-/* New keys are free, so they get the full patience only once per job. */
+/* Returns whether the lease is late enough for a backup. Anybody can make new keys, so once a job
+   has been held up, new workers get only LAG_TIMES the usual duration. */
 static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
 {
@@ -87,7 +90,7 @@ static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_jo
     return age > gm_fit_backup_after_ms(usual, broker->config.lease_ms_min);
 }
 
-/* Rounded up. */
+/* Returns the lease's pay in nano-credits, rounded up. */
 static uint64_t pay_of(const struct gm_broker_job *job, const struct gm_broker_lease *lease)
 {
     uint64_t rest = 0;
@@ -96,12 +99,13 @@ static uint64_t pay_of(const struct gm_broker_job *job, const struct gm_broker_l
                : gm_cost_nano(gm_broker_task_flops(job, lease->task), lease->price, &rest) + 1;
 }
 
-/* What the job may come to pay twice stays within --redo, so a backup never halts it. */
+/* Returns whether the job can afford to pay for this task twice. All double payments must stay
+   within --redo, so that a backup never halts the job. */
 static bool redo_covers(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_lease *lease)
 {
     uint64_t twice = pay_of(job, lease);
-    if (twice == 0) /* the backup itself is charged all the same */
+    if (twice == 0) /* The slow lease is unpaid, but the backup itself is still charged. */
         return gm_broker_need_nano(broker, job, lease->task.kind) <=
                gm_broker_spare_nano(broker, job);
     for (size_t i = 0; i < broker->lease_count; i++) {
@@ -135,7 +139,8 @@ static struct gm_broker_lease *holder_of(const struct gm_broker *broker,
     return gm_broker_is_house(broker, &lease->key) ? NULL : lease;
 }
 
-/* A key that is paid under fast/1 is the buyer's own choice, and no comparison could pay it. */
+/* A paid lease under the inexact profile fast/1 gets no backup: the buyer has chosen that worker,
+   and comparing results could not decide its pay. */
 bool gm_broker_backup_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_task *task, const struct gm_broker_parked *request)
 {
@@ -168,22 +173,23 @@ static enum gm_status twice_pay(struct gm_broker *broker, struct gm_broker_job *
 {
     const uint64_t before_nano = job->budget.spent_nano;
     GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED));
-    if (!gm_broker_job_repeats(job)) /* then all is counted already */
+    /* During a recheck, all spending already counts as redone work. */
+    if (!gm_broker_job_repeats(job))
         job->budget.redone_nano += job->budget.spent_nano - before_nano;
     return GM_OK;
 }
 
-/* The slow lease is attested, so its pay is set aside and the backup shows whether it is right. A
-   result that differs counts as an unanswered challenge. A key without verified work has never
-   delivered anything that was checked, and is not paid for a promise. The task is ready afterwards.
- */
+/* Settles a slow lease that had signed its result, but not uploaded it, when its backup finished.
+   Its pay is already set aside, and the backup shows whether it is right. A different result counts
+   as an unanswered challenge. A worker without verified work is not paid for a signature alone. The
+   task is READY afterwards. */
 static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_task *task, struct gm_broker_lease *slow,
                                         const struct gm_broker_lease *backup)
 {
     bool agree;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &slow->key);
-    if (peer != NULL) /* or it would hold up every step */
+    if (peer != NULL) /* The device is paused for this job, or it would hold up every step. */
         gm_broker_slot_rest(&peer->slots[slow->slot], &job->id,
                             broker->event->now.mono_ms + REST_MS);
     GM_TRY(gm_broker_leases_agree(slow, backup, &agree));
@@ -197,7 +203,7 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
     return gm_broker_job_reset(broker, job, task);
 }
 
-/* The slow lease runs on until its deadline, apart from the task. */
+/* Detaches a slow lease that is still computing from its task. It runs on until its deadline. */
 static enum gm_status live_overtake(struct gm_broker_lease *slow,
                                     const struct gm_broker_lease *backup)
 {
@@ -208,7 +214,7 @@ static enum gm_status live_overtake(struct gm_broker_lease *slow,
     return gm_broker_text_set(&slow->inputs, gm_broker_text_view(&backup->inputs));
 }
 
-/* The backup's task, if that still lacks a result; a recheck may have changed its inputs. */
+/* Finds the backup's task, if it still lacks a result and a recheck has not changed its inputs. */
 static enum gm_status wanted_find(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_lease *backup, struct gm_broker_task **out)
 {
@@ -245,7 +251,8 @@ enum gm_status gm_broker_backup_attested(struct gm_broker *broker, struct gm_bro
     return GM_OK;
 }
 
-/* Its pay is no longer set aside, so it must not take what other leases were promised. */
+/* Returns whether the budget can pay an overtaken lease. Its pay is no longer set aside, so it must
+   not take what is reserved for other leases. */
 static bool budget_covers(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_lease *lease)
 {
@@ -264,7 +271,8 @@ enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_
     GM_TRY(gm_broker_leases_agree(lease, first, &agree));
     lease->state = GM_BROKER_LEASE_DONE;
     gm_broker_unanswered_end(broker, lease);
-    /* A second run of a banned key's result: the job would have paid for it anyway. */
+    /* The first result's worker was banned, so the job would have paid for this second run
+       anyway. */
     if (worker != NULL && worker->banned && budget_covers(broker, job, lease))
         return gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED);
     return agree && budget_covers(broker, job, lease)

@@ -15,7 +15,7 @@
 
 struct statement {
     char currency[GM_CURRENCY_CHARS];
-    /* Pay and fees for one day's tasks, summed up since the last line. */
+    /* The pay and fees for one day's tasks, summed since the last line that was printed. */
     struct {
         char time[GM_TEXT_TIME_CHARS];
         const char *kind;
@@ -54,7 +54,8 @@ static int64_t change_of(const gradmill_record *entry)
     return credits[0] == '-' ? -(int64_t)nano : (int64_t)nano;
 }
 
-/* A release only moves pay out of escrow, so what it changes is the fee. */
+/* Prints a ledger entry, or adds it to the day's sums. A "release" entry only moves pay out of
+   escrow, so its net change is the fee. */
 static void entry_print(struct statement *statement, const gradmill_record *entry, bool each)
 {
     const char *time = gradmill_record_text(entry, "time"),
@@ -135,7 +136,8 @@ static bool balance_show(struct gm_cli_call *call, const gradmill_record *event)
     balance_print(&(struct statement){.currency = ""}, event);
     if (gradmill_record_number(event, "earnings.disputes") == 0)
         (void)printf("  no dispute is open\n");
-    call->ctx = call; /* This marks the balance as shown. The entries are of no interest. */
+    /* A non-NULL ctx marks the balance as shown. The ledger entries are not needed. */
+    call->ctx = call;
     gradmill_context_cancel(call->context);
     return true;
 }

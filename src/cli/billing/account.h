@@ -1,4 +1,4 @@
-/* What `gradmill service uninstall` shows of an account. */
+/* The summary of a worker's account that `gradmill service uninstall` prints. */
 #ifndef GM_CLI_BILLING_ACCOUNT_H
 #define GM_CLI_BILLING_ACCOUNT_H
 

@@ -6,7 +6,8 @@
 #include "cli/verb.h"
 #include "settlement/contract.h"
 
-/* Without `data` there is nothing to do. */
+/* Prints what can be claimed. `data` is the transaction's call data, or NULL if there is nothing to
+   claim. */
 static enum gm_status claim_print(const struct gm_args *args,
                                   const struct gm_settlement_claim *file,
                                   struct gm_payout_amount paid, const char *data,

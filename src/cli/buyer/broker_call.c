@@ -109,6 +109,7 @@ enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_op
     if (gm_text_word_find("status fetch cancel verify", args->text->name) != NULL &&
         gm_args_given(args, "--broker") == NULL && gm_pool_folder_is(buyer.operand))
         return gm_cli_call_run(&buyer.call, table, folder_use, err);
-    GM_TRY(gm_market_settings_check(args, err)); /* its message names this verb's help */
+    /* This is checked here so that the error message refers to this subcommand's help. */
+    GM_TRY(gm_market_settings_check(args, err));
     return gm_cli_call_run(&buyer.call, table, broker_use, err);
 }

@@ -3,7 +3,8 @@
 #include "cli/buyer/watch.h"
 #include "cli/verb.h"
 
-/* Weights that are still doubtful are a failure, with the job's status as its result. */
+/* The job's status is printed even after a failure, since weights that are still suspect count as
+   one. */
 static enum gm_status recheck_order(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;

@@ -1,4 +1,4 @@
-/* What `fetch` and `verify` do with a job and print, which `submit --out` does too. */
+/* The work and output of `fetch` and `verify`, which `submit --out` shares. */
 #ifndef GM_CLI_BUYER_RESULT_H
 #define GM_CLI_BUYER_RESULT_H
 

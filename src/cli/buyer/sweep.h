@@ -1,4 +1,4 @@
-/* Showing a sweep while it runs, and its table. */
+/* Shows a hyperparameter sweep's progress while it runs, and its table of results. */
 #ifndef GM_CLI_BUYER_SWEEP_H
 #define GM_CLI_BUYER_SWEEP_H
 
@@ -7,13 +7,13 @@
 
 struct gm_sweep_view {
     struct gm_progress progress;
-    unsigned long long step; /* of the last progress in JSON */
-    bool has_jobs;           /* the broker has taken some */
+    unsigned long long step; /* The step of the last progress event that was printed as JSON. */
+    bool has_jobs;           /* The broker has accepted some of the sweep's jobs. */
 };
 
-/* Shows the event if it is a sweep's, and returns whether it is. */
+/* Shows the event and returns true if it belongs to a sweep. */
 bool gm_sweep_view_take(struct gm_sweep_view *view, const gradmill_record *event);
-/* Prints a quote or a sweep's table. */
+/* Prints a cost estimate or a sweep's table of results. */
 void gm_sweep_text_print(const gradmill_record *record, bool json);
 
 /* Submits the operand with the call's options, which include --sweep and --out. */

@@ -5,10 +5,11 @@
 #include "call/record.h"
 #include "hw/figure.h"
 
-/* The table, 100 columns at most, on standard output. `old_name` is the file of --compare. */
+/* Prints the report as a table of at most 100 columns. `old_name` is the file given with
+   --compare. */
 void gm_bench_print(const gradmill_record *report, const char *old_name);
 
-/* An indented line for each method of the device's "fine_tuning", if it has that. */
+/* Prints an indented line for each method in the device's "fine_tuning" field, if it has one. */
 void gm_fine_tuning_print(const gradmill_record *device, const char *prefix);
 
 #endif

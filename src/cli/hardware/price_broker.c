@@ -9,7 +9,8 @@
 #include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
 
-/* Without a measured yield, all pay is an upper bound. */
+/* Returns the prefix "up to " if the broker has not measured which share of their benchmark speed
+   devices reach, since the pay is then only an upper bound. */
 static const char *bound_of(const gradmill_record *estimate)
 {
     return isnan(gradmill_record_number(estimate, "market.yield")) ? "up to " : "";
@@ -131,7 +132,8 @@ enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *e
 {
     struct gm_config config;
     if (!gm_args_has(args, "--join") && !gm_market_named(args)) {
-        GM_TRY(gm_config_load(&config, err)); /* a broken one is the cause */
+        /* If the config file is broken, that is the error to report. */
+        GM_TRY(gm_config_load(&config, err));
         return gm_error_set(err, GM_USAGE,
                             "a REPORT or a broker is needed: --join LINE, or --broker and "
                             "--broker-key (see gradmill price --help)");

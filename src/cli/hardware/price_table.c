@@ -12,7 +12,8 @@
 
 enum { NUMBER_SIZE = 32, CSV_BYTES_MAX = 1 << 30 };
 
-/* Significant digits keep the figures of a CPU as exact as those of a large GPU. */
+/* Formats a field with `digits` significant digits, so that a CPU's numbers are as precise as a
+   large GPU's. */
 static const char *number_text(char out[NUMBER_SIZE], const gradmill_record *row, const char *field,
                                double scale, int digits)
 {

@@ -1,4 +1,4 @@
-/* gradmill selftest --for: compares results under full load. */
+/* gradmill selftest --for: checks that devices give the same results under sustained full load. */
 #include <stdio.h>
 
 #include "backend/registry.h"
@@ -12,7 +12,8 @@ static bool stop_is_asked(void *ctx, const struct gm_load_subject *subject)
     return atomic_load((atomic_bool *)ctx);
 }
 
-/* A device has not passed if another's fault or Ctrl-C cut its test short. */
+/* Prints one device's result. A device has not passed if another device's fault or Ctrl-C cut its
+   test short. */
 static void subject_print(const struct gm_load_subject *subject, uint64_t for_ms, bool json)
 {
     const bool failed = subject->fault.status != GM_OK;

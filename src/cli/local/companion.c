@@ -12,7 +12,8 @@
 
 enum { ANSWER_BYTES_MAX = 16 << 20 };
 
-/* pip puts both programs into one folder, which need not be on the PATH. */
+/* Looks for the program beside this executable first, since pip installs both in one folder, which
+   need not be on the PATH. */
 static void program_find(const char *name, char out[static GM_PATH_MAX])
 {
     char own[GM_PATH_MAX];

@@ -27,7 +27,7 @@ static bool is_set(const json_t *object, const char *key)
 
 /* ---- samples ---- */
 
-/* The span's exact bytes, which may be in `room`. */
+/* Returns the exact bytes of a span of a sample's text. They may be stored in `room`. */
 static struct gm_bytes text_of(const json_t *span, struct gm_buf *room)
 {
     const json_t *hex = json_object_get(span, "bytes");
@@ -39,8 +39,8 @@ static struct gm_bytes text_of(const json_t *span, struct gm_buf *room)
     return gm_json_bytes(json_object_get(span, "text"));
 }
 
-/* Takes a character off the text, and writes it as it would stand in a string of JSON, with
-   everything escaped that a terminal might obey. Returns its columns, about. */
+/* Removes one character from the text and writes it as in a JSON string, with all terminal control
+   characters escaped. Returns its approximate width in columns. */
 static size_t char_take(struct gm_bytes *text, bool json, char out[ESCAPE_CHARS])
 {
     static const char plain[] = "\n\t\r\"\\", named[] = "ntr\"\\";
@@ -73,7 +73,8 @@ static void piece_print(const char *piece, size_t width, size_t columns, size_t 
     *column += width;
 }
 
-/* The label is in a margin that the text cannot reach, so the text cannot forge it. */
+/* Prints a span of a sample, labelled as learned or context. The label is in a margin that the text
+   cannot reach, so the text cannot forge it. */
 static void span_print(bool learned, struct gm_bytes text)
 {
     const size_t columns = gm_screen_columns(stdout);
@@ -126,7 +127,7 @@ static void sample_print(const json_t *sample)
     (void)putchar('\n');
 }
 
-/* ---- as text ---- */
+/* ---- the report as text ---- */
 
 static void lengths_print(const json_t *bins, const char *unit)
 {
@@ -212,7 +213,7 @@ static void report_print(const json_t *report)
         (void)printf("host memory  %s\n", gm_text_from_size(peak, whole(report, "host_bytes")));
 }
 
-/* ---- as JSON ---- */
+/* ---- the report as JSON ---- */
 
 static void text_print_json(const json_t *span)
 {
@@ -227,7 +228,7 @@ static void text_print_json(const json_t *span)
     gm_buf_fini(&room);
 }
 
-/* Jansson would leave characters in a span's text that a terminal obeys. */
+/* Prints JSON by hand, because Jansson would leave terminal control characters in a span's text. */
 static void data_print_json(json_t *value) /* NOLINT(misc-no-recursion): five levels */
 {
     const char *key, *gap = "";

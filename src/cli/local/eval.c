@@ -1,4 +1,4 @@
-/* gradmill eval: a result beside the model that its job began with. */
+/* gradmill eval: compares a trained model with the model that its job began with. */
 #include <math.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@
 
 enum { NUMBER_CHARS = 32, EXCERPT_CHARS = 64 };
 
-/* Each model has a bar of its own. */
+/* Shows the evaluation's progress, with a separate bar for each model. */
 static bool progress_show(struct gm_cli_call *call, const gradmill_record *event)
 {
     struct gm_progress *progress = call->ctx;
@@ -179,7 +179,8 @@ static enum gm_status eval_work(struct gm_cli_call *call)
     enum gm_status status = eval_try(call, call->args->operands[1]);
     if (status != GM_OK &&
         gm_field_is_true(gradmill_context_result(call->context), "needs_conversion")) {
-        /* By default init converts into the working directory too, so the work is done once. */
+        /* Converts into the working directory, as `init` does by default, so that the data is
+           converted only once. */
         const struct gm_split_choice choice = gm_args_split(call->args, GM_USE_TEST);
         GM_TRY(gm_cli_convert(&choice, call->args->operands[1], "job.json", converted, call->err));
         status = eval_try(call, converted);

@@ -15,7 +15,8 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     if (strcmp(gradmill_record_text(event, "event"), "answer") != 0)
         return false;
     if (!gm_args_has(call->args, "--out")) {
-        /* What a model makes up must not steer a terminal. */
+        /* On a terminal the output is escaped to ASCII, so that generated text cannot control
+           it. */
         const size_t ascii = gm_terminal_is(stdout) ? JSON_ENSURE_ASCII : 0;
         if (json_dumpf(json_object_get(event->object, "answer"), stdout,
                        JSON_COMPACT | JSON_REAL_PRECISION(GM_F32_DIGITS) | ascii) != 0 ||

@@ -5,7 +5,8 @@
 #include "call/args.h"
 
 enum gm_status gm_cli_generate_file(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
-/* GM_USAGE: the command line has an option that needs --prompts, or one that excludes it. */
+/* Returns GM_USAGE if the command line has an option that needs --prompts without it, or one that
+   conflicts with it. */
 enum gm_status gm_cli_generate_options_check(const struct gm_args *args,
                                              struct gm_error *err) GM_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* gradmill init: a job file for a model and a dataset. */
+/* gradmill init: writes a job file for a model and a dataset. */
 #include <math.h>
 #include <string.h>
 
@@ -60,7 +60,7 @@ static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker,
     return gm_cli_status(call, status);
 }
 
-/* The base of an adapter is not the operand. */
+/* Downloads the base model that the failed call names, which for an adapter is not the operand. */
 static enum gm_status base_pull(const struct gm_cli_call *call)
 {
     struct gm_args args = *call->args;

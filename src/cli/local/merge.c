@@ -1,4 +1,4 @@
-/* gradmill merge: an adapter and its base as one model. */
+/* gradmill merge: merges a LoRA adapter and its base model into one model. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +13,8 @@
 #include "cli/local/companion.h"
 #include "cli/verb.h"
 
-/* A command that is to be pasted must not have a path that the shell would take apart. */
+/* Returns the folder for a suggested command, or a placeholder if the shell would split or expand
+   it. */
 static const char *as_word(const char *folder)
 {
     return strpbrk(folder, " \t\n\"'`$\\;&|<>()[]{}*?!#~") == NULL ? folder : "FOLDER";

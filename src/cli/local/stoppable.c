@@ -43,7 +43,8 @@ static void training_cancel(void *ctx)
     cancel(((struct training *)ctx)->context);
 }
 
-/* Ctrl-C comes from a person, who does not want a script to start the run again. */
+/* Returns GM_PREEMPTED for a scheduler's signal. Ctrl-C gives GM_CANCELLED, since it comes from a
+   person who does not want a script to restart the run. */
 static enum gm_status stop_status(const struct training *training)
 {
     const enum gm_stop_request request = training->stop.request;
@@ -52,8 +53,9 @@ static enum gm_status stop_status(const struct training *training)
                : GM_CANCELLED;
 }
 
-/* A step cannot be interrupted, and a scheduler would not requeue a run that it had to kill. The
-   saved state survives an exit at any moment. */
+/* Returns the exit code for quitting in mid-step when --grace runs out. A step cannot be
+   interrupted, and a scheduler would not requeue a run that it had to kill. The saved state
+   survives an exit at any moment. */
 static int training_abandon(void *ctx)
 {
     const struct training *training = ctx;

@@ -13,7 +13,7 @@ struct view {
     bool json;
     struct gm_watch watch;
     struct gm_sweep_view sweep;
-    struct gm_amount amount; /* its `what` is NULL between transfers */
+    struct gm_amount amount; /* The progress display, whose `what` is NULL between transfers. */
     atomic_bool too_short;
 };
 
@@ -48,7 +48,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         gm_progress_break(&view->sweep.progress);
         (void)fputs(gradmill_record_text(event, "text"), stderr);
     }
-    /* A job on this machine has no id. */
+    /* A sweep's job on this machine has no id, so its line omits that column. */
     if (gm_event_is(event, "sweep_job") && !view->json && !gm_args_has(call->args, "--ssh")) {
         gm_progress_break(&view->sweep.progress);
         gm_plain_print(stdout, "job %-9s  %s\n", gradmill_record_text(event, "state"),

@@ -1,4 +1,4 @@
-/* gradmill train --ssh and train --sweep, which show what `submit --out` shows. */
+/* Implements `gradmill train --ssh` and `train --sweep`, with the same output as `submit --out`. */
 #ifndef GM_CLI_LOCAL_TRAIN_SSH_H
 #define GM_CLI_LOCAL_TRAIN_SSH_H
 

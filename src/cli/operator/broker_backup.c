@@ -45,7 +45,7 @@ static void damage_print(void *ctx, const char *text)
     else if (gm_json_print(json_pack("{s:s, s:o}", "event", "damage", "text",
                                      gm_json_text(text, strlen(text))),
                            NULL) != GM_OK)
-        return; /* the exit code says it */
+        return; /* If printing fails, the exit code still reports the damage. */
 }
 
 static enum gm_status check_run(const struct gm_args *args, const atomic_bool *stop,

@@ -17,7 +17,7 @@ static const char *text_of(const json_t *row, const char *field)
     return text == NULL ? "" : text;
 }
 
-/* A field of a row as people read it; "-" stands for nothing, or for the broker's default. */
+/* Formats a row's field for the table, where "-" stands for nothing or for the broker's default. */
 static const char *cell_of(const json_t *row, const char *field, char out[static CELL_SIZE])
 {
     const json_t *value = json_object_get(row, field);

@@ -31,7 +31,7 @@
      GM_DEFAULT_TEXT(HALF_LIFE_DAYS, "d")}
 /* clang-format on */
 
-/* It also reads --disk. */
+/* Reads GM_QUOTA_OPTIONS, and also --disk, into `rules`. */
 enum gm_status gm_quota_options_read(const struct gm_args *args, struct gm_broker_config *rules,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* --segments and --segment-time, for a broker and for its simulation. */
+/* The options --segments, --segment-time and --draw, which `broker` and `simulate` share. */
 #ifndef GM_CLI_OPERATOR_SEGMENT_OPTIONS_H
 #define GM_CLI_OPERATOR_SEGMENT_OPTIONS_H
 

@@ -1,5 +1,5 @@
-/* Whether a broker could start from its folder, and go on: over a still picture of it, which may be
-   read like a folder of one's own. */
+/* Checks whether a broker could start from its folder and keep running. The check reads a snapshot
+   of the folder, so a running broker cannot change anything under it. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +35,7 @@ static bool is_enough(const struct gm_broker_health *health)
     return health->first_is_enough && health->damage_count > 0;
 }
 
-/* ---- what is stored ---- */
+/* ---- checking the database ---- */
 
 static void page_found(void *ctx, const char *text)
 {
@@ -45,7 +45,9 @@ static void page_found(void *ctx, const char *text)
 struct reading {
     struct gm_broker *broker;
     struct gm_broker_health *health;
-    bool restored; /* its jobs have yet to learn of a newer ledger */
+    /* The store was restored from an older copy, and its jobs have not caught up with the newer
+       ledger yet. */
+    bool restored;
 };
 
 static enum gm_status entry_read(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -73,7 +75,7 @@ static enum gm_status place_read(void *ctx, const struct gm_entry *entry, struct
     return GM_OK;
 }
 
-/* The postings, from the first to the newest. */
+/* Checks that the ledger has no gap between its first entry and its newest. */
 static enum gm_status ledger_check(struct gm_store *state, struct gm_broker_health *health,
                                    struct gm_error *err)
 {
@@ -89,14 +91,15 @@ static enum gm_status ledger_check(struct gm_store *state, struct gm_broker_heal
     return GM_OK;
 }
 
-/* Entries, and what must hold among them. */
+/* Checks the database's pages, loads every entry, and checks the broker's invariants. */
 static enum gm_status state_check(struct gm_store *state, struct gm_broker *broker,
                                   struct gm_broker_health *health, struct gm_error *err)
 {
     struct reading reading = {broker, health, false};
     struct gm_broker_out out;
     GM_TRY(gm_store_sqlite_test(state, page_found, health, err));
-    if (health->damage_count > 0) /* more would only follow from this */
+    /* Any further errors would only be consequences of this damage. */
+    if (health->damage_count > 0)
         return GM_OK;
     GM_TRY(gm_store_scan(state, entry_read, &reading, err));
     GM_TRY(ledger_check(state, health, err));
@@ -115,7 +118,7 @@ static enum gm_status state_check(struct gm_store *state, struct gm_broker *brok
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "%s", gm_status_sentence(status));
 }
 
-/* ---- a start, rehearsed ---- */
+/* ---- a dry run of the broker's start ---- */
 
 static enum gm_status start_check(struct gm_store *state, const struct gm_broker_config *rules,
                                   struct gm_broker_health *health, struct gm_error *err)
@@ -132,7 +135,7 @@ static enum gm_status start_check(struct gm_store *state, const struct gm_broker
 
 /* ---- blobs ---- */
 
-/* Each once. */
+/* A list of blob hashes, sorted and without duplicates once it is complete. */
 struct roots {
     struct gm_hash *roots;
     size_t count, capacity;
@@ -183,7 +186,8 @@ static enum gm_status blob_check(struct gm_blob_store *blobs, const struct gm_ha
     struct gm_blake3 hasher;
     uint64_t size_bytes;
     enum gm_status status = GM_OK;
-    if (!gm_blob_store_has(blobs, root, &size_bytes)) /* it may still be on its way */
+    /* An absent blob is not damage here, since it may still be uploading. */
+    if (!gm_blob_store_has(blobs, root, &size_bytes))
         return GM_OK;
     gm_blake3_init(&hasher);
     for (uint64_t at = 0; at < size_bytes && status == GM_OK; at += READ_BYTES) {
@@ -235,13 +239,14 @@ static enum gm_status blobs_check(struct gm_blob_store *blobs, const struct gm_b
     return status;
 }
 
-/* ---- all ---- */
+/* ---- the whole check ---- */
 
 static enum gm_status still_check(const struct gm_snapshot *still,
                                   struct gm_broker_runner *partition, const atomic_bool *stop,
                                   struct gm_broker_health *health, struct gm_error *err)
 {
-    struct gm_key key; /* whose broker it is decides nothing here */
+    /* A throwaway key will do, since the check does not depend on the broker's identity. */
+    struct gm_key key;
     char *folder = gm_path_join(still->folder, "blobs");
     enum gm_status status =
         folder != NULL ? gm_blob_store_open(folder, 0, &partition->blobs, err)
@@ -276,7 +281,7 @@ enum gm_status gm_broker_check(const char *folder, const atomic_bool *stop,
     }
     if (status != GM_OK)
         return gm_error_set(err, status, "%s", fault.text);
-    /* A runner that does not run: the broker looks into blobs through it. */
+    /* This runner starts no threads. It exists because the broker reads blobs through one. */
     struct gm_broker_runner *partition = gm_mem_new(1, sizeof *partition);
     if (partition != NULL) {
         gm_buf_init(&partition->looked_up, 0);

@@ -6,7 +6,7 @@
 #include "broker/server/store/ledger_mirror.h"
 #include "tlog/files.h"
 
-/* How many entries the transparency log has signed; 0 if there is none. */
+/* Reads how many entries the transparency log has signed, which is 0 if there is no log. */
 static enum gm_status log_size_read(const char *folder, uint64_t *size, struct gm_error *err)
 {
     struct gm_vkey vkey;
@@ -44,7 +44,9 @@ static enum gm_status mirror_merge(const char *folder, struct gm_store *state,
     return status;
 }
 
-/* The log is read first, because a running broker signs only what the mirror already has. */
+/* Merges the ledger's mirror into `copy`, and fails if the transparency log is longer than the
+   result. The log is read first, because a running broker signs only what the mirror already
+   has. */
 static enum gm_status ledger_merge(const char *folder, struct gm_store *state,
                                    struct gm_store *copy, struct gm_error *err)
 {
@@ -71,7 +73,7 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
     return gm_broker_load(ctx, entry, err);
 }
 
-/* An event that asks for nothing, and then every invariant. */
+/* Gives the broker one event that needs no reply, and then checks all of its invariants. */
 static enum gm_status step_take(struct gm_broker *broker, struct gm_broker_time now,
                                 struct gm_error *err)
 {

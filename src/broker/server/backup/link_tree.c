@@ -8,7 +8,7 @@
 
 enum { COPY_BYTES = 1 << 20 };
 
-/* The same name in two folders. */
+/* The paths of one file name in the source folder and in the destination folder. */
 struct pair {
     char *from, *to;
 };
@@ -25,7 +25,7 @@ static void pair_fini(struct pair *pair)
     gm_mem_free(pair->to);
 }
 
-/* Blobs that arrive, and files without their final name. */
+/* Recognizes temporary files and the files of blobs that are still being uploaded. */
 static bool is_unfinished(const char *name)
 {
     const char *end = strrchr(name, '.');
@@ -87,7 +87,9 @@ static enum gm_status file_add(struct gm_link_tree *tree, const struct pair *pai
     enum gm_status status = gm_path_link(pair->from, pair->to, NULL);
     if (status == GM_EXISTS)
         return GM_OK;
-    if (status != GM_OK && status != GM_NOT_FOUND) /* another file system, or one without links */
+    /* Copies the file if a hard link fails, as it does across file systems or on one without
+       links. */
+    if (status != GM_OK && status != GM_NOT_FOUND)
         status = file_copy(tree, pair, info->mode, err);
     if (status == GM_NOT_FOUND) {
         tree->missed = true;

@@ -4,8 +4,9 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 
-/* The checkpoint first: what it signs is there for good, if only in a fuller tile that takes the
-   place of one that has just been seen. */
+/* Adds the transparency log to the snapshot. The checkpoint is copied first, because the entries
+   that it signs never disappear. A partial tile file can be replaced by a fuller one meanwhile, so
+   the linking repeats until no file was missed. */
 static enum gm_status log_take(const struct gm_snapshot *still, struct gm_link_tree *tree,
                                const char *log_folder, struct gm_error *err)
 {
@@ -16,7 +17,7 @@ static enum gm_status log_take(const struct gm_snapshot *still, struct gm_link_t
     enum gm_status status = GM_OK;
     if (key == NULL || from == NULL || to == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", log_folder);
-    else if (gm_path_exists(key)) { /* without a price there is none */
+    else if (gm_path_exists(key)) { /* A broker that charges no price has no transparency log. */
         status = gm_dir_make(to, 0755, err);
         if (status == GM_OK)
             status = gm_link_tree_put(tree, from, to, "checkpoint", err);
@@ -34,7 +35,8 @@ static enum gm_status log_take(const struct gm_snapshot *still, struct gm_link_t
     return status;
 }
 
-/* Most blobs are linked before the broker has to wait. */
+/* Adds the database and the files that it names to the snapshot. Most blobs are linked before the
+   database is locked, so that the running broker waits only briefly. */
 static enum gm_status state_take(struct gm_snapshot *still, struct gm_link_tree *tree,
                                  const char *folder, const char *path, struct gm_error *err)
 {
@@ -53,9 +55,10 @@ static enum gm_status all_take(struct gm_snapshot *still, const char *folder,
                                struct gm_error *err)
 {
     struct gm_link_tree tree = {.stop = stop};
-    gm_tree_remove(still->folder); /* of one that was killed */
+    gm_tree_remove(still->folder); /* A process that was killed may have left its snapshot here. */
     GM_TRY(gm_dir_make(still->folder, 0700, err));
-    /* Before the state: each leaf is stored before it is signed. */
+    /* The log is captured before the database, which then has every entry that the log has signed,
+       since entries are stored before they are signed. */
     if (log_folder != NULL)
         GM_TRY(log_take(still, &tree, log_folder, err));
     return state_take(still, &tree, folder, path, err);
@@ -79,7 +82,9 @@ enum gm_status gm_snapshot_take(struct gm_snapshot *still, const char *folder,
     if (status == GM_OK) {
         status = all_take(still, folder, log_folder, path, stop, err);
     } else {
-        gm_mem_free(still->folder); /* it is not ours to remove */
+        /* Without the lock, the folder may be another process's snapshot and must not be
+           removed. */
+        gm_mem_free(still->folder);
         still->folder = NULL;
     }
     gm_mem_free(path);

@@ -1,6 +1,6 @@
-/* That a blob is in the store says nothing: it may be another buyer's secret. So a key is granted a
-   manifest's tensors only once all of them have come out of that commit, which a file in
-   FOLDER/hub/derived records. */
+/* Fetches base models from the Hugging Face Hub for buyers. A blob that is already in the store may
+   be another buyer's secret, so a key gets access to a manifest's tensors only once all of them
+   have been derived from the manifest's Hub commit. A file in FOLDER/hub/derived records that. */
 #include "broker/server/blobs/base_thread.h"
 
 #include <stdio.h>
@@ -13,15 +13,19 @@
 #include "broker/server/blobs/blob_port.h"
 
 enum {
-    ABANDONED_MS = 60000, /* without a question from the buyer */
-    SILENT_MS = 3000,     /* likewise: it is not begun, and gives way to the same key's next */
+    ABANDONED_MS = 60000, /* An order is dropped if its buyer has not polled for this long. */
+    /* An order that was not polled for this long is not started, and yields to the same key's next
+       order. */
+    SILENT_MS = 3000,
     QUEUED_MS_MAX = 600000,
     IDLE_MS = 200,
     ORDERS_PER_KEY = 4,
-    ORDER_BYTES = 64 << 20, /* are charged for the requests and the index, whatever comes of them */
+    /* This much is charged to the key's download allowance for an order's HTTP requests and index
+       file, even if the order fails. */
+    ORDER_BYTES = 64 << 20,
 };
 
-/* ---- orders ---- */
+/* ---- the queue of buyers' orders for base models ---- */
 
 static bool is_abandoned(const struct gm_broker_base_order *order, uint64_t now_ms)
 {
@@ -33,7 +37,8 @@ static bool is_awaited(const struct gm_broker_base_order *order, uint64_t now_ms
     return now_ms <= order->asked_ms + SILENT_MS;
 }
 
-/* With the lock held. */
+/* Returns whether the buyer has stopped polling this order and waits for another one instead. The
+   caller holds bases->lock. */
 static bool is_replaced(const struct gm_broker_bases *bases,
                         const struct gm_broker_base_order *order, uint64_t now_ms)
 {
@@ -46,7 +51,8 @@ static bool is_replaced(const struct gm_broker_bases *bases,
     return false;
 }
 
-/* With the lock held. NULL: there is no room for this one now. */
+/* Finds or creates the key's order for the manifest, or returns NULL if there is no room for it
+   now. The caller holds bases->lock. */
 static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
                                               const struct gm_key_public *key, bool anonymous,
                                               const struct gm_hash *manifest, uint64_t now_ms)
@@ -75,7 +81,8 @@ static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
     return free_order;
 }
 
-/* With the lock held. The order that fetches this one's base: another buyer's, or itself. */
+/* Returns the running order that fetches the same base model, which may be another buyer's, or else
+   `order` itself. The caller holds bases->lock. */
 static const struct gm_broker_base_order *order_lead(const struct gm_broker_bases *bases,
                                                      const struct gm_broker_base_order *order)
 {
@@ -87,7 +94,8 @@ static const struct gm_broker_base_order *order_lead(const struct gm_broker_base
     return order;
 }
 
-/* With the lock held. GM_OK also while it is under way. */
+/* Reports an order's progress or outcome, and returns GM_OK also while it is unfinished. The caller
+   holds bases->lock. */
 static enum gm_status order_poll(const struct gm_broker_bases *bases,
                                  struct gm_broker_base_order *order, uint64_t now_ms,
                                  struct gm_msg_base *out, char waits[static GM_WIRE_TEXT_MAX],
@@ -95,7 +103,7 @@ static enum gm_status order_poll(const struct gm_broker_bases *bases,
 {
     const struct gm_broker_base_order *lead = order_lead(bases, order);
     if (lead != order)
-        order->since_ms = now_ms; /* it does not wait in vain */
+        order->since_ms = now_ms; /* Time spent on another order's fetch does not time out. */
     if (order == NULL ||
         (order->state == GM_BASE_WAITS && now_ms > order->since_ms + QUEUED_MS_MAX)) {
         if (order != NULL)
@@ -130,7 +138,7 @@ static bool has_uploaded(struct gm_broker_runner *runner, const struct gm_key_pu
     return uploaded;
 }
 
-/* A buyer would ask again after the failures of a transfer, and should upload instead. */
+/* Maps transient failures to GM_LIMIT, so that the buyer uploads the model instead of retrying. */
 static enum gm_status final_status(enum gm_status status)
 {
     return status == GM_REFUSED || status == GM_UNTRUSTED || status == GM_UNSUPPORTED ? status
@@ -165,15 +173,16 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
         gm_request_refuse(request, final_status(status), 0, err.text);
 }
 
-/* ---- one order ---- */
+/* ---- carrying out one order ---- */
 
 struct work {
     struct gm_broker_runner *runner;
-    struct gm_broker_base_order *order; /* its key and its manifest stay while it runs */
+    /* The order's key and manifest do not change while it runs. */
+    struct gm_broker_base_order *order;
     struct gm_base_manifest manifest;
     uint64_t manifest_bytes;
     char record[GM_PATH_MAX];
-    bool known; /* the record is there */
+    bool known; /* The file `record` exists, so this manifest was derived before. */
     struct gm_hash *held;
     size_t held_count;
 };
@@ -208,7 +217,8 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_
     return GM_OK;
 }
 
-/* Files of the cache are charged like a download, since a stranger can have them hashed. */
+/* Files in the Hugging Face cache are charged like a download, since any client can make the broker
+   spend time hashing them. */
 static enum gm_status cache_admit(void *ctx, uint64_t size_bytes, struct gm_error *err)
 {
     struct work *work = ctx;
@@ -287,7 +297,7 @@ static enum gm_status manifest_read(struct work *work, struct gm_error *err)
     return status;
 }
 
-/* The tensors count against the key's quota as an upload would. The manifest is named with them,
+/* Counts the tensors against the key's quota, as an upload would. The manifest is staged with them,
    so that it does not expire during a long download. */
 static enum gm_status tensors_stage(const struct work *work, bool held, struct gm_error *err)
 {
@@ -307,7 +317,8 @@ static enum gm_status tensors_stage(const struct work *work, bool held, struct g
     return wait.status == GM_OK ? GM_OK : gm_error_set(err, wait.status, "%s", wait.text);
 }
 
-/* Blobs of an earlier order must stay while the others are derived. */
+/* Pins the blobs that an earlier order derived, so that they stay while the rest are derived.
+   Returns whether all of the manifest's blobs are there. */
 static bool known_hold(struct work *work)
 {
     bool whole = work->known;
@@ -361,7 +372,7 @@ static void order_run(struct gm_broker_runner *runner, struct gm_broker_base_ord
     const char *cause = strrchr(outcome.text, ':');
     if (strstr(outcome.text, runner->config.folder) == outcome.text && cause != NULL)
         memmove(outcome.text, cause + 2,
-                strlen(cause + 1)); /* our paths are not the buyer's business */
+                strlen(cause + 1)); /* The buyer must not see the broker's local paths. */
     for (size_t i = 0; i < work.held_count; i++)
         gm_broker_hold_take(runner, &work.held[i]);
     gm_mem_free(work.held);
@@ -372,7 +383,7 @@ static void order_run(struct gm_broker_runner *runner, struct gm_broker_base_ord
     (void)pthread_mutex_unlock(&runner->bases.lock);
 }
 
-/* The one that has waited longest; NULL: none does. */
+/* Marks the longest-waiting order as running and returns it, or NULL if none is waiting. */
 static struct gm_broker_base_order *order_take(struct gm_broker_bases *bases)
 {
     struct gm_broker_base_order *next = NULL;

@@ -1,4 +1,5 @@
-/* Published bases, which a thread derives from the Hub for buyers who wait for it (BASE_ASK). */
+/* A thread that downloads published base models from the Hugging Face Hub and converts them to
+   blobs. Buyers order a model, and poll for it, with the message BASE_ASK. */
 #ifndef GM_BROKER_SERVER_BLOBS_BASE_THREAD_H
 #define GM_BROKER_SERVER_BLOBS_BASE_THREAD_H
 
@@ -17,14 +18,15 @@ struct gm_broker_base_order {
     struct gm_hash manifest;
     uint64_t since_ms, asked_ms;
     uint64_t download_bytes, received_bytes;
-    char waits[GM_WIRE_TEXT_MAX]; /* why it waits for the Hub, or "" */
+    char waits[GM_WIRE_TEXT_MAX]; /* The reason why the download is waiting for the Hub, or "". */
     struct gm_error outcome;
 };
 
 struct gm_broker_bases {
-    pthread_mutex_t lock; /* guards the orders; nothing is taken under it */
+    /* This lock guards the orders. No other lock is taken while it is held. */
+    pthread_mutex_t lock;
     struct gm_broker_base_order orders[GM_BROKER_BASE_ORDERS];
-    /* The thread's. */
+    /* Only the download thread uses the members below. */
     struct gm_deriver deriver;
     struct gm_meter meter;
 };

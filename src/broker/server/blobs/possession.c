@@ -1,5 +1,5 @@
-/* A peer that announces a stored blob uploads it all the same, or proves possession. Otherwise
-   anybody who has seen its hash could read it. */
+/* A peer that announces a blob which is already stored must still upload it, or prove that it has
+   the bytes. Otherwise anybody who has seen the blob's hash could read it. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -21,7 +21,7 @@ static enum gm_status unannounced(struct gm_error *err)
     return gm_error_set(err, GM_STALE, "the blob was not announced: begin again");
 }
 
-/* The peer has uploaded all of a blob. */
+/* Records that the peer has uploaded the whole blob. */
 static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_request *request,
                                     const struct gm_hash *root, uint64_t size_bytes,
                                     struct gm_error *err)
@@ -90,15 +90,16 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
                : status;
 }
 
-/* Index and length are those of one of its pieces. The lock `arriving` is held. */
+/* Returns whether the piece's index and length are valid for the blob. The caller holds the lock
+   `arriving`. */
 static bool piece_fits(const struct gm_uploader *uploader, const struct gm_msg_put_piece *piece)
 {
     return piece->piece_index < gm_blob_piece_count(uploader->size_bytes) &&
            piece->data.size_bytes == gm_blob_piece_bytes(uploader->size_bytes, piece->piece_index);
 }
 
-/* Whether the bytes are what the blob's name asks for. They are hashed without the lock. *known:
-   the peer has announced the blob. */
+/* Returns whether the piece has the expected hash, which is computed outside the lock. Sets *known
+   to whether the peer has announced the blob. */
 static bool piece_right(struct gm_broker_runner *runner, struct gm_request *request,
                         const struct gm_msg_put_piece *piece, const struct gm_hash *root,
                         bool *known)
@@ -146,15 +147,16 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
         uploader->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
-    /* Another key's upload of the same blob can outlive this key's announcement. */
+    /* This key's announcement may have expired while another key's upload kept the blob open. */
     if (!counts && is_awaited(runner, request, &root))
         return unannounced(err);
     return left == 0 ? uploaded_note(runner, request, &root, size_bytes, err) : GM_OK;
 }
 
-/* ---- showing ---- */
+/* ---- proofs of possession ---- */
 
-/* Compares what was said with the pieces that are there; without a lock, as it reads and hashes. */
+/* Compares the peer's nonce-keyed hashes with those of the stored pieces. No lock is held, because
+   reading and hashing are slow. */
 static enum gm_status shown_check(struct gm_broker_runner *runner,
                                   const struct gm_msg_put_show *show,
                                   const struct gm_uploader *uploader, struct gm_error *err)

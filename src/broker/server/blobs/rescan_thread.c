@@ -44,7 +44,8 @@ void *gm_broker_rescan_thread(void *context)
         const uint64_t now_ms = gm_broker_now_ms();
         if (bucket)
             bucket_ms = now_ms + BUCKET_EVERY_MS;
-        /* A large folder must not keep a CPU busy for as long as the blobs stay away. */
+        /* The pause grows with the scan's duration, so that a large folder does not keep a CPU busy
+           for as long as blobs are missing. */
         rest_ms = REST_MS + (4 * (now_ms - began_ms));
         rest_ms = rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS;
     }

@@ -38,7 +38,7 @@ static bool is_proof(const char *name)
            strcmp(name + chars + 1 - sizeof end, end) == 0;
 }
 
-/* Those of the folder that are not among `others`; sorted. */
+/* Lists the folder's proof files that are not in `others`, sorted by name. */
 static enum gm_status folder_list(const char *folder, const struct gm_file_names *others,
                                   struct gm_file_names *out, struct gm_error *err)
 {
@@ -63,7 +63,7 @@ static enum gm_status object_note(void *ctx, const char *name, uint64_t size_byt
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* Those that are not among `others`. */
+/* Uploads or downloads, as `act` says, the files of `some` that are not in `others`. */
 static enum gm_status some_carry(const struct gm_s3_fraud *proofs, enum gm_bucket_act act,
                                  const struct gm_file_names *some,
                                  const struct gm_file_names *others, struct gm_error *err)

@@ -9,17 +9,17 @@
 struct gm_s3_fraud {
     struct gm_bucket *bucket;
     char *folder;
-    struct gm_file_names there; /* in the bucket; sorted */
+    struct gm_file_names there; /* The sorted names of the proofs that are in the bucket. */
     bool looked;
 };
 
-/* `url`: of the blobs, beside which they lie in a folder of their own. After a failure, too,
-   gm_s3_fraud_close. */
+/* `url` is where the bucket keeps the blobs, and the proofs go in its subfolder "fraud". Call
+   gm_s3_fraud_close afterwards, even if this fails. */
 enum gm_status gm_s3_fraud_open(struct gm_s3_fraud *proofs, const char *url, const char *folder,
                                 struct gm_error *err) GM_MUST_USE;
-void gm_s3_fraud_close(struct gm_s3_fraud *proofs); /* zeroed is allowed */
-/* The first time brings the folder what others have found; then, as always, the bucket what is new
-   in the folder. */
+void gm_s3_fraud_close(struct gm_s3_fraud *proofs); /* The struct may be all zeros. */
+/* Uploads the local folder's new proofs to the bucket. The first call also downloads the proofs
+   that other brokers have put there. */
 enum gm_status gm_s3_fraud_settle(struct gm_s3_fraud *proofs, struct gm_error *err) GM_MUST_USE;
 
 #endif

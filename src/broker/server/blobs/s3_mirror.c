@@ -10,22 +10,25 @@
 
 enum {
     FILES_AT_ONCE = 64,
-    LIFE_S = 900, /* of an address, and a second for every MiB */
+    LIFE_S = 900, /* A presigned URL is valid for this long, plus a second per MiB of the blob. */
 };
 
 struct gm_s3_mirror {
     struct gm_bucket *bucket;
-    bool shared; /* others reach it */
+    bool shared; /* Clients can download from the bucket directly. */
     char *folder;
-    struct gm_s3_fraud proofs;  /* their own requests, under `work`, too */
-    struct gm_file_names there; /* in the bucket, when it was last looked at; sorted */
-    pthread_mutex_t work;       /* one request at a time; taken before `lock` */
-    bool tidied;                /* nothing is there of what a broker that died had begun to put */
-    pthread_mutex_t lock;       /* over what follows; nobody who has it waits */
+    /* The proofs have their own bucket handle, but their requests also hold `work`. */
+    struct gm_s3_fraud proofs;
+    struct gm_file_names there; /* The sorted names that the bucket had at the last pull. */
+    /* This lock allows one S3 request at a time, and is taken before `lock`. */
+    pthread_mutex_t work;
+    /* The unfinished uploads that a crashed broker left in the bucket were cleaned up. */
+    bool tidied;
+    pthread_mutex_t lock; /* This lock guards `gone`, and is never held across a wait. */
     struct gm_file_names gone;
 };
 
-/* ---- life ---- */
+/* ---- opening and closing ---- */
 
 enum gm_status gm_s3_mirror_open(const struct gm_s3_mirror_config *config,
                                  struct gm_s3_mirror **out, struct gm_error *err)
@@ -102,7 +105,8 @@ static enum gm_status missing_get(const struct look *look, struct gm_error *err)
     return GM_OK;
 }
 
-/* A file that was never seen in the bucket may be the only one: it stays. */
+/* Deletes the local files that have left the bucket since the last pull. A file that was never seen
+   in the bucket stays, since it may be the only copy. */
 static void removed_follow(struct look *look)
 {
     const struct gm_file_names *before = &look->mirror->there;
@@ -134,7 +138,7 @@ enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *e
     return status;
 }
 
-/* The store has removed it, and the bucket has yet to follow. */
+/* Returns whether the store has removed this blob and its deletion from the bucket is pending. */
 static bool is_gone(struct gm_s3_mirror *mirror, const char *name)
 {
     bool gone = false;
@@ -152,7 +156,7 @@ enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool
     (void)pthread_mutex_lock(&mirror->work);
     enum gm_status status = gm_bucket_list(mirror->bucket, object_look, &look, err);
     (void)pthread_mutex_unlock(&mirror->work);
-    /* One at a time, so that other jobs' uploads get their turn. */
+    /* Blobs are fetched one at a time, so that other jobs' uploads get their turn. */
     for (size_t i = 0; i < look.missing.count && status == GM_OK && !atomic_load(stop); i++) {
         const char *name = look.missing.all[i].text;
         (void)pthread_mutex_lock(&mirror->work);
@@ -180,10 +184,11 @@ static void gone_note(void *ctx, const char *name)
     const enum gm_status status = gm_file_names_add(&mirror->gone, name);
     (void)pthread_mutex_unlock(&mirror->lock);
     if (status != GM_OK)
-        return; /* without memory it stays, and goes when a broker next opens the bucket */
+        return; /* Without memory the object stays in the bucket until a broker next opens it. */
 }
 
-/* Of the same name as one that went: it is not to follow it. */
+/* Takes these names off the list of pending deletions, so that a blob which is uploaded again is
+   not deleted afterwards. */
 static void gone_forget(struct gm_s3_mirror *mirror, const char *const *names, size_t count)
 {
     struct gm_file_names *gone = &mirror->gone;
@@ -209,7 +214,8 @@ static enum gm_status files_put(void *ctx, const char *const *names, size_t coun
     enum gm_status status =
         gm_bucket_files(mirror->bucket, GM_BUCKET_PUT, mirror->folder, names, count, err);
     (void)pthread_mutex_unlock(&mirror->work);
-    return status == GM_REFUSED || status == GM_NOT_FOUND ? GM_IO : status; /* it may pass */
+    /* These failures may be temporary, so they are reported as GM_IO, which is retried. */
+    return status == GM_REFUSED || status == GM_NOT_FOUND ? GM_IO : status;
 }
 
 void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store)
@@ -231,7 +237,8 @@ enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error 
     }
     (void)pthread_mutex_unlock(&mirror->lock);
     enum gm_status status = mirror->tidied ? GM_OK : gm_bucket_tidy(mirror->bucket, err);
-    mirror->tidied = true; /* a store that cannot do it is told so once */
+    /* The cleanup is tried only once, since some S3 servers do not support it. */
+    mirror->tidied = true;
     if (status == GM_OK)
         status = gm_bucket_files(mirror->bucket, GM_BUCKET_DROP, mirror->folder, names, count, err);
     if (status == GM_OK)
@@ -242,7 +249,7 @@ enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error 
     return status;
 }
 
-/* ---- for others ---- */
+/* ---- download URLs for clients ---- */
 
 void gm_s3_mirror_url(const struct gm_s3_mirror *mirror, const struct gm_hash *root,
                       uint64_t size_bytes, struct gm_buf *out)

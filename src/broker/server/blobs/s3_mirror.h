@@ -8,27 +8,30 @@
 struct gm_s3_mirror;
 
 struct gm_s3_mirror_config {
-    const char *url;    /* as in s3/bucket.h */
-    const char *origin; /* where others reach the bucket (gm_bucket_presign), or NULL */
-    const char *blobs;  /* their folder, which is made if need be */
-    const char *proofs; /* of fraud: theirs, which is there; NULL: they are not seen to */
+    const char *url; /* The bucket's URL, in the form that s3/bucket.h describes. */
+    /* The address at which clients reach the bucket (gm_bucket_presign), or NULL. */
+    const char *origin;
+    const char *blobs;  /* The local folder of blobs, which is created if necessary. */
+    const char *proofs; /* The existing local folder of fraud proofs, or NULL not to mirror them. */
 };
 enum gm_status gm_s3_mirror_open(const struct gm_s3_mirror_config *config,
                                  struct gm_s3_mirror **out, struct gm_error *err) GM_MUST_USE;
 void gm_s3_mirror_close(struct gm_s3_mirror *mirror); /* NULL is allowed */
-/* Brings the folder what it lacks. What a broker elsewhere has removed since the last time goes.
-   Nobody else uses the folder. */
+/* Downloads the blobs that the local folder lacks, and deletes those that another broker has
+   removed from the bucket since the last pull. Nobody else may use the folder meanwhile. */
 enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *err) GM_MUST_USE;
-/* The same beside a running store: it removes nothing, and returns early once *stop is set. */
+/* Downloads the missing blobs while a blob store is using the folder. Unlike a pull it deletes
+   nothing, and it returns early once *stop is set. */
 enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool *stop,
                                   struct gm_error *err) GM_MUST_USE;
-/* From now on the bucket follows the store. After a pull; any thread. */
-void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store);
-/* Removes what the store has removed, and syncs fraud proofs (s3_fraud.h). Call it about every
-   second, while the place is ours. */
-enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error *err) GM_MUST_USE;
-/* Appends where others can read a blob of the bucket's for a while: nothing, when they cannot. Any
+/* Makes the bucket mirror the store's changes from now on. Call it after a pull, from any
    thread. */
+void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store);
+/* Deletes from the bucket what the store has removed, and syncs fraud proofs (s3_fraud.h). Call it
+   about every second, but only while this broker is the active one. */
+enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error *err) GM_MUST_USE;
+/* Appends a temporary presigned URL for a blob in the bucket, or nothing if clients cannot reach
+   the bucket. Any thread may call it. */
 void gm_s3_mirror_url(const struct gm_s3_mirror *mirror, const struct gm_hash *root,
                       uint64_t size_bytes, struct gm_buf *out);
 

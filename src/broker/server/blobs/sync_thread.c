@@ -1,11 +1,13 @@
-/* The clerk waits for the disk, so that the thread that decides need not: blobs are on it before a
-   request that counts on them is taken up, and those that nobody refers to any more are let go. */
+/* This thread waits for the disk, so that the broker's main thread need not. It syncs blobs before
+   a request that depends on them is handled, and releases the blobs that nothing refers to any
+   more. */
 #include "base/mem.h"
 #include "broker/server/state.h"
 
 enum { SECOND_MS = 1000, UNUSED_MS = 60000, OURS_MS = 4000 };
 
-/* The requests of the list say that blobs are there. */
+/* Syncs the blobs that the listed requests depend on, and then passes the requests to the main
+   thread, or refuses them if the sync failed. */
 static void blobs_vouch(struct gm_broker_runner *runner, struct gm_broker_call *list)
 {
     struct gm_error err = {.text = ""};
@@ -21,8 +23,8 @@ static void blobs_vouch(struct gm_broker_runner *runner, struct gm_broker_call *
     }
 }
 
-/* Another broker may have taken over while this process stood still: what is removed may be that
-   broker's. */
+/* Returns whether this process is known to be still the active broker. A standby may have taken
+   over while it was stalled, and deleting blobs could then remove that broker's. */
 static bool place_is_ours(const struct gm_broker_runner *runner, uint64_t now_ms)
 {
     const uint64_t kept_ms = atomic_load(&runner->kept_ms);

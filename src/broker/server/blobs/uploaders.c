@@ -38,8 +38,8 @@ struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
     return NULL;
 }
 
-/* A finished upload is kept only to answer repeated requests, so the oldest gives way to a new one.
-   False: all are unfinished. */
+/* Evicts the oldest finished upload, which is kept only to answer repeated requests. Returns false
+   if all are unfinished. */
 static bool finished_drop(struct gm_uploaders *uploaders)
 {
     struct gm_uploader *oldest = NULL;

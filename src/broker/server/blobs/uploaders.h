@@ -14,9 +14,9 @@ struct gm_uploader {
     struct gm_key_public key;
     struct gm_hash root;
     uint64_t size_bytes;
-    struct gm_hash *values; /* of its pieces; NULL for a single one */
-    uint8_t *uploaded;      /* bit i of byte i / 8: piece i */
-    uint64_t left;          /* pieces not uploaded yet */
+    struct gm_hash *values; /* The hashes of the blob's pieces, or NULL if it has only one piece. */
+    uint8_t *uploaded; /* A bitmap of the uploaded pieces: piece i is bit i % 8 of byte i / 8. */
+    uint64_t left;     /* pieces not uploaded yet */
     uint8_t nonce[GM_NONCE_BYTES];
     uint64_t used_ms;
     bool anonymous;
@@ -28,7 +28,7 @@ struct gm_uploaders {
 };
 
 void gm_uploaders_fini(struct gm_uploaders *uploaders);
-/* Forgets the uploads that have been idle since then. */
+/* Forgets the uploads that have been idle since `unused_since_ms`. */
 void gm_uploaders_close(struct gm_uploaders *uploaders, uint64_t unused_since_ms);
 
 /* Begins or continues an upload; the caller has checked the list of pieces. GM_BUSY: too many
@@ -37,11 +37,11 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm
                                  bool anonymous, const struct gm_msg_put_begin *begin,
                                  uint64_t now_ms, struct gm_uploader **out,
                                  struct gm_error *err) GM_MUST_USE;
-/* NULL: the key has not announced the blob, or long ago. */
+/* Returns NULL if the key has not announced the blob, or if the announcement has expired. */
 struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
                                      const struct gm_key_public *key, const struct gm_hash *root);
 
-/* The key has uploaded the piece, or proved that it holds it. */
+/* Records that the key has uploaded the piece, or has proved that it holds it. */
 void gm_uploader_note(struct gm_uploader *uploader, uint64_t index);
 bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index);
 

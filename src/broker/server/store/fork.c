@@ -1,8 +1,7 @@
-/* A ledger.db whose last entries the database never had, while the database has others in their
-   place: a replica that lagged was promoted, and another broker went on from there. The database's
-   history stands. Work that was paid in the lost one has been done and paid again since; credits
-   that the operator moved in or out are facts of the outside world, and are posted again.
-   The bans of both histories hold. */
+/* Resolves a fork between ledger.db and the database, which arises when a lagging replica is
+   promoted and another broker continues from it. The database's history wins. Work that was paid in
+   the lost history has since been redone and paid again. The operator's deposits and withdrawals
+   really happened, so they are posted again. The bans of both histories stay in force. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,7 +15,7 @@
 #include "trust/random.h"
 #include "trust/token/token_posting.h"
 
-/* ---- the operator's credits ---- */
+/* ---- reposting the operator's deposits and withdrawals ---- */
 
 static enum gm_status posting_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
@@ -36,21 +35,24 @@ static enum gm_status request_visit(void *ctx, const struct gm_entry *entry, str
     return gm_cbor_read_exact(&reader, "request", message->credit.request, GM_ID_BYTES);
 }
 
-/* As if the operator sent the request again: by its id the broker knows one that it has done. */
+/* Replays the operator's credit request. The broker recognizes by the request's id whether it has
+   already carried it out. */
 static enum gm_status request_repeat(struct gm_broker_runner *runner,
                                      const struct gm_message *message, bool *done,
                                      struct gm_error *err)
 {
     struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
                                     .now = gm_broker_time_now(),
-                                    .handle = 1, /* any, so that there is a reply */
+                                    /* Any nonzero handle makes the broker produce a reply. */
+                                    .handle = 1,
                                     .peer = runner->config.rules.key->public_key,
                                     .message = message};
     struct gm_broker_out *out = &runner->out;
     gm_random_fill(event.random, sizeof event.random);
     gm_broker_out_reset(out);
     (void)pthread_mutex_lock(&runner->core);
-    runner->ahead = true; /* until it is loaded again */
+    /* The broker's memory counts as ahead of the store until it is reloaded. */
+    runner->ahead = true;
     const enum gm_status status = gm_broker_step(runner->broker, &event, out);
     (void)pthread_mutex_unlock(&runner->core);
     if (status != GM_OK)
@@ -67,7 +69,8 @@ static enum gm_status credit_restore(struct gm_broker_runner *runner, struct gm_
     const bool out = posting->kind == GM_POSTING_DEBIT;
     const struct gm_posting_move *move = &posting->moves[0];
     const struct gm_bytes party = gm_account_party(out ? &move->from : &move->to);
-    struct gm_key_public key = runner->config.rules.key->public_key; /* of the operator's account */
+    /* The broker's own key stands for the operator's account. */
+    struct gm_key_public key = runner->config.rules.key->public_key;
     struct gm_message message = {
         .type = GM_MESSAGE_ERROR,
         .credit = {.nano = move->nano,
@@ -77,7 +80,7 @@ static enum gm_status credit_restore(struct gm_broker_runner *runner, struct gm_
     if (party.size_bytes == sizeof key.bytes)
         memcpy(key.bytes, party.data, sizeof key.bytes);
     memcpy(message.credit.key, key.bytes, sizeof key.bytes);
-    /* A transfer between partitions has no request. */
+    /* Looks up the request behind the posting. A transfer between partitions has none. */
     GM_TRY(gm_store_get(copy, gm_broker_order_key(posting->number), request_visit, &message, err));
     if (message.type == GM_MESSAGE_CREDIT)
         GM_TRY(request_repeat(runner, &message, &done, err));
@@ -106,7 +109,7 @@ static enum gm_status credits_restore(struct gm_broker_runner *runner, struct gm
     return GM_OK;
 }
 
-/* ---- the lost history is kept ---- */
+/* ---- archiving the lost history ---- */
 
 static enum gm_status name_move(const char *folder, const char *aside, const char *name,
                                 struct gm_error *err)
@@ -130,8 +133,9 @@ static enum gm_status name_move(const char *folder, const char *aside, const cha
     return status;
 }
 
-/* The log's key goes with it, so that no key signs two histories. ledger.db goes last: as long as
-   it is there, the next start finds the fork again. */
+/* Moves the lost history into a folder fork-N. The transparency log's key moves with it, so that no
+   key signs two histories. ledger.db moves last, so that after a crash the next start finds the
+   fork again. */
 static enum gm_status history_keep(const struct gm_broker_runner *runner, uint64_t first,
                                    uint64_t end, struct gm_error *err)
 {

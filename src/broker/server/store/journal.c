@@ -19,7 +19,7 @@ void gm_journal_clear(struct gm_journal *journal)
         oldest_drop(journal);
 }
 
-/* NULL: it is too large, or there is no memory. */
+/* Returns NULL if the transaction is too large for the journal, or memory runs out. */
 static struct gm_journal_transaction *transaction_copy(const struct gm_entry *entries, size_t count)
 {
     size_t size_bytes = sizeof(struct gm_journal_transaction) + count * sizeof *entries;

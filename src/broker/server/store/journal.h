@@ -9,10 +9,10 @@
 enum { GM_JOURNAL_BYTES_MAX = 64 << 20 };
 
 struct gm_journal_transaction {
-    struct gm_journal_transaction *next; /* the one that was committed after it */
+    struct gm_journal_transaction *next; /* The transaction that was committed next. */
     size_t size_bytes;
     size_t count;
-    struct gm_entry entries[]; /* their values follow them */
+    struct gm_entry entries[]; /* The bytes of the entries' values follow this array. */
 };
 
 struct gm_journal {
@@ -20,10 +20,10 @@ struct gm_journal {
     size_t count, size_bytes;
 };
 
-/* Copies the entries. The oldest transactions make room; without memory all of them go, so that
-   the journal never has a gap. */
+/* Appends a copy of the entries as one transaction, and evicts the oldest transactions to make
+   room. If the copy fails, the journal is cleared, so that it never has a gap. */
 void gm_journal_add(struct gm_journal *journal, const struct gm_entry *entries, size_t count);
-/* The first of the newest `count` transactions; NULL: it does not reach back that far. */
+/* Returns the oldest of the last `count` transactions, or NULL if the journal holds fewer. */
 const struct gm_journal_transaction *gm_journal_tail(const struct gm_journal *journal,
                                                      uint64_t count);
 void gm_journal_clear(struct gm_journal *journal);

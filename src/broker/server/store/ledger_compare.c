@@ -8,7 +8,7 @@
 
 struct mark {
     bool there;
-    bool posting; /* has a nonce, so that two histories never share one by chance */
+    bool posting; /* A posting contains a nonce, so two histories never share one by chance. */
     struct gm_hash hash;
 };
 

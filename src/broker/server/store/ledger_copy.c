@@ -1,4 +1,4 @@
-/* The ledger from one store to another. */
+/* Copies the ledger from one store to another. */
 #include <string.h>
 
 #include "broker/server/store/ledger_mirror.h"
@@ -46,11 +46,11 @@ enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out, stru
     return gm_store_range(store, &from, &to, next_read, out, err);
 }
 
-/* Entries on their way, with bytes of their own. */
+/* A batch of entries for the store `to`. The batch owns copies of their bytes. */
 struct load {
     struct gm_store *to;
     struct gm_broker_out out;
-    bool drops; /* in place of what is copied, what is there already goes */
+    bool drops; /* Visited entries are queued for deletion instead of being copied. */
 };
 
 static enum gm_status load_store(struct load *load, struct gm_error *err)
@@ -69,7 +69,7 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for the ledger's copy");
 }
 
-/* A place of the log, and that it mentions whose accounts it moved. */
+/* Queues a ledger entry and, for a posting, an index entry for each account that it touches. */
 static enum gm_status place_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct load *load = ctx;
@@ -84,7 +84,8 @@ static enum gm_status place_load(void *ctx, const struct gm_entry *entry, struct
         const struct gm_entry mention = {.key = gm_broker_mention_key(party, posting.number)};
         GM_TRY(entry_load(ctx, &mention, err));
     }
-    return load->out.entry_count < CHUNK_ENTRIES ? GM_OK : GM_BUSY; /* enough for one time */
+    /* GM_BUSY ends the scan once the batch is full. */
+    return load->out.entry_count < CHUNK_ENTRIES ? GM_OK : GM_BUSY;
 }
 
 static enum gm_status log_copy(struct gm_store *from, struct load *load, uint64_t next,
@@ -104,14 +105,15 @@ static enum gm_status log_copy(struct gm_store *from, struct load *load, uint64_
     return GM_OK;
 }
 
-/* Copies of earlier versions also hold loss curves, which belong to jobs. */
+/* Queues only the ledger's entries. Mirrors from earlier versions also hold loss curves, which
+   belong to jobs. */
 static enum gm_status state_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     return gm_broker_ledger_has(entry->key.kind) ? entry_load(ctx, entry, err) : GM_OK;
 }
 
-/* The ledger's current state, in one transaction. Workers are never dropped: a copy that was
-   made later than they were lacks some, and jobs name them. */
+/* Replaces the ledger's current state in one transaction. Workers' records are never deleted,
+   because a mirror that was created after them lacks some, and jobs refer to them. */
 static enum gm_status state_copy(struct gm_store *from, struct load *load, bool restores,
                                  struct gm_error *err)
 {
@@ -127,7 +129,8 @@ static enum gm_status state_copy(struct gm_store *from, struct load *load, bool 
     return load_store(load, err);
 }
 
-/* Tells the broker up to where its jobs know the ledger. An earlier mark stays. */
+/* Queues a marker that tells the broker how many ledger entries its jobs already reflect. An
+   existing marker keeps its value. */
 static enum gm_status restored_mark(struct load *load, uint64_t next, struct gm_error *err)
 {
     const struct gm_entry_key key = {.kind = GM_ENTRY_RESTORED};
@@ -170,8 +173,9 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     GM_TRY(gm_store_revision_read(from, ours, err));
     GM_TRY(gm_store_revision_read(to, theirs, err));
     *copied = end > next || (end == next && gm_load_u64(ours) > gm_load_u64(theirs));
-    /* A copy may be younger than its broker, or have missed what a standby recorded without a
-       posting. So it takes the current state and the newest records in any case. */
+    /* A mirror may have been created later than its broker, or may have missed what a standby
+       recorded without a posting. So it gets the current state and the newest records even if the
+       ledgers are equally long. */
     if (!*copied && (restores || end < next))
         return GM_OK;
     GM_TRY(gm_store_requests_copy(from, to, next, end, err));
@@ -192,7 +196,7 @@ static enum gm_status worker_load(void *ctx, const struct gm_entry *entry, struc
     return gm_broker_load(ctx, entry, err);
 }
 
-/* A broker that holds nothing but the store's workers. The caller frees it, also on failure. */
+/* Creates a broker that holds only the store's workers. The caller frees it, even on failure. */
 static enum gm_status workers_load(struct gm_store *store, const struct gm_broker_config *rules,
                                    struct gm_broker **out, struct gm_error *err)
 {
@@ -251,7 +255,8 @@ enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *cop
 
 /* ---- members ---- */
 
-/* An entry about members begins with its version, as the book does with its length. */
+/* Copies the membership records that are newer in `from`. Each begins with its version, in the
+   position where the ledger's header has its length, so the same code reads both. */
 static enum gm_status newer_copy(struct gm_store *from, struct gm_store *to, bool *copied,
                                  struct gm_error *err)
 {

@@ -1,7 +1,7 @@
-/* A standby that ran from a lagging database has given its own messages to other partitions the
-   numbers of those that it lacked. When ledger.db brings these back, nobody here knows which of the
-   two arrived. So the standby's numbers stay used, and the recovered messages are sent again under
-   new ones. */
+/* Merges the outgoing messages to other partitions after a failover. A standby that ran from a
+   lagging database has reused the sequence numbers of messages that it never saw. When ledger.db
+   restores those, it is unknown which version of each number was delivered. So the standby's
+   numbers stay used, and the recovered messages are sent again under new numbers. */
 #include "base/mem.h"
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/state/mail.h"

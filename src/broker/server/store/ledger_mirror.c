@@ -13,12 +13,12 @@
 enum {
     WAIT_MS = 1000,
     AGAIN_MS = 5000,
-    BEHIND_BYTES = 64 << 20, /* then nothing more is paid until they are written */
+    BEHIND_BYTES = 64 << 20, /* With a larger backlog, payments pause until it is written. */
 };
 
-#define NONE UINT32_MAX /* in place of a value's size: the entry is dropped */
+#define NONE UINT32_MAX /* As a value's size, this marks a deleted entry. */
 
-/* ---- entries as bytes, for the thread ---- */
+/* ---- serializing entries for the writer thread ---- */
 
 static void entry_append(struct gm_buf *out, const struct gm_entry *entry)
 {
@@ -47,7 +47,7 @@ static struct gm_entry entry_take(const uint8_t **at)
     return entry;
 }
 
-/* ---- the log ---- */
+/* ---- the transparency log ---- */
 
 static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
@@ -66,7 +66,7 @@ static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct 
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for a leaf of the log");
 }
 
-/* From where it ends, out of the store that has all of it. */
+/* Appends to the transparency log the mirror's entries that it lacks, and publishes it. */
 static enum gm_status log_go_on(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
     uint64_t end;
@@ -88,7 +88,8 @@ static enum gm_status hash_take(void *ctx, const struct gm_entry *entry, struct 
     return status;
 }
 
-/* The newest leaf that is there is ours: so are all before it, which the next one signs with it. */
+/* Checks that the transparency log belongs to this ledger. Only the newest leaf is compared: if it
+   matches, the earlier ones are this ledger's too, and the next checkpoint signs them with it. */
 static enum gm_status log_check(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
     const uint64_t size = gm_tlog_writer_size(second->writer);
@@ -123,9 +124,9 @@ static enum gm_status log_open(struct gm_broker_ledger_mirror *second, struct gm
     return status;
 }
 
-/* ---- the thread ---- */
+/* ---- the writer thread ---- */
 
-/* In one transaction: a part of a step would leave accounts that do not add up. */
+/* Stores the batch in one transaction, since a partial write would leave accounts unbalanced. */
 static enum gm_status entries_store(struct gm_broker_ledger_mirror *second,
                                     const struct gm_buf *buf, struct gm_error *err)
 {
@@ -145,7 +146,8 @@ static enum gm_status entries_store(struct gm_broker_ledger_mirror *second,
     return status;
 }
 
-/* All that came; it stays until it is stored, and storing it twice changes nothing. */
+/* Writes the batch to the mirror and extends the transparency log. The batch is kept for a retry
+   until it is stored, and storing it twice is harmless. */
 static enum gm_status batch_write(struct gm_broker_ledger_mirror *second, struct gm_buf *batch,
                                   struct gm_error *err)
 {
@@ -162,8 +164,8 @@ static enum gm_status batch_write(struct gm_broker_ledger_mirror *second, struct
     return status;
 }
 
-/* True: nothing more will come. *syncs is the number of those that the last batch has served, and
-   becomes that of this one. */
+/* Waits for queued entries and moves them to `batch`. Returns true if the mirror is closing. *syncs
+   counts the sync requests that the previous batch has served, and is updated for this one. */
 static bool batch_take(struct gm_broker_ledger_mirror *second, struct gm_buf *batch,
                        uint64_t wait_ms, uint64_t *syncs)
 {
@@ -206,10 +208,10 @@ static void *second_thread(void *context)
     return NULL;
 }
 
-/* ---- the broker's side ---- */
+/* ---- calls from the broker's threads ---- */
 
-/* Its folder is open to others, for the public log. SQLite gives new journals the database's mode.
- */
+/* Makes the database's files private, because their folder is readable by others for the sake of
+   the public log. SQLite gives new journals the database's mode. */
 static enum gm_status files_protect(const char *path, struct gm_error *err)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm", ".older"};
@@ -218,7 +220,7 @@ static enum gm_status files_protect(const char *path, struct gm_error *err)
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
         char name[GM_PATH_MAX];
         (void)snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
-        (void)chmod(name, 0600); /* it may not exist, or lie where there are no modes */
+        (void)chmod(name, 0600); /* The file may not exist, or its file system may have no modes. */
     }
     return GM_OK;
 }
@@ -233,7 +235,7 @@ static enum gm_status places_level(struct gm_broker_ledger_mirror *second, struc
     enum gm_status status = files_protect(path, err);
     if (status == GM_OK)
         status = gm_store_sqlite_open(path, &second->store, err);
-    if (status == GM_OK) /* a migration has left a copy */
+    if (status == GM_OK) /* A schema migration may have left a backup copy to protect. */
         status = files_protect(path, err);
     gm_mem_free(path);
     GM_TRY(status);

@@ -1,6 +1,7 @@
-/* The ledger's mirror: a second store with all of the ledger's entries, and the transparency log
-   beside it (tlog/writer.h). Nothing is signed there before it is in both. A broker that was
-   restored from an older copy gets from there what it lacks, before it pays anybody. */
+/* A second copy of all ledger entries in ledger.db, with the transparency log beside it
+   (tlog/writer.h). The log signs an entry only once both the broker's store and this mirror have
+   it. A broker that was restored from an older backup recovers its missing entries from the mirror
+   before it pays anybody. */
 #ifndef GM_BROKER_SERVER_STORE_LEDGER_MIRROR_H
 #define GM_BROKER_SERVER_STORE_LEDGER_MIRROR_H
 
@@ -16,69 +17,75 @@ struct gm_broker_ledger_mirror {
     const char *folder; /* not owned */
     const struct gm_log *log;
     struct gm_store *store;
-    struct gm_tlog_writer *writer; /* NULL: its files are to be opened anew */
+    /* NULL while the transparency log's files have to be reopened. */
+    struct gm_tlog_writer *writer;
     pthread_t thread;
     bool started;
-    pthread_mutex_t lock; /* guards what follows */
+    pthread_mutex_t lock; /* This lock guards the members below. */
     pthread_cond_t filled;
-    struct gm_buf entries; /* to be stored there, one after the other */
+    struct gm_buf entries; /* Serialized entries that wait to be written to the mirror. */
     bool stopped;
     uint64_t syncs_asked, syncs_done;
-    atomic_bool behind; /* more waits than should */
+    atomic_bool behind; /* The backlog of unwritten entries is over its limit. */
 };
 
-/* Opens the folder, and brings the two places level: `store` is the broker's, which may be read
-   anew when *restored is true. GM_UNTRUSTED: the folder holds another history. */
+/* Opens the mirror in `folder`, and brings it and the broker's `store` up to date with each other.
+   If *restored is set, `store` has changed and should be loaded again. Returns GM_UNTRUSTED if the
+   folder holds a different history. */
 enum gm_status gm_broker_ledger_mirror_open(struct gm_broker_ledger_mirror *second,
                                             const char *folder, struct gm_store *store,
                                             const struct gm_log *log, bool *restored,
                                             struct gm_error *err) GM_MUST_USE;
-/* What the broker's store has just taken. Any thread. */
+/* Queues for the mirror the entries that the broker's store has just committed. Any thread may call
+   it. */
 void gm_broker_ledger_mirror_put(struct gm_broker_ledger_mirror *second,
                                  const struct gm_entry *entries, size_t count);
-/* Waits until all that was put is written, or has failed to be, but for at most five seconds. */
+/* Waits until all queued entries are written, or the write has failed, for at most five seconds. */
 void gm_broker_ledger_mirror_sync(struct gm_broker_ledger_mirror *second);
-/* Writes what is left, and ends. Zeroed is allowed. */
+/* Writes the queued entries and closes the mirror. The struct may be all zeros. */
 void gm_broker_ledger_mirror_close(struct gm_broker_ledger_mirror *second);
 
-/* Copies what `to` lacks of the ledger; *copied is false where it lacks nothing. `restores`: `to`
-   is a broker's store, whose jobs are then older than its ledger. */
+/* Copies the ledger entries that `to` lacks, and sets *copied if there were any. `restores` says
+   that `to` is a broker's own store, whose jobs are then older than its ledger. */
 enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to, bool restores,
                                      bool *copied, struct gm_error *err) GM_MUST_USE;
-/* Adds to `out` what keeps every message to another partition deliverable when the ledger of `copy`
-   replaces that of `store`. */
+/* Adds to `out` the store changes that keep every message to another partition deliverable when the
+   ledger of `copy` replaces that of `store`. */
 enum gm_status gm_broker_mail_merge(struct gm_store *copy, struct gm_store *store,
                                     struct gm_broker_out *out, struct gm_error *err) GM_MUST_USE;
-/* Tells the store's broker that it comes from a backup, even if no posting was lost. */
+/* Marks the store as restored from a backup, so that its broker knows this even if no ledger entry
+   was lost. */
 enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *err) GM_MUST_USE;
-/* Either of two stores that may have diverged can come to replace the other. So each key that only
-   one of them bans is noted in `store`, whose broker bans it in its first step; *noted is set then.
- */
+/* Merges the bans of two stores that may have diverged, since either may later replace the other.
+   Each key that only one of them bans is recorded in `store`, whose broker bans it on its first
+   event. *noted is set if there was such a key. */
 enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *copy,
                                     const struct gm_broker_config *rules, bool *noted,
                                     struct gm_error *err) GM_MUST_USE;
-/* Gives both stores the newer version of each entry about members, whichever of them comes to
-   replace the other. *changed: `store` has taken some. */
+/* Gives both stores the newer version of each membership record, since either may later replace the
+   other. *changed is set if `store` was updated. */
 enum gm_status gm_broker_members_merge(struct gm_store *store, struct gm_store *copy, bool *changed,
                                        struct gm_error *err) GM_MUST_USE;
-/* Finds the first entry of the log in which two stores differ. There is none if one of them is only
-   an older copy of the other. */
+/* gm_broker_fork_find finds the first ledger entry in which two stores differ. It gives this value
+   if one of them is only an older copy of the other. */
 #define GM_BROKER_NO_FORK UINT64_MAX
 enum gm_status gm_broker_fork_find(struct gm_store *store, struct gm_store *copy, uint64_t *out,
                                    struct gm_error *err) GM_MUST_USE;
-/* Returns GM_UNTRUSTED if there is such an entry, because a copy in either direction would mix two
-   histories. `folder` holds the ledger.db that is open as `copy`. */
+/* Returns GM_UNTRUSTED if the two stores' ledgers have diverged, because a copy in either direction
+   would mix two histories. `folder` holds the ledger.db that is open as `copy`. */
 enum gm_status gm_broker_history_check(struct gm_store *store, struct gm_store *copy,
                                        const char *folder, struct gm_error *err) GM_MUST_USE;
-/* Of a store: the next place in the log. */
+/* Reads the number that the store's next ledger entry will get. */
 enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out,
                                      struct gm_error *err) GM_MUST_USE;
-/* gm_broker_books.read of a struct gm_store. */
+/* Reads a page of an account holder's postings. It implements the callback gm_broker_books.read for
+   a struct gm_store. */
 enum gm_status gm_broker_ledger_query(void *store, struct gm_bytes party, uint64_t first,
                                       struct gm_buf *out, uint64_t *next) GM_MUST_USE;
-/* Whether the ledger is made of such entries. */
+/* Returns whether entries of this kind belong to the ledger, and so are mirrored. */
 bool gm_broker_ledger_has(enum gm_entry_kind kind);
-/* What the log has for an entry of it: the hash of a posting, all others as they are. */
+/* Appends the transparency log's leaf for a ledger entry: the hash for a posting, and the entry
+   itself for any other kind. */
 enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out) GM_MUST_USE;
 
 #endif

@@ -1,5 +1,5 @@
-/* The ledger's past, out of the store: postings are asked for in the thread that decides, which is
-   the one that writes them. */
+/* Reads past postings from the store. Queries run in the broker's main thread, which is also the
+   one that writes postings. */
 
 #include "broker/billing/history.h"
 #include "broker/server/store/ledger_mirror.h"
@@ -9,9 +9,12 @@
 enum { MENTIONS_MAX = 256 };
 
 struct mentions {
-    uint64_t numbers[MENTIONS_MAX + 1]; /* the last one says only that there are more */
+    /* Numbers of postings. The extra one only shows that there are more. */
+    uint64_t numbers[MENTIONS_MAX + 1];
     size_t count;
-    uint32_t key_bytes; /* longer keys are of other parties, whose names begin alike */
+    /* The length of this party's index keys. Longer keys belong to other parties whose names have
+       the same prefix. */
+    uint32_t key_bytes;
 };
 
 static enum gm_status mention_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -35,8 +38,8 @@ static enum gm_status posting_visit(void *ctx, const struct gm_entry *entry, str
     return GM_OK;
 }
 
-/* The operator's account shares the empty party with the accounts for credits that came in and
-   that were burnt. */
+/* Keeps only the postings that touch the operator's account. That account is indexed under the
+   empty party name, together with the accounts for deposited and for burnt credits. */
 static enum gm_status operator_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct gm_posting_token posting;
@@ -51,7 +54,7 @@ static enum gm_status operator_visit(void *ctx, const struct gm_entry *entry, st
 
 struct page {
     struct gm_buf *out;
-    uint64_t next; /* the first place that did not fit */
+    uint64_t next; /* The number of the first ledger entry that did not fit in the page. */
 };
 
 static enum gm_status page_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -65,7 +68,8 @@ static enum gm_status page_visit(void *ctx, const struct gm_entry *entry, struct
                                                               : GM_OK;
 }
 
-/* Rows may be fetched before they are visited, so one call asks for a limited range. */
+/* Reads a page of all parties' postings. The range is limited, because a store may fetch all rows
+   before it visits any. */
 static enum gm_status all_query(struct gm_store *store, uint64_t first, uint64_t end,
                                 struct gm_buf *out, uint64_t *next)
 {

@@ -18,9 +18,8 @@ struct gm_partition_mail {
     struct gm_pq pq;
     char *url;
     uint32_t partition;
-    bool reads[GM_BROKER_PARTITIONS_MAX]; /* the statement for the messages of this partition is
-                                           * prepared
-                                           */
+    /* For each partition, whether the statement that reads its messages is prepared. */
+    bool reads[GM_BROKER_PARTITIONS_MAX];
 };
 
 static const char table_sql[] = "SELECT pg_advisory_xact_lock(1196245579);"
@@ -64,10 +63,11 @@ static enum gm_status line_ready(struct gm_partition_mail *mailbox, struct gm_er
     return status;
 }
 
-/* ---- notices ---- */
+/* ---- the partitions' status notices ---- */
 
-/* The numbers, then the text. Returns how many bytes. A partition gets no messages from itself, so
-   their count's place holds `sites`, where older brokers do not look. */
+/* Encodes a notice as its numbers followed by its text, and returns the size in bytes. A partition
+   gets no messages from itself, so the slot for that count carries `sites`, where older brokers
+   ignore it. */
 static size_t notice_write(const struct gm_broker_notice *notice, uint32_t partition,
                            uint8_t out[static NOTICE_BYTES + GM_BROKER_LOG_TEXT_SIZE])
 {
@@ -124,7 +124,8 @@ enum gm_status gm_partition_mail_look(
 
 /* ---- messages ---- */
 
-/* Once somebody is there, the tables are. */
+/* Prepares the statement that reads the messages of partition `from`. That partition's tables exist
+   once a broker serves it. */
 static enum gm_status fetch_prepare(struct gm_partition_mail *mailbox, uint32_t from,
                                     char name[static NAME_SIZE], struct gm_error *err)
 {
@@ -172,7 +173,7 @@ enum gm_status gm_partition_mail_fetch(struct gm_partition_mail *mailbox, uint32
     return gm_pq_ask(&mailbox->pq, name, values, 2, mail_visit, &reading, err);
 }
 
-/* ---- life ---- */
+/* ---- opening and closing ---- */
 
 enum gm_status gm_partition_mail_open(const char *url, uint32_t partition,
                                       struct gm_partition_mail **out, struct gm_error *err)

@@ -11,7 +11,7 @@
 
 #include "base/os/library.h"
 
-/* Of libpq-fe.h, where numbers never change. */
+/* These values are copied from libpq-fe.h, where they never change. */
 enum {
     LINE_OK = 0,
     RESULT_COMMAND_OK = 1,
@@ -22,12 +22,15 @@ enum {
     FIELD_SQLSTATE = 'C',
     BINARY = 1,
 };
-enum { PUTS_MAX = 256 }; /* their answers fit the socket's buffers, so that nobody waits for us */
-enum { LOOK_MS = 100 };  /* TLS may hold bytes back that the socket does not show any more */
+/* The results of this many pipelined statements fit in the socket's buffers, so the server never
+   blocks on sending them. */
+enum { PUTS_MAX = 256 };
+/* Polling times out this often, since TLS may buffer bytes that the socket no longer shows. */
+enum { LOOK_MS = 100 };
 
 /* ---- failures ---- */
 
-/* The first line says what; others, what one might look for. */
+/* Sets the error from the first line of libpq's message. The other lines are only hints. */
 static enum gm_status say(struct gm_error *err, enum gm_status status, const char *text)
 {
     (void)gm_error_set(err, status, "postgres: %.*s", (int)strcspn(text, "\n"), text);
@@ -41,8 +44,9 @@ static enum gm_status line_lost(struct gm_pq *pq, struct gm_error *err)
     return GM_IO;
 }
 
-/* A server that shuts down (57P) says so in place of an answer. One that has become read-only
-   (25006) is left, too: the next connection finds the primary. */
+/* Returns whether the connection is unusable. SQLSTATE class 57P means that the server is shutting
+   down. A server that has become read-only (25006) is dropped too, so that the next connection
+   finds the primary. */
 static bool is_lost(const struct gm_pq *pq, const void *result)
 {
     const char *state = result == NULL ? NULL : pq->PQresultErrorField(result, FIELD_SQLSTATE);
@@ -66,7 +70,7 @@ static enum gm_status failure_status(const char *state)
     return GM_IO;
 }
 
-/* Frees the result. A lost line is closed. */
+/* Frees the result and returns its status. Closes the connection if it was lost. */
 static enum gm_status result_end(struct gm_pq *pq, void *result, struct gm_error *err)
 {
     const int kind = pq->PQresultStatus(result);
@@ -75,7 +79,7 @@ static enum gm_status result_end(struct gm_pq *pq, void *result, struct gm_error
         pq->PQclear(result);
         return GM_OK;
     }
-    if (kind == RESULT_PIPELINE_ABORTED) { /* by the failure that was told before */
+    if (kind == RESULT_PIPELINE_ABORTED) { /* An earlier statement failed, and has set the error. */
         pq->PQclear(result);
         return GM_IO;
     }
@@ -91,8 +95,9 @@ static enum gm_status result_end(struct gm_pq *pq, void *result, struct gm_error
 
 /* ---- waiting ---- */
 
-/* TCP's timeouts do not notice a server that is frozen, or a proxy that has lost it: their systems
-   acknowledge all that is sent. A socket that is shut down makes libpq fail in its usual way. */
+/* Waits for the socket, and shuts it down after wait_ms of silence, which makes libpq fail in its
+   usual way. TCP's timeouts miss a frozen server, or a proxy that has lost the server, because
+   their kernels still acknowledge everything. */
 static void socket_await(struct gm_pq *pq, bool sending, int *silent_ms)
 {
     struct pollfd socket = {pq->PQsocket(pq->line), sending ? POLLIN | POLLOUT : POLLIN, 0};
@@ -104,7 +109,7 @@ static void socket_await(struct gm_pq *pq, bool sending, int *silent_ms)
     (void)shutdown(socket.fd, SHUT_RDWR);
 }
 
-/* As PQgetResult, which would wait without a limit. */
+/* Works like PQgetResult, but with a timeout. */
 static void *result_next(struct gm_pq *pq)
 {
     int silent_ms = 0;
@@ -118,7 +123,8 @@ static void *result_next(struct gm_pq *pq)
     return pq->PQgetResult(pq->line);
 }
 
-/* Of the last statement, or of the one that failed; NULL: they were not `sent`. */
+/* Returns the result of the last statement, or of the one that failed. Returns NULL if `sent`, the
+   return value of PQsend*(), is not 1. */
 static void *result_last(struct gm_pq *pq, int sent)
 {
     void *last = NULL, *result;
@@ -131,9 +137,9 @@ static void *result_last(struct gm_pq *pq, int sent)
 
 /* ---- the connection ---- */
 
-/* By its defaults the server keeps the session of a dead client, and its locks, for two hours. What
-   the user has set for this connection, role or database stands, and a setting that an older server
-   lacks is passed over. */
+/* Sets timeouts, because by default the server keeps a dead client's session and locks for two
+   hours. The user's own settings for the connection, role or database take precedence, and settings
+   that an older server lacks are skipped. */
 static const char settings_sql[] =
     "SET client_min_messages TO error;"
     "SELECT set_config(name, ours, false) FROM pg_settings JOIN (VALUES"
@@ -147,7 +153,7 @@ static enum gm_status session_begin(struct gm_pq *pq, struct gm_error *err)
 {
     socklen_t size = sizeof pq->wait_ms;
     if (getsockopt(pq->PQsocket(pq->line), IPPROTO_TCP, TCP_USER_TIMEOUT, &pq->wait_ms, &size) != 0)
-        pq->wait_ms = 0; /* a Unix socket */
+        pq->wait_ms = 0; /* A Unix socket has no such option, and gets no timeout. */
     if (pq->PQsetnonblocking(pq->line, 1) != 0)
         return line_lost(pq, err);
     const enum gm_status status = gm_pq_run(pq, settings_sql, NULL, 0, err);
@@ -173,7 +179,7 @@ enum gm_status gm_pq_load(struct gm_pq *pq, struct gm_error *err)
 
 enum gm_status gm_pq_open(struct gm_pq *pq, const char *url, struct gm_error *err)
 {
-    /* What the URL says goes over what stands before it, and not over what follows it. */
+    /* The URL, passed as dbname, overrides the parameters before it but not those after it. */
     const char *const names[] = {"fallback_application_name",
                                  "connect_timeout",
                                  "keepalives_idle",
@@ -272,7 +278,7 @@ struct gm_bytes gm_pq_bytes(const struct gm_pq *pq, const void *row, int column)
 
 uint32_t gm_pq_u32(const struct gm_pq *pq, const void *row, int column)
 {
-    const uint8_t *p = gm_pq_bytes(pq, row, column).data; /* the first byte counts most */
+    const uint8_t *p = gm_pq_bytes(pq, row, column).data; /* The value is big-endian. */
     return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
@@ -289,14 +295,15 @@ enum gm_status gm_pq_entry(const struct gm_pq *pq, const void *row, struct gm_en
     return GM_OK;
 }
 
-/* ---- many statements ---- */
+/* ---- pipelined transactions ---- */
 
 enum gm_status gm_pq_begin(struct gm_pq *pq, struct gm_error *err)
 {
     return pq->PQenterPipelineMode(pq->line) == 1 ? GM_OK : line_lost(pq, err);
 }
 
-/* The first failure counts: the server does nothing more of this transaction. */
+/* Reads the pending results and returns the first failure, after which the server skips the rest of
+   the transaction. */
 static enum gm_status results_take(struct gm_pq *pq, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
@@ -306,7 +313,7 @@ static enum gm_status results_take(struct gm_pq *pq, struct gm_error *err)
             status = one;
         if (pq->line == NULL)
             break;
-        (void)result_next(pq); /* NULL ends what belongs to a statement */
+        (void)result_next(pq); /* A NULL result ends each statement's results. */
         pq->sent--;
     }
     return status;
@@ -327,7 +334,7 @@ enum gm_status gm_pq_put(struct gm_pq *pq, const char *name, const struct gm_pq_
 enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
 {
     *unknown = false;
-    if (pq->line == NULL) /* before the end was sent: nothing is done */
+    if (pq->line == NULL) /* The connection was lost before the commit, so nothing was applied. */
         return GM_IO;
     if (pq->PQpipelineSync(pq->line) != 1) {
         *unknown = true;
@@ -340,7 +347,8 @@ enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
         pq->PQclear(result);
     if (whole && pq->PQexitPipelineMode(pq->line) == 1)
         return status;
-    /* A statement that failed ended the transaction before the line was lost. */
+    /* The outcome is known only if a statement failed, and so aborted the transaction, before the
+       connection was lost. */
     *unknown = status == GM_OK || status == GM_IO;
     return pq->line == NULL ? GM_IO : line_lost(pq, err);
 }

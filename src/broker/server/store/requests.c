@@ -32,7 +32,7 @@ static enum gm_status record_find(void *ctx, const struct gm_entry_key *key, uin
     struct gm_store **store = ctx;
     struct lookup lookup = {.found = false};
     const enum gm_status status = gm_store_get(*store, *key, lookup_visit, &lookup, NULL);
-    /* The first read after a failover of the database finds the connection broken. */
+    /* Retries once, since the first read after a database failover finds the connection broken. */
     GM_TRY(status == GM_IO ? gm_store_get(*store, *key, lookup_visit, &lookup, NULL) : status);
     memcpy(record, lookup.record, GM_BROKER_REQUEST_BYTES);
     *found = lookup.found;
@@ -59,7 +59,7 @@ enum gm_status gm_store_revision_read(struct gm_store *store,
 struct chunk {
     struct gm_broker_out out;
     uint64_t first, end;
-    struct gm_entry_key next; /* where the following chunk begins */
+    struct gm_entry_key next; /* The key at which the next chunk begins. */
 };
 
 static enum gm_status chunk_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)

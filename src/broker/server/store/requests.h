@@ -1,14 +1,15 @@
-/* The records of requests (GM_ENTRY_REQUEST) in a store. */
+/* Access to a store's records of requests that the broker has carried out (GM_ENTRY_REQUEST). */
 #ifndef GM_BROKER_SERVER_STORE_REQUESTS_H
 #define GM_BROKER_SERVER_STORE_REQUESTS_H
 
 #include "broker/broker.h"
 #include "broker/server/store/store.h"
 
-/* For a broker's configuration. The store that `store` points to may be replaced between steps. */
+/* Returns the callback with which a broker looks up these records, for its configuration. *store
+   may be replaced between two events. */
 struct gm_broker_requests gm_store_requests(struct gm_store **store);
 
-/* The store's GM_ENTRY_REVISION as it is stored; zeros if it has none. */
+/* Reads the raw bytes of the store's GM_ENTRY_REVISION, or zeros if it has none. */
 enum gm_status gm_store_revision_read(struct gm_store *store,
                                       uint8_t out[static GM_BROKER_REQUEST_BYTES],
                                       struct gm_error *err) GM_MUST_USE;

@@ -1,5 +1,6 @@
-/* What grows for ever goes first, in parts. All that a broker is loaded from follows at once: until
-   then there is no state in the new place, and from then on a whole one. */
+/* Moves a broker's state to another store. The history, which grows without bound, is copied first,
+   in batches. The entries that a broker loads at its start follow in one transaction, so the new
+   store has either no state or a complete one. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,7 +14,7 @@ enum { PART_ENTRIES = 512, KINDS_END = 1 << 16 };
 
 struct place {
     const char *name;
-    char *path; /* of a file; NULL: the name is a URL */
+    char *path; /* The path of the SQLite file, or NULL if `name` is a PostgreSQL URL. */
     struct gm_store *store;
 };
 
@@ -23,7 +24,7 @@ static void place_close(struct place *place)
     gm_mem_free(place->path);
 }
 
-/* `old`: there has to be something. */
+/* Opens the store in a folder or at a URL. With `old`, a folder must already have a state.db. */
 static enum gm_status place_open(const char *name, bool old, struct place *out,
                                  struct gm_error *err)
 {
@@ -47,15 +48,15 @@ static enum gm_status first_visit(void *ctx, const struct gm_entry *entry, struc
     return gm_error_set(err, GM_EXISTS, "there is a state already");
 }
 
-/* ---- entries on their way ---- */
+/* ---- copying entries in batches ---- */
 
 struct batch {
     struct gm_store *to;
-    struct gm_broker_out out; /* with bytes of their own */
+    struct gm_broker_out out; /* The queued entries, with their own copies of the bytes. */
     struct gm_entry_key last;
     const atomic_bool *stop;
     uint64_t count;
-    bool drops; /* they go, instead */
+    bool drops; /* Visited entries are queued for deletion instead of being copied. */
 };
 
 static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -69,7 +70,8 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for the state");
 }
 
-/* A part is enough for one time. The last entry of the part before is met again. */
+/* Queues an entry, or returns GM_BUSY if the batch is full. A scan resumes at the previous batch's
+   last entry, which is skipped. */
 static enum gm_status part_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct batch *batch = ctx;
@@ -89,7 +91,7 @@ static enum gm_status batch_put(struct batch *batch, struct gm_error *err)
                : GM_OK;
 }
 
-/* What a broker is not loaded from, out of `from`. */
+/* Copies or deletes, in batches, the entries of `from` that a broker does not load at its start. */
 static enum gm_status rest_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
 {
     const struct gm_entry_key end = {.kind = (enum gm_entry_kind)KINDS_END};
@@ -107,7 +109,7 @@ static enum gm_status rest_move(struct gm_store *from, struct batch *batch, stru
 static enum gm_status entries_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
 {
     GM_TRY(gm_store_scan(batch->to, first_visit, NULL, err));
-    batch->drops = true; /* of a move that did not come to its end */
+    batch->drops = true; /* First delete what an interrupted move has left in the destination. */
     GM_TRY(rest_move(batch->to, batch, err));
     batch->drops = false;
     GM_TRY(rest_move(from, batch, err));
@@ -115,7 +117,7 @@ static enum gm_status entries_move(struct gm_store *from, struct batch *batch, s
     return gm_store_apply(batch->to, batch->out.entries, batch->out.entry_count, err);
 }
 
-/* No broker is to go on from where it was. */
+/* Renames the old database's file or table, so that no broker resumes from it. */
 static enum gm_status place_leave(struct place *place, struct gm_error *err)
 {
     if (place->path == NULL)
@@ -125,7 +127,7 @@ static enum gm_status place_leave(struct place *place, struct gm_error *err)
     if (moved == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     (void)snprintf(moved, size, "%s.moved", place->path);
-    gm_store_close(place->store); /* brings all into the one file */
+    gm_store_close(place->store); /* Closing merges SQLite's write-ahead log into the file. */
     place->store = NULL;
     enum gm_status status =
         gm_error_reword(err, gm_path_rename(place->path, moved, err), moved, "cannot be renamed");

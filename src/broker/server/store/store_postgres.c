@@ -1,15 +1,17 @@
-/* One table of entries, and a row that says whose they are.
+/* The broker's store in PostgreSQL: a table of entries, and a leader row that names the active
+   broker.
 
-   A broker takes the row by a number that only grows, and every transaction of its begins by
-   looking at the number: a broker that was frozen or cut off during a failover writes nothing. The
-   lock that it holds beside it goes with its connection, so that who dies is followed at once.
+   A broker claims the leader row with a fencing token, a number that only grows. Each of its
+   transactions first checks the token, so a broker that was frozen or cut off during a failover
+   writes nothing. It also holds an advisory lock that ends with its connection, so a standby
+   notices its death at once.
 
-   On every new connection the row's count of transactions tells whether the last one was done, and
-   whether the server is a promoted replica that lacks some. Those are written again from the
-   journal.
+   On each new connection, the row's transaction count shows whether the last transaction was
+   committed, and whether the server is a promoted replica that lacks some. Those are replayed from
+   the journal.
 
-   The row is only ever changed by single statements, or at the head of the active broker's own
-   transactions: a standby that dies leaves no lock on it behind. */
+   Only single statements and the start of the active broker's transactions change the row, so a
+   standby that dies leaves no lock on it. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -24,10 +26,12 @@
 #include "broker/server/store/store.h"
 
 enum {
-    SILENT_MS = 8000, /* since its last heartbeat: it may be followed */
-    RETURN_MS = 3000, /* that a broker gets to connect anew, once its connection is gone */
-    FAILOVER_S = 20,  /* that it gets to find a promoted replica: it alone has what that lacks */
-    DOUBT_MS = 60000, /* to find out what became of a transaction */
+    SILENT_MS = 8000, /* A standby may take over this long after the leader's last heartbeat. */
+    RETURN_MS = 3000, /* A leader whose connection is gone has this long to reconnect. */
+    /* The leader has this long to find a promoted replica, since only the leader has what that
+       replica lacks. */
+    FAILOVER_S = 20,
+    DOUBT_MS = 60000, /* A commit with an unknown outcome is investigated for this long. */
     AGAIN_MS = 250,
     PAGE_ROWS = 1000,
     HOLDER_SIZE = 96,
@@ -38,14 +42,15 @@ struct store_postgres {
     struct gm_pq pq;
     char *url;
     uint32_t partition;
-    int64_t fence;             /* our number */
-    int64_t written;           /* transactions so far, our predecessors' included */
-    bool over;                 /* another broker took our place */
-    struct gm_journal journal; /* ends with transaction `written` */
+    int64_t fence;             /* This broker's fencing token. */
+    int64_t written;           /* The count of transactions, including those of earlier leaders. */
+    bool over;                 /* Another broker has taken over as the leader. */
+    struct gm_journal journal; /* The latest transactions, up to number `written`. */
 };
 
 #define LOCK "(SELECT 'gradmill_broker'::regclass::oid::int4)"
-/* The session that holds the lock of a number. pg_locks shows all databases of the server. */
+/* SQL for the pid of the session that holds a fencing token's advisory lock. It filters by
+   database, because pg_locks shows all of the server's. */
 #define HOLDER(number)                                                                             \
     "(SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND granted AND objsubid = 2"           \
     " AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"             \
@@ -64,7 +69,7 @@ static const char tables_sql[] =
     "INSERT INTO gradmill_broker(version, fence, written, seen, holder)"
     " SELECT 0, 0, 0, '-infinity', '' WHERE NOT EXISTS (SELECT FROM gradmill_broker)";
 
-/* ---- whose it is ---- */
+/* ---- connecting, and the leader row ---- */
 
 static enum gm_status overtaken(struct store_postgres *postgres, struct gm_error *err)
 {
@@ -80,7 +85,8 @@ static enum gm_status statements_prepare(struct gm_pq *pq, struct gm_error *err)
 #define ROWS "SELECT kind, key, value FROM gradmill_entry WHERE (kind, key) "
 #define MORE " ($1, $2) AND (kind, key) < ($3, $4) ORDER BY kind, key LIMIT 1000"
     static const char *const statements[][2] = {
-        /* A superseded broker divides by zero, which ends the transaction. */
+        /* If the fencing token is no longer ours, this divides by zero, which aborts the
+           transaction. */
         {"begin", "UPDATE gradmill_broker SET fence = fence / (fence = $1)::int,"
                   " written = written + $2, seen = clock_timestamp()"},
         {"put", "INSERT INTO gradmill_entry VALUES ($1, $2, $3)"
@@ -96,7 +102,8 @@ static enum gm_status statements_prepare(struct gm_pq *pq, struct gm_error *err)
     return GM_OK;
 }
 
-/* From here on the partition's tables are the only ones. */
+/* Switches the connection to the partition's schema, so that it sees only that partition's
+   tables. */
 static enum gm_status schema_enter(struct store_postgres *postgres, struct gm_error *err)
 {
     char schema[GM_PARTITION_SCHEMA_SIZE], sql[3 * GM_PARTITION_SCHEMA_SIZE];
@@ -110,7 +117,7 @@ static enum gm_status schema_enter(struct store_postgres *postgres, struct gm_er
     return gm_pq_run(&postgres->pq, sql, NULL, 0, err);
 }
 
-/* A lasting connection, on which what is committed outlives a power cut. */
+/* Opens a connection with durable commits, and creates the tables if they are missing. */
 static enum gm_status line_open(struct store_postgres *postgres, struct gm_error *err)
 {
     struct gm_pq *pq = &postgres->pq;
@@ -130,17 +137,17 @@ enum {
     ROW_VERSION,
     ROW_FENCE,
     ROW_WRITTEN,
-    ROW_XMIN,     /* changes with every update of the row */
-    ROW_NOW,      /* the server's clock, in ms */
-    ROW_SILENT,   /* ms since the holder wrote, or began a statement in a long transaction */
-    ROW_HELD,     /* the holder is connected */
-    ROW_WRITING,  /* and in a transaction that has locked the row */
-    ROW_PROMOTED, /* it has not written since this server was a replica */
-    ROW_AWAITED,  /* a standby has noticed that, and given it time */
+    ROW_XMIN,     /* The row's xmin, which changes with every update. */
+    ROW_NOW,      /* The server's clock, in ms. */
+    ROW_SILENT,   /* The ms since the leader wrote, or began a statement in a long transaction. */
+    ROW_HELD,     /* The leader is connected. */
+    ROW_WRITING,  /* The leader is in a transaction that has locked the row. */
+    ROW_PROMOTED, /* The leader has not written since this server was promoted from a replica. */
+    ROW_AWAITED,  /* A standby has noticed the promotion, and given the leader more time. */
     ROW_COUNT,
 };
 
-/* Takes no lock. */
+/* Reads the leader row without locking it, and checks the database's version. */
 static enum gm_status row_read(struct store_postgres *postgres, int64_t row[static ROW_COUNT],
                                struct gm_error *err)
 {
@@ -167,7 +174,8 @@ static enum gm_status row_read(struct store_postgres *postgres, int64_t row[stat
     return GM_OK;
 }
 
-/* Only signals the session; its locks go when it has ended. */
+/* Terminates the session that holds this fencing token's lock. It only sends a signal, and the
+   session's locks are released later, when it has exited. */
 static enum gm_status session_end(struct gm_pq *pq, int64_t fence, struct gm_error *err)
 {
     char sql[512];
@@ -183,7 +191,8 @@ static enum gm_status number_hold(struct store_postgres *postgres, struct gm_err
     return gm_pq_run(&postgres->pq, sql, NULL, 0, err);
 }
 
-/* Puts our number into the row. GM_NOT_FOUND: it has changed since it was read. */
+/* Writes this broker's fencing token to the leader row. Returns GM_NOT_FOUND if the row has changed
+   since it was read. */
 static enum gm_status row_claim(struct store_postgres *postgres,
                                 const int64_t row[static ROW_COUNT], struct gm_error *err)
 {
@@ -223,13 +232,13 @@ static enum gm_status entries_put(struct gm_pq *pq, const struct gm_entry *entri
         key_values(&entry->key, values);
         values[2] = (struct gm_pq_value){.bytes = entry->value};
         if (entry->value.size_bytes == 0)
-            values[2].bytes.data = (const uint8_t *)""; /* no bytes are not NULL */
+            values[2].bytes.data = (const uint8_t *)""; /* An empty value is not SQL's NULL. */
         GM_TRY(gm_pq_put(pq, entry->drop ? "drop" : "put", values, entry->drop ? 2 : 3, err));
     }
     return GM_OK;
 }
 
-/* One transaction of the server's, which counts for so many of ours. */
+/* Begins a database transaction that advances the leader row's transaction count by `count`. */
 static enum gm_status transaction_begin(struct store_postgres *postgres, uint64_t count,
                                         struct gm_error *err)
 {
@@ -238,7 +247,8 @@ static enum gm_status transaction_begin(struct store_postgres *postgres, uint64_
     return gm_pq_put(&postgres->pq, "begin", values, 2, err);
 }
 
-/* `status` is that of its statements. All of them are done or none, unless *unknown. */
+/* Ends a transaction whose statements returned `status`. All of them are applied or none, and
+ *unknown is set if it is not known which. */
 static enum gm_status transaction_end(struct store_postgres *postgres, enum gm_status status,
                                       bool *unknown, struct gm_error *err)
 {
@@ -248,12 +258,12 @@ static enum gm_status transaction_end(struct store_postgres *postgres, enum gm_s
     return status == GM_STALE ? overtaken(postgres, err) : status;
 }
 
-/* ---- a new connection ---- */
+/* ---- reconnecting ---- */
 
 static enum gm_status journal_replay(struct store_postgres *postgres, uint64_t count,
                                      struct gm_error *err)
 {
-    bool unknown; /* the next connection finds out */
+    bool unknown; /* This is ignored, since the next connection will find out the outcome. */
     enum gm_status status = transaction_begin(postgres, count, err);
     for (const struct gm_journal_transaction *lost = gm_journal_tail(&postgres->journal, count);
          lost != NULL && status == GM_OK; lost = lost->next)
@@ -279,16 +289,19 @@ static void divergence_note(struct store_postgres *postgres, int64_t written)
     gm_journal_clear(&postgres->journal);
 }
 
-/* `done` is NULL, or learns whether a transaction that is in doubt was committed. */
+/* Reconnects and reclaims the leader row. Unless `done` is NULL, it receives whether the
+   transaction with an unknown outcome was committed. */
 static enum gm_status line_renew(struct store_postgres *postgres, bool *done, struct gm_error *err)
 {
     int64_t row[ROW_COUNT];
     GM_TRY(line_open(postgres, err));
-    /* The old session may still be committing: the row is read once its lock is ours. */
+    /* This broker's old session may still be committing, so the row is read only after that session
+       has released the advisory lock. */
     GM_TRY(session_end(&postgres->pq, postgres->fence, err));
     GM_TRY(number_hold(postgres, err));
     GM_TRY(row_read(postgres, row, err));
-    const bool ours = row[ROW_FENCE] == postgres->fence; /* a replica may lack even our takeover */
+    /* A promoted replica may lack even this broker's claim of the leader row. */
+    const bool ours = row[ROW_FENCE] == postgres->fence;
     if (!ours && (row[ROW_FENCE] > postgres->fence || row[ROW_HELD] != 0))
         return overtaken(postgres, err);
     const int64_t lost = postgres->written - row[ROW_WRITTEN];
@@ -297,8 +310,8 @@ static enum gm_status line_renew(struct store_postgres *postgres, bool *done, st
         ours && lost > 0 && gm_journal_tail(&postgres->journal, (uint64_t)lost) != NULL;
     if (!committed && !replays && (!ours || lost != 0))
         divergence_note(postgres, row[ROW_WRITTEN]);
-    /* With synchronous replication this waits for the replica, as the commit in doubt would have.
-     */
+    /* With synchronous replication this write waits for the replica, as the interrupted commit
+       would have. */
     GM_TRY(row_claim(postgres, row, err));
     GM_TRY(statements_prepare(&postgres->pq, err));
     if (done != NULL)
@@ -306,7 +319,7 @@ static enum gm_status line_renew(struct store_postgres *postgres, bool *done, st
     return replays ? journal_replay(postgres, (uint64_t)lost, err) : GM_OK;
 }
 
-/* A half-made line is none. */
+/* Reconnects if necessary. A connection whose setup fails halfway is closed again. */
 static enum gm_status line_ready(struct store_postgres *postgres, bool *done, struct gm_error *err)
 {
     if (postgres->over)
@@ -319,10 +332,11 @@ static enum gm_status line_ready(struct store_postgres *postgres, bool *done, st
         return gm_error_because(
             err, GM_REASON_DATABASE,
             gm_error_set(err, GM_IO, "postgres: it does not hold what this broker has written"));
-    return status == GM_UNAVAILABLE || status == GM_NOT_FOUND ? GM_IO : status; /* it passes */
+    /* These failures are temporary, so they are reported as GM_IO, which is retried. */
+    return status == GM_UNAVAILABLE || status == GM_NOT_FOUND ? GM_IO : status;
 }
 
-/* ---- taking it ---- */
+/* ---- becoming the leader ---- */
 
 static enum gm_status holder_tell(struct store_postgres *postgres, struct gm_error *err)
 {
@@ -333,8 +347,8 @@ static enum gm_status holder_tell(struct store_postgres *postgres, struct gm_err
     return GM_BUSY;
 }
 
-/* On a promoted replica a healthy holder looks dead. Its last heartbeat is moved into the
-   future, so that every standby waits for it. */
+/* On a promoted replica a healthy leader looks dead. This moves its last heartbeat into the future,
+   so that every standby waits for it. */
 static enum gm_status holder_await(struct store_postgres *postgres,
                                    const int64_t row[static ROW_COUNT], struct gm_error *err)
 {
@@ -357,12 +371,14 @@ static enum gm_status row_take(struct store_postgres *postgres, bool standby, st
         return holder_await(postgres, row, err);
     if ((held || standby) && row[ROW_SILENT] < (held ? SILENT_MS : RETURN_MS))
         return holder_tell(postgres, err);
-    /* No timeout of the server's ends a pipeline that stalls halfway. */
+    /* The old leader's open transaction is killed, since no server timeout ends a stalled
+       pipeline. */
     const enum gm_status ended =
         row[ROW_WRITING] != 0 ? session_end(&postgres->pq, row[ROW_FENCE], err) : GM_OK;
     if (ended != GM_OK)
         return ended == GM_REFUSED ? holder_tell(postgres, err) : ended;
-    /* By the clock, because counting on from a replica's row could give a number out twice. */
+    /* The fencing token comes from the clock, because incrementing a lagging replica's token could
+       give out the same one twice. */
     postgres->fence = row[ROW_NOW] > row[ROW_FENCE] ? row[ROW_NOW] : row[ROW_FENCE] + 1;
     postgres->written = row[ROW_WRITTEN];
     if (row[ROW_PROMOTED] != 0 || row[ROW_AWAITED] != 0)
@@ -386,7 +402,7 @@ static enum gm_status store_take(struct store_postgres *postgres, bool standby,
 
 /* ---- entries ---- */
 
-/* What is asked for goes on behind the last row of a page. */
+/* The state of a paged scan, in which each page begins after the key `last`. */
 struct scan {
     gm_store_visit *visit;
     void *ctx;
@@ -432,8 +448,8 @@ static enum gm_status transaction(struct store_postgres *postgres, const struct 
     return transaction_end(postgres, status, unknown, err);
 }
 
-/* Asks the server when it is there again. Should that take too long, the transaction counts as
-   failed; if it was committed after all, the next connection finds that the store has diverged. */
+/* Reconnects to learn whether an interrupted transaction was committed. After DOUBT_MS it counts as
+   failed. If it was committed after all, the next connection finds that the store has diverged. */
 static enum gm_status doubt_settle(struct store_postgres *postgres, bool *done,
                                    struct gm_error *err)
 {
@@ -480,12 +496,12 @@ static enum gm_status postgres_apply(struct gm_store *store, const struct gm_ent
 static enum gm_status postgres_keep(struct gm_store *store, struct gm_error *err)
 {
     struct store_postgres *postgres = (struct store_postgres *)store;
-    bool unknown; /* it does no harm */
+    bool unknown; /* The outcome does not matter, since the heartbeat writes no entries. */
     GM_TRY(line_ready(postgres, NULL, err));
     return transaction(postgres, NULL, 0, &unknown, err);
 }
 
-/* ---- life ---- */
+/* ---- opening and closing ---- */
 
 /* A standby need not wait for a broker that has shut down cleanly. */
 static void postgres_close(struct gm_store *store)
@@ -497,7 +513,7 @@ static void postgres_close(struct gm_store *store)
                        "UPDATE gradmill_broker SET seen = '-infinity' WHERE fence = %" PRId64,
                        postgres->fence);
         if (gm_pq_run(&postgres->pq, sql, NULL, 0, NULL) != GM_OK)
-            gm_pq_close(&postgres->pq); /* it is followed a little later */
+            gm_pq_close(&postgres->pq); /* A standby then takes over a little later. */
     }
     gm_pq_close(&postgres->pq);
     gm_journal_clear(&postgres->journal);
@@ -524,7 +540,8 @@ enum gm_status gm_store_postgres_open(const char *url, uint32_t partition, bool 
     postgres->partition = partition;
     const enum gm_status status = store_take(postgres, standby, err);
     if (status != GM_OK) {
-        gm_pq_close(&postgres->pq); /* with what it had begun */
+        /* Closing first discards whatever the failed attempt had begun. */
+        gm_pq_close(&postgres->pq);
         postgres_close(&postgres->store);
         return status;
     }

@@ -18,8 +18,9 @@ const char *const gm_alarm_names[GM_ALARM_KINDS] = {
     [GM_ALARM_RATE] = "rate",        [GM_ALARM_LINE] = "line",   [GM_ALARM_CLOCK] = "clock",
     [GM_ALARM_CAPACITY] = "capacity"};
 
-/* Losses and times by their own size; heartbeats in heartbeats; clocks in seconds. What these
-   find, and how often they cry wolf, says bench/detect. */
+/* The thresholds of the detectors. Losses and durations are judged relative to their usual size,
+   heartbeat gaps in heartbeat intervals, and clocks in seconds. bench/detect measures their rates
+   of detection and of false alarms. */
 static const struct gm_drift_rule loss_rule = {.warm = 8, .in_row = 2, .apart = 8, .side = 1};
 static const struct gm_drift_rule shard_rule = {
     .warm = 16, .in_row = 1, .apart = 3, .side = 1, .others = true};
@@ -35,11 +36,11 @@ enum {
     CLOCK_MS = 5000,
     SAMPLE_FLOATS = 1024,
     ODD_GRADIENTS = 3,
-    AGAIN_MS = 3600000 /* the same is told again */
+    AGAIN_MS = 3600000 /* The same alarm is not repeated within this time. */
 };
 
 struct subject {
-    const struct gm_key_public *key; /* either may be NULL */
+    const struct gm_key_public *key; /* The key, the job or both may be NULL. */
     const struct gm_broker_job *job;
 };
 
@@ -92,7 +93,8 @@ static enum gm_status raise(struct gm_broker *broker, enum gm_alarm_kind kind,
                               subject.job != NULL ? subject.job->recipe.name : "", alarm->text);
 }
 
-/* A loss has no unit: what it usually is says how far it may scatter. */
+/* Returns the rule with a minimum deviation that is `share` of the usual value, for metrics such as
+   a loss that have no natural unit. */
 static struct gm_drift_rule beside(struct gm_drift_rule rule, const struct gm_drift *drift,
                                    double share)
 {
@@ -112,7 +114,7 @@ enum gm_status gm_alarm_loss(struct gm_broker *broker, struct gm_broker_job *job
                  job->step, usual);
 }
 
-/* The largest gradient of the program, and how many bytes its blob has. */
+/* Returns the output index of the program's largest gradient tensor, and its blob's size. */
 static uint32_t largest_find(const struct gm_program *program, uint64_t *out_bytes)
 {
     uint32_t largest = GM_OUTPUT_GRADIENTS;
@@ -130,8 +132,8 @@ static uint32_t largest_find(const struct gm_program *program, uint64_t *out_byt
     return largest;
 }
 
-/* The mean square of some of its elements, from the middle of its largest gradient. False: it
-   cannot be read. */
+/* Computes the mean square of a sample from the middle of the task's largest gradient tensor.
+   Returns false if it cannot be read. */
 static bool strength_read(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_task *task, double *out)
 {
@@ -151,7 +153,8 @@ static bool strength_read(const struct gm_broker *broker, const struct gm_broker
     return true;
 }
 
-/* One alone is chance, or a strange sample. */
+/* Only several outliers in a row raise an alarm, since a single one may be chance or an unusual
+   training sample. */
 enum gm_status gm_alarm_shard(struct gm_broker *broker, struct gm_broker_job *job,
                               const struct gm_broker_task *task)
 {
@@ -172,7 +175,8 @@ enum gm_status gm_alarm_shard(struct gm_broker *broker, struct gm_broker_job *jo
                  peer->odd_gradients, task->id.index, task->id.step, strength, usual);
 }
 
-/* When it jumps, all others seem to. */
+/* Detects a jump of the broker's own clock, and then resets the workers' clock baselines, since all
+   of their clocks would seem to have jumped. */
 static enum gm_status own_clock_look(struct gm_broker *broker)
 {
     struct gm_broker_alarms *all = &broker->alarms;
@@ -196,7 +200,7 @@ static enum gm_status rate_look(struct gm_broker *broker, const struct gm_broker
 {
     const int64_t took_ms = (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms;
     double usual;
-    /* Less is mostly the way there and back. */
+    /* Tasks under a second are skipped, since their time is mostly network latency. */
     if (took_ms < 1000 || lease->role != GM_BROKER_RESULT || lease->task.kind != GM_TASK_GRADIENT)
         return GM_OK;
     const double needed = (double)took_ms / ((double)flops + 1);
@@ -248,7 +252,8 @@ enum gm_status gm_alarm_capacity(struct gm_broker *broker, const struct gm_key_p
                  ": a device proved %.3g FLOP/s, down from %.3g", (double)now, (double)before);
 }
 
-/* What a step took so far, under DiLoCo an inner one; 0: none has ended. */
+/* Returns the job's average step time, which under DiLoCo is that of an inner step, or 0 before any
+   step has ended. */
 static uint64_t step_ms(const struct gm_broker_job *job)
 {
     const uint64_t tokens = (uint64_t)job->recipe.samples_per_step * job->recipe.tokens_per_sample;
@@ -257,8 +262,9 @@ static uint64_t step_ms(const struct gm_broker_job *job)
     return ms / gm_u64_max(job->recipe.diloco.inner_steps, 1);
 }
 
-/* The download of a base may take an hour, and has its own deadline. After one worker has missed
-   that, the next one does not hold the alarm off. */
+/* Returns whether a worker has yet to finish its segment's first step, which holds off the stall
+   alarm: downloading the base model may take an hour, and has its own deadline. Once one worker has
+   missed that deadline, the next gets no such grace. */
 static bool segment_begins(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
@@ -269,7 +275,7 @@ static bool segment_begins(const struct gm_broker_job *job)
     return begins && job->segments.stalls == 0;
 }
 
-/* Once for each step that does not end. */
+/* Raises an alarm if the job has stalled, at most once per training step. */
 static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job *job,
                                  gm_alarm_describe *describe)
 {

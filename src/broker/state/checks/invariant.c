@@ -49,7 +49,8 @@ const char *gm_broker_parting_broken(const struct gm_broker *broker,
     return NULL;
 }
 
-/* A ban undoes what no replay confirmed, or puts its step in doubt. */
+/* Returns whether the task still holds a banned worker's unconfirmed result. A ban must undo every
+   result that no replay confirmed, or else mark its step as doubtful. */
 static bool is_unseen_of(const struct gm_broker_job *job, const struct gm_broker_task *task,
                          const struct gm_broker_worker *worker)
 {
@@ -60,7 +61,7 @@ static bool is_unseen_of(const struct gm_broker_job *job, const struct gm_broker
            task->replay != GM_BROKER_CONFIRMED && gm_key_public_equal(&task->key, &worker->key);
 }
 
-/* Somebody has attested it. */
+/* Checks the invariants of a task whose result a worker has signed. */
 static const char *result_broken(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_broker_task *task,
                                  const struct gm_broker_lease *lease)
@@ -81,7 +82,8 @@ static const char *result_broken(const struct gm_broker *broker, const struct gm
     if (task->state == GM_BROKER_ACCEPTED && lease->audit != GM_BROKER_AUDIT_NONE &&
         lease->audit != GM_BROKER_AUDIT_RIGHT && task->replay != GM_BROKER_CONFIRMED &&
         !worker->banned &&
-        task->replica != GM_BROKER_REPLICA_DISPUTED) /* a replay had confirmed it */
+        /* A disputed result was confirmed by a replay earlier. */
+        task->replica != GM_BROKER_REPLICA_DISPUTED)
         return "a result was taken whose audit was not right";
     return NULL;
 }
@@ -111,7 +113,7 @@ static bool is_known(const struct gm_broker_lease *lease, const struct gm_broker
         return task->replica == GM_BROKER_REPLICA_RUNNING &&
                gm_broker_id_equal(&task->replica_lease, &lease->id);
     case GM_BROKER_RESULT:
-    case GM_BROKER_PROOF: /* are about no task */
+    case GM_BROKER_PROOF: /* This role and the following ones are not tied to a task. */
     case GM_BROKER_REDO:
     case GM_BROKER_OVERTAKEN:
     case GM_BROKER_SEGMENT:
@@ -122,7 +124,8 @@ static bool is_known(const struct gm_broker_lease *lease, const struct gm_broker
                (lease->state == GM_BROKER_LEASE_LIVE ? GM_BROKER_LEASED : GM_BROKER_COMMITTED);
 }
 
-/* While somebody works on a task, nobody but a trusted worker can learn what it gives. */
+/* Returns whether the task's result is visible to the buyer. While a worker is computing a task,
+   only trusted workers may be able to learn its result. */
 static bool is_shown(const struct gm_broker_job *job, const struct gm_broker_task *task)
 {
     for (size_t i = 0; i < job->past_count; i++) {
@@ -152,7 +155,7 @@ static const char *open_broken(const struct gm_broker_lease *lease, const struct
     return NULL;
 }
 
-/* `task` is NULL for a proof. */
+/* Checks the invariants of a lease's audit. `task` is NULL for a proof of capacity. */
 static const char *audit_broken(const struct gm_broker_lease *lease,
                                 const struct gm_broker_task *task)
 {
@@ -168,7 +171,7 @@ static const char *audit_broken(const struct gm_broker_lease *lease,
     if (lease->answer.size_bytes == 0)
         return "a check without an answer";
     if (lease->verdict != GM_VERDICT_PENDING)
-        return NULL; /* its task is not wanted any more */
+        return NULL; /* The lease's task is no longer needed. */
     if (lease->state != GM_BROKER_LEASE_DONE)
         return "a check before the upload";
     if (!proof && (task == NULL || task->state != GM_BROKER_UPLOADED))
@@ -176,7 +179,8 @@ static const char *audit_broken(const struct gm_broker_lease *lease,
     return NULL;
 }
 
-/* A trusted worker is to do its task, or does it, whatever became of the job meanwhile. */
+/* Checks the leases that keep their own inputs, so that a trusted worker can recompute the task
+   whatever has become of the job. */
 static const char *owed_broken(const struct gm_broker *broker, const struct gm_broker_lease *lease,
                                const struct gm_broker_job *job)
 {
@@ -237,7 +241,7 @@ const char *gm_broker_lease_broken(const struct gm_broker *broker,
         broken = open_broken(lease, job, task);
     if (broken == NULL)
         broken = audit_broken(lease, task);
-    /* What the task waits for may have ended with this lease. */
+    /* The task is checked too, since it may be waiting for this lease, which may have ended. */
     return broken != NULL || task == NULL ? broken : gm_broker_task_broken(broker, job, task);
 }
 
@@ -255,8 +259,9 @@ const char *gm_broker_provenance_broken(const struct gm_broker *broker,
     return (block->stale & ~block->doubtful) != 0 ? "a stale step is not in doubt" : NULL;
 }
 
-/* Whatever step a ban puts in doubt, there is a state to begin from: the initial one, or that with
-   which the job came from elsewhere. A finished job may have given it up. */
+/* Returns whether the job still has a state from which any step can be recomputed after a ban: the
+   initial state, or the one with which it moved here from another broker. A finished job may have
+   deleted it. */
 static bool has_beginning(const struct gm_broker_job *job)
 {
     if (job->kept_count == 0)
@@ -269,9 +274,10 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
     const bool begun = job->kept_count > 0;
     if (job->state != GM_JOB_RUNNING)
         return job->task_count + job->segments.count > 0 ? "a job that is over has tasks" : NULL;
-    if (!job->loaded) /* its ready tasks are not known */
+    if (!job->loaded) /* The ready tasks of a job that is not loaded are unknown. */
         return NULL;
-    if (job->task_count == 0) /* a paused job ends, or begins its recheck, when it resumes */
+    /* A paused job may have no tasks, since it ends or begins its recheck only when it resumes. */
+    if (job->task_count == 0)
         return job->broken || job->segments.count > 0 ? NULL
                                                       : "nothing is left to do, but the job runs";
     if (job->tasks[job->task_count - 1]->id.step > job->step)
@@ -287,14 +293,14 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
 
 /* ---- workers ---- */
 
-/* A ban looks at all jobs, and so does this. */
+/* Checks that a ban has taken full effect. Like the ban itself, this scans all jobs. */
 static const char *ban_broken(const struct gm_broker *broker, const struct gm_broker_worker *worker)
 {
     if (gm_broker_escrow_held(&worker->escrow) != 0)
         return "a banned key has pay to come";
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *job = broker->jobs[i];
-        if (!job->loaded) /* the ban reaches it when its blobs are back */
+        if (!job->loaded) /* The ban is applied to this job once its missing blobs are back. */
             continue;
         for (size_t j = 0; j < job->task_count; j++) {
             if (is_unseen_of(job, job->tasks[j], worker))

@@ -1,13 +1,13 @@
-/* Invariants of the stored state. Each object is held to its rules before it is written (flush.c):
-   a step over what it changed, a snapshot over everything. The rules stay true when the broker is
-   started anew with other settings; what does not, and what takes a count over everything, is left
-   to tests/market/check.c. */
+/* Invariants of the broker's stored state. Each object is checked before it is written (flush.c):
+   an event checks what it changed, and a snapshot checks everything. These rules also hold after a
+   restart with other settings. Rules that do not, or that need sums over all objects, are left to
+   tests/market/check.c. */
 #ifndef GM_BROKER_STATE_INVARIANT_H
 #define GM_BROKER_STATE_INVARIANT_H
 
 #include "broker/state/state.h"
 
-/* The rule that is broken, as a sentence for a report; NULL: none is. */
+/* Each of these returns a sentence that describes a violated invariant, or NULL if all hold. */
 const char *gm_broker_job_broken(const struct gm_broker_job *job);
 const char *gm_broker_task_broken(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_task *task);
@@ -18,11 +18,12 @@ const char *gm_broker_lease_broken(const struct gm_broker *broker,
 const char *gm_broker_worker_broken(const struct gm_broker *broker,
                                     const struct gm_broker_worker *worker);
 const char *gm_broker_account_broken(const struct gm_broker_account *account);
-/* Of a task that is about to be removed. */
+/* Returns the invariant that removing this task would violate, or NULL. */
 const char *gm_broker_parting_broken(const struct gm_broker *broker,
                                      const struct gm_broker_task *task);
 
-/* GM_INTERNAL when a rule is broken; out->err then says which, and of what. */
+/* Returns GM_INTERNAL unless `broken` is NULL. out->err then names the violated invariant and the
+   entry. */
 enum gm_status gm_broker_hold(struct gm_broker_out *out, const struct gm_entry_key *key,
                               const char *broken) GM_MUST_USE;
 

@@ -4,11 +4,12 @@
 
 #include "broker/state/segment/doubt.h"
 
-/* Offsets in a job's record. The owner is the start of its key. */
+/* Byte offsets in a job's record. Only a prefix of the owner's key is stored. */
 enum { AT_PRICE = 0, AT_REDO = 8, AT_FLAGS = 16, AT_OWNER = 17, OWNER_BYTES = 15 };
 enum { CANCELLED = 1, NO_RECHECK = 2, CONTRADICTED = 4 };
 
-/* Earlier steps of the same batch are not in the store yet. */
+/* The pending writes are searched first, since earlier events of the same batch are not in the
+   store yet. */
 enum gm_status gm_broker_record_find(const struct gm_broker *broker, struct gm_entry_key key,
                                      struct gm_broker_record *out)
 {
@@ -63,7 +64,8 @@ static struct gm_entry_key job_key(const struct gm_broker_id *job)
     return key;
 }
 
-/* To cancel a job that is done means to cancel its recheck. */
+/* Returns the flags for the job's record. Cancelling a job that is already done cancels only its
+   recheck. */
 static uint8_t flags_of(const struct gm_broker_job *job)
 {
     const enum gm_job_state shown = gm_broker_job_shown_state(job);

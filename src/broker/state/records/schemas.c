@@ -75,7 +75,8 @@ static const struct gm_schema_field recheck_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* The store has the step plus one, or zero if there is no claim. */
+/* Writes the step for which a worker has claimed NaN, plus one, or zero if there is no such
+   claim. */
 static void claimed_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
 {
     const struct gm_broker_segmenting *all = &((const struct gm_broker_job *)record)->segments;
@@ -278,7 +279,7 @@ void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *
         gm_broker_segment_encode(lease->segment, out);
 }
 
-/* ---- keys ---- */
+/* ---- workers and uploads ---- */
 
 #define PROVEN(...) GM_SCHEMA_FIELD(struct gm_broker_proven, __VA_ARGS__)
 static const struct gm_schema_field proven_fields[] = {
@@ -289,7 +290,7 @@ static const struct gm_schema_field proven_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* For the same elements, in a list that earlier releases lack. */
+/* Further fields of the same `proven` elements, in a separate list that earlier releases lack. */
 static const struct gm_schema_field proven_native_fields[] = {
     PROVEN(0, native_flops_per_s, UINT),
     GM_SCHEMA_END,
@@ -356,7 +357,8 @@ static const struct gm_schema_field presence_fields[] = {
     WORKER(4, presence.seen_unix_ms, UINT), GM_SCHEMA_END,
 };
 
-/* Released readers expect the keys 14 to 16 before any later one. */
+/* Returns whether the pay fields must be written. Released versions expect the CBOR keys 14 to 16
+   before any later one. */
 static bool worker_has_pay(const void *record)
 {
     static const uint64_t none[2][GM_SLOTS_MAX][2];
@@ -376,7 +378,8 @@ static void held_put(const struct gm_schema_field *field, const void *record, st
     gm_schema_uints.put(field, record, out);
 }
 
-/* The oldest records end with key 11. They hold the work of single tasks, without their days. */
+/* Reads the escrow's amounts. Records of the oldest format end with CBOR key 11, and list the work
+   of single tasks without their days. */
 static enum gm_status held_read(const struct gm_schema_field *field, void *record,
                                 struct gm_cbor_reader *reader)
 {
@@ -431,7 +434,7 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* Store 3 had no key 1, so what it had staged counts as uploaded. */
+/* Store version 3 had no `awaited` field, so the blobs that it had staged count as uploaded. */
 const struct gm_schema_field gm_broker_staged_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_staged, 0, size_bytes, UINT),
     GM_SCHEMA_FIELD(struct gm_broker_staged, 1, awaited, BIT, .optional = true),

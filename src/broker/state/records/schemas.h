@@ -1,5 +1,6 @@
-/* The stored form of the broker's objects (trust/cbor/schema.h). Each table gives the value of an
-   entry whose key codec.h makes. A key or a position, once released, keeps its meaning. */
+/* The stored form of the broker's objects (trust/cbor/schema.h). Each table describes the value of
+   a store entry, whose key codec.h makes. Once a CBOR key or array position has been released, its
+   meaning must not change. */
 #ifndef GM_BROKER_STATE_SCHEMAS_H
 #define GM_BROKER_STATE_SCHEMAS_H
 
@@ -10,15 +11,17 @@ extern const struct gm_schema_field gm_broker_job_fields[], gm_broker_tally_fiel
     gm_broker_lease_fields[], gm_broker_worker_fields[], gm_broker_staged_fields[],
     gm_broker_account_fields[], gm_broker_lot_fields[], gm_broker_debt_fields[],
     gm_broker_order_fields[], gm_broker_book_fields[], gm_broker_partition_fields[],
-    gm_broker_bytes_fields[]; /* of a struct gm_bytes */
+    gm_broker_bytes_fields[]; /* This table encodes a bare struct gm_bytes. */
 
-/* Keys of what follows a table's fields in the same map. */
+/* The CBOR keys of extra data that follows a table's fields in the same map. */
 enum {
     GM_BROKER_LEASE_SEGMENT_KEY = 38,
-    GM_BROKER_BOOK_ASSENT_KEY = 64, /* of the first signature; the others count on from it */
+    /* The key of the first operator's signature. The others follow consecutively. */
+    GM_BROKER_BOOK_ASSENT_KEY = 64,
 };
 
-/* A struct gm_broker_text. Its size must be a multiple of the field's `element_bytes`, if any. */
+/* The field type of a struct gm_broker_text. Its size must be a multiple of the field's
+   `element_bytes`, if that is set. */
 extern const struct gm_schema_type gm_broker_blob_type;
 
 struct gm_broker_lease;

@@ -11,7 +11,7 @@
 
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
 
-/* The set of those steps of the block at `first` that come before `end`. */
+/* Returns the bit set of the steps before `end`, within the block that begins at step `first`. */
 static uint64_t steps_before(uint64_t first, uint64_t end)
 {
     if (end <= first)
@@ -24,7 +24,8 @@ static uint64_t count(uint64_t steps)
     return (uint64_t)__builtin_popcountll(steps);
 }
 
-/* A result is in the weights before it enters the record, if some check of it is still due. */
+/* Adds the results that are still tasks. A result with a check outstanding is already in the
+   weights, but not yet in the provenance. */
 static void results_add(const struct gm_broker *broker, const struct gm_broker_job *job,
                         uint32_t first, struct gm_broker_standing_steps *steps)
 {

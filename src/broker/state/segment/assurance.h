@@ -1,5 +1,5 @@
-/* What a job's record of evidence amounts to under today's bans. Every report about how a job was
-   checked takes its numbers from here (SECURITY.md, the fifth invariant). */
+/* Summarizes how well a job's steps were verified, given the current bans. Every report about a
+   job's verification takes its numbers from here (SECURITY.md, the fifth invariant). */
 #ifndef GM_BROKER_STATE_SEGMENT_ASSURANCE_H
 #define GM_BROKER_STATE_SEGMENT_ASSURANCE_H
 
@@ -8,14 +8,16 @@
 
 struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                         const struct gm_broker_job *job);
-/* Whether it counts this step among those that trusted workers have computed or repeated. */
+/* Returns whether gm_broker_assurance counts this step among those that trusted workers have
+   computed or repeated. */
 bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_broker_job *job,
                                uint32_t step);
 
-/* These are the sets of a block's steps that gm_broker_assurance counts. */
+/* The bit sets over a block of 64 training steps that gm_broker_assurance counts. */
 struct gm_broker_assured {
-    uint64_t here;  /* stored, and computed at this broker */
-    uint64_t sound; /* of those, neither single nor doubtful */
+    uint64_t here; /* Steps that were computed at this broker and whose result is stored. */
+    /* The steps of `here` that are not suspect, and do not rest on one untrusted worker alone. */
+    uint64_t sound;
     uint64_t trusted, confirmed;
 };
 struct gm_broker_assured gm_broker_block_assured(const struct gm_broker *broker,

@@ -58,7 +58,8 @@ static enum gm_status record_put(const struct gm_broker_dispute_record *record,
     return status;
 }
 
-/* The revision tells a restored store that the mirror is newer, even if no credits have moved. */
+/* Writes the record and increments the ledger's revision, which tells a restored store that the
+   mirror is newer even if no credits have moved. */
 static enum gm_status record_store(struct gm_broker *broker,
                                    const struct gm_broker_dispute_record *record)
 {
@@ -95,7 +96,7 @@ enum gm_status gm_broker_dispute_records_snapshot(const struct gm_broker *broker
     return GM_OK;
 }
 
-/* ---- questions ---- */
+/* ---- hashes and lookups ---- */
 
 struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_t step)
 {
@@ -160,7 +161,7 @@ struct gm_broker_segment *gm_broker_dispute_record_run(
     return run != NULL && gm_broker_disputes(run) && is_about(record, run) ? run : NULL;
 }
 
-/* ---- changes ---- */
+/* ---- opening and ending disputes ---- */
 
 enum gm_status gm_broker_dispute_record_enter(struct gm_broker *broker,
                                               struct gm_broker_dispute_record *record,
@@ -188,10 +189,10 @@ enum gm_status gm_broker_dispute_record_open(struct gm_broker *broker,
     struct gm_broker_dispute_record *record = record_find(broker, challenger);
     if (record != NULL && record->phase == GM_BROKER_RECORD_OPEN)
         return GM_OK;
-    /* A restore has brought the dispute back. Pay that a party has lost stays lost. */
+    /* A restore from backup has brought the dispute back. Pay that a party has lost stays lost. */
     if (record != NULL)
         return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
-    if (!job->loaded) /* without its recipe, nobody knows what the runs are worth */
+    if (!job->loaded) /* The runs' pay cannot be computed until the job's recipe is loaded. */
         return GM_OK;
     GM_TRY(record_add(broker, &record));
     const uint32_t step = gm_broker_overlap(defender, challenger).end;
@@ -212,7 +213,8 @@ enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
     return gm_broker_ledger_revise(broker);
 }
 
-/* The runs are still there, so their job pays them. */
+/* Ends the record of a dispute whose runs still exist. Their job pays them, so the operator owes
+   nothing. */
 enum gm_status gm_broker_dispute_record_end(struct gm_broker *broker,
                                             const struct gm_broker_segment *challenger,
                                             enum gm_broker_party loser)

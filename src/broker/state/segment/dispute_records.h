@@ -1,5 +1,6 @@
-/* Who has contested whose steps. These records belong to the ledger, so ledger.db mirrors them and
-   they survive a restore that loses the runs themselves. jobs/lost_disputes.h acts on them.
+/* Records of disputes, in which one worker (the challenger) contests the steps of another (the
+   defender). The records belong to the ledger, so ledger.db mirrors them, and they survive a
+   restore that loses the runs themselves. jobs/lost_disputes.h acts on them.
 
    A record is dropped when the defender wins. Any other stays as long as its job, because an older
    backup may bring the contested segment back. */
@@ -8,34 +9,37 @@
 
 #include "broker/state/state.h"
 
-/* Numbers are stable. */
+/* The phase of a dispute's record. The numbers must never change. */
 enum gm_broker_record_phase {
-    GM_BROKER_RECORD_OPEN = 0,  /* the two runs hold the dispute and its pay */
-    GM_BROKER_RECORD_LOST = 1,  /* they are gone, and a recheck decides */
-    GM_BROKER_RECORD_ENDED = 2, /* the operator owes each party that still has a price */
+    GM_BROKER_RECORD_OPEN = 0, /* Both runs still exist, and hold the dispute's state and pay. */
+    GM_BROKER_RECORD_LOST = 1, /* A restore has lost the runs, so recomputing the steps decides. */
+    /* The dispute is over, and the operator owes pay to each party whose `price` is not 0. */
+    GM_BROKER_RECORD_ENDED = 2,
 };
 
 struct gm_broker_dispute_record {
     struct gm_broker_id job;
     enum gm_broker_record_phase phase;
-    uint64_t since_unix_ms;       /* when it entered that phase */
-    uint32_t step;                /* the first in which the runs differ */
-    struct gm_hash input, output; /* the defender's digests of that step */
+    uint64_t since_unix_ms;       /* When the record entered its current phase. */
+    uint32_t step;                /* The first step in which the two runs differ. */
+    struct gm_hash input, output; /* Hashes of the defender's input and output in that step. */
     struct gm_broker_disputant {
         struct gm_key_public key;
         struct gm_broker_id lease;
-        uint64_t flops, price; /* a price of 0 means that nothing is held for it */
-    } parties[2];              /* by enum gm_broker_party */
+        uint64_t flops, price; /* A price of 0 means that no pay is held for this party. */
+    } parties[2];              /* Indexed by enum gm_broker_party. */
 };
 
-/* Hashes of what one of the run's committed steps has read, and of what it gave. */
+/* These return a hash of the input, and of the output, of one of the run's committed steps. */
 struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_t step);
 struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32_t step);
-/* The latter for a step that an ordinary job has on record, with this training loss. */
+/* Returns what gm_broker_step_output would give for a step that an ordinary job has recorded, with
+   this training loss. */
 struct gm_hash gm_broker_recorded_output(const struct gm_broker_job *job, uint32_t step,
                                          uint32_t loss);
 
-/* Adding or dropping a record moves the others in memory. */
+/* These open, end, advance and delete a record. Adding or deleting one invalidates pointers to the
+   others. */
 enum gm_status gm_broker_dispute_record_open(
     struct gm_broker *broker, const struct gm_broker_job *job,
     const struct gm_broker_segment *challenger) GM_MUST_USE;
@@ -47,10 +51,10 @@ enum gm_status gm_broker_dispute_record_enter(struct gm_broker *broker,
                                               enum gm_broker_record_phase phase) GM_MUST_USE;
 enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
                                              struct gm_broker_dispute_record *record) GM_MUST_USE;
-/* The lease has its pay or will get none, whichever records name it. */
+/* Clears the lease's price in all dispute records, because it has been paid or never will be. */
 enum gm_status gm_broker_dispute_records_unprice(struct gm_broker *broker,
                                                  struct gm_broker_id lease) GM_MUST_USE;
-/* The run that holds the record's dispute; NULL: there is none. */
+/* Returns the challenger's run, which holds the dispute's state, or NULL if there is none. */
 struct gm_broker_segment *gm_broker_dispute_record_run(
     const struct gm_broker *broker, const struct gm_broker_dispute_record *record);
 

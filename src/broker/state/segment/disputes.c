@@ -8,7 +8,8 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-/* A broker that was down gives the sides this part of a stage's time to find it again. */
+/* After a restart, the broker gives both sides 1/168 of a dispute stage's time to reconnect, which
+   is an hour of a week. */
 enum { RESTART_PART = 168 };
 
 struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
@@ -54,7 +55,7 @@ struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *jo
     return NULL;
 }
 
-/* The queries of earlier stages are removed. */
+/* Any answered query belongs to the current stage, since those of earlier stages are removed. */
 struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *dispute,
                                                    enum gm_broker_party side)
@@ -75,7 +76,8 @@ bool gm_broker_dispute_expired(const struct gm_broker *broker,
            now.mono_ms - broker->loaded_mono_ms > broker->config.dispute_ms / RESTART_PART;
 }
 
-/* Or new keys could have it run steps again at no cost of their own. */
+/* The challenger answers first, or else new workers could make the defender rerun steps at no cost
+   to themselves. */
 bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  struct gm_broker_segment *dispute, enum gm_broker_party side)
 {
@@ -117,7 +119,7 @@ bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_bro
            gm_broker_run_phase(job, run) == GM_BROKER_RUN_DISPUTED;
 }
 
-/* A DiLoCo job moves only once the replays of its rounds have ended. */
+/* A DiLoCo job moves to another step only after the replays of its rounds have ended. */
 bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_broker_segment *run)
 {
     return gm_broker_outlives_job(job, run) ||

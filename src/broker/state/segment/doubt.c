@@ -22,7 +22,8 @@ bool gm_broker_job_over(const struct gm_broker_job *job)
     return job->state != GM_JOB_RUNNING || job->recheck.closing == GM_BROKER_CLOSING_FOR_DISPUTES;
 }
 
-/* When the last doubt is gone, a finished job may still wait for a replay or an evaluation. */
+/* Even after its last suspect step is recomputed, a finished job may still wait for a replay or an
+   evaluation. */
 bool gm_broker_job_rechecking(const struct gm_broker_job *job)
 {
     if (job->state != GM_JOB_RUNNING || job->recheck.closing)
@@ -67,7 +68,7 @@ uint32_t gm_broker_recheck_steps(const struct gm_broker_job *job)
     const uint32_t head = gm_broker_job_head(job);
     const uint32_t first = gm_broker_recheck_first(job);
     if (!job->loaded || !gm_profile_is_exact(job->recipe.profile))
-        return head - first; /* it will not give the same bits again */
+        return head - first; /* Inexact arithmetic gives other bits, so all later steps change. */
     uint32_t steps = 0;
     for (size_t i = 0; i + 1 < job->kept_count; i++) {
         const uint32_t from = job->kept[i]->step, end = job->kept[i + 1]->step;

@@ -1,30 +1,35 @@
-/* Where a job stands whose provenance is in doubt: what it has to recompute, and from where. */
+/* Queries about a job with suspect (doubtful) steps, such as those of a worker that was later
+   banned: which steps it has to recompute in a recheck, and from which checkpoint. */
 #ifndef GM_BROKER_STATE_DOUBT_H
 #define GM_BROKER_STATE_DOUBT_H
 
 #include "broker/state/state.h"
 
-/* The step of its newest state, whose weights the buyer gets. */
+/* Returns the step of the job's newest state, whose weights the buyer gets. */
 uint32_t gm_broker_job_head(const struct gm_broker_job *job);
-/* The running step was computed before. */
+/* Returns whether the job is recomputing a step that it has computed before. */
 bool gm_broker_job_repeats(const struct gm_broker_job *job);
-/* A job that has ended for its buyer may still run: for a recheck, or to pay for work under way. */
+/* Returns the job's state as its buyer sees it. A job that has ended for its buyer may still run,
+   to recompute suspect steps or to pay for work in progress. */
 enum gm_job_state gm_broker_job_shown_state(const struct gm_broker_job *job);
-/* It has ended for everybody; at most its disputes go on. */
+/* Returns whether the job has ended for the workers too, apart from any disputes. */
 bool gm_broker_job_over(const struct gm_broker_job *job);
-/* It runs, and will not rest before its doubts are resolved. */
+/* Returns whether the job is running in order to recompute suspect steps. */
 bool gm_broker_job_rechecking(const struct gm_broker_job *job);
-/* Its weights depend on an unverified result, and the states for recomputing that are kept. */
+/* Returns whether the job's weights depend on an unverified result, and the checkpoints for
+   recomputing it still exist. */
 bool gm_broker_job_recheckable(const struct gm_broker_job *job);
 
-/* The state after so many steps depends on a doubtful one. */
+/* Returns whether the state after `step` steps depends on a suspect step. */
 bool gm_broker_state_doubtful(const struct gm_broker_job *job, uint32_t step);
 
-/* The newest checkpoint before the first doubtful step; the head, if either does not exist. */
+/* Returns the step of the newest checkpoint before the first suspect step. If either does not
+   exist, it returns the job's newest step. */
 uint32_t gm_broker_recheck_first(const struct gm_broker_job *job);
-/* The step at which the job has to go on. It moves there when its running step has ended. */
+/* Returns the step at which the job should continue. The job moves there once its current step has
+   ended. */
 uint32_t gm_broker_job_wanted_step(const struct gm_broker_job *job);
-/* The steps that are still to be recomputed, if those that have not yet proved wrong are right. */
+/* Returns how many steps are still to be recomputed, assuming that no further step proves wrong. */
 uint32_t gm_broker_recheck_steps(const struct gm_broker_job *job);
 
 #endif

@@ -12,7 +12,7 @@ _Static_assert((int)GM_FEED_BYTES == (int)GM_FEED_ENCODED_BYTES, "messages carry
 
 static const struct gm_hash none;
 
-/* ---- a job's ---- */
+/* ---- a job's feeds ---- */
 
 struct gm_broker_feed *gm_broker_feed_find(const struct gm_broker_job *job, uint64_t step)
 {
@@ -76,7 +76,7 @@ bool gm_broker_feed_awaited(const struct gm_broker_job *job)
            gm_broker_fed_has_answers(&last->at);
 }
 
-/* ---- a segment's ---- */
+/* ---- a segment's copies of the feeds ---- */
 
 static size_t place_of(const struct gm_broker_segment *segment, uint32_t step)
 {
@@ -118,7 +118,7 @@ bool gm_broker_fed_on_record(const struct gm_broker_job *job,
             gm_hash_equal(&feed->at.fed.results, &own.fed.results));
 }
 
-/* ---- both ---- */
+/* ---- one step's feed, in a job or a segment ---- */
 
 bool gm_broker_fed_has_answers(const struct gm_broker_fed_step *step)
 {

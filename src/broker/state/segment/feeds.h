@@ -1,6 +1,7 @@
-/* The feeds of a fed job (job/feed.h), and the answers that its buyer has been shown. Each segment
-   also keeps those of its own steps, since its second runs need them whatever becomes of the
-   job's. */
+/* In a fed job, the buyer supplies each step's data, its feed, while the job runs (job/feed.h).
+   This file keeps the feeds, and the generated answers that the buyer has been shown. Each segment
+   also keeps a copy for its own steps, since its second runs need them even if the job drops its
+   own. */
 #ifndef GM_BROKER_STATE_FEEDS_H
 #define GM_BROKER_STATE_FEEDS_H
 
@@ -10,44 +11,48 @@
 struct gm_broker_feed {
     uint32_t step;
     struct gm_broker_mark mark;
-    struct gm_broker_fed_step at; /* all but the feed are zeros until answers have arrived */
-    bool adopted;                 /* the job has gone on from a segment with this step */
-    bool ends_job;                /* The buyer has ended the job because of these answers. */
+    /* Everything but the feed itself is zero until the generated answers have arrived. */
+    struct gm_broker_fed_step at;
+    bool adopted;  /* The job has continued from a segment that contains this step. */
+    bool ends_job; /* The buyer has stopped the job early because of this step's answers. */
 };
 
-/* ---- a job's ---- */
+/* ---- a job's feeds ---- */
 
-/* NULL: the step has none yet. */
+/* Returns NULL if the buyer has not supplied this step's data yet. */
 struct gm_broker_feed *gm_broker_feed_find(const struct gm_broker_job *job, uint64_t step);
 enum gm_status gm_broker_feed_append(struct gm_broker_job *job,
                                      const struct gm_feed *feed) GM_MUST_USE;
 void gm_broker_feed_touch(struct gm_broker_job *job, struct gm_broker_feed *feed);
-/* Those of this step and all later ones. */
+/* Deletes the feeds of this step and all later ones. */
 enum gm_status gm_broker_feeds_drop(struct gm_broker *broker, struct gm_broker_job *job,
                                     uint32_t step) GM_MUST_USE;
 void gm_broker_feeds_fini(struct gm_broker_job *job);
 /* Returns the number of steps after which the job ends: the recipe's, unless its buyer has ended it
    earlier. That end is stored with the last feed, so whatever drops feeds withdraws it. */
 uint32_t gm_broker_feeds_end(const struct gm_broker_job *job);
-/* Whether a running job can do nothing until its buyer feeds it. */
+/* Returns whether a running job can do nothing until its buyer supplies the next step's data. */
 bool gm_broker_feed_awaited(const struct gm_broker_job *job);
 
-/* ---- a segment's ---- */
+/* ---- a segment's copies of the feeds ---- */
 
-/* Of one of its committed steps; zeros unless the job is fed. */
+/* Returns the feed and answers of one of the segment's committed steps, or zeros unless the buyer
+   feeds the job step by step. */
 struct gm_broker_fed_step gm_broker_segment_fed(const struct gm_broker_segment *segment,
                                                 uint32_t step);
-/* Notes the blob with the answers of a committed step. */
+/* Records the blob that holds the generated answers of a committed step. */
 void gm_broker_segment_answers_set(struct gm_broker_segment *segment, uint32_t step,
                                    const struct gm_hash *blob);
-/* Whether both have run a step from the same feed and the same answers. */
+/* Returns whether two runs of a step had the same data from the buyer and the same generated
+   answers. */
 bool gm_broker_fed_same_input(const struct gm_broker_fed_step *a,
                               const struct gm_broker_fed_step *b);
-/* Whether the job has this step's feed, and no other answers to it. */
+/* Returns whether the job has the same feed for this step as the segment, and no different answers
+   to it. */
 bool gm_broker_fed_on_record(const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment, uint32_t step);
 
-/* ---- both ---- */
+/* ---- one step's feed, in a job or a segment ---- */
 
 bool gm_broker_fed_has_answers(const struct gm_broker_fed_step *step);
 void gm_broker_fed_blobs(const struct gm_broker_fed_step *step,

@@ -28,7 +28,7 @@ static bool may_follow(const struct gm_broker_segment *run, enum gm_broker_run_p
     case GM_BROKER_RUN_DISPUTED:
         return next == (run->plan.purpose == GM_SEGMENT_TRAIN ? GM_BROKER_RUN_ADOPTED
                                                               : GM_BROKER_RUN_DELIVERED);
-    default: /* a run passes at once through phases in which it has nothing to wait for */
+    default: /* A run skips the phases in which it has nothing to wait for. */
         return next > run->stored_phase;
     }
 }

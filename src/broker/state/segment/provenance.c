@@ -18,7 +18,7 @@ static uint64_t bit_of(uint32_t step)
     return (uint64_t)1 << step % STEPS;
 }
 
-/* ---- blocks ---- */
+/* ---- blocks of 64 steps ---- */
 
 static int compare_block(const void *key, const void *element)
 {
@@ -34,7 +34,7 @@ static size_t block_place(const struct gm_broker_job *job, uint32_t step, int *f
                         compare_block, found);
 }
 
-/* Finds or adds the step's block, for a change. */
+/* Finds or adds the step's block, and marks it as changed. */
 static enum gm_status block_get(struct gm_broker_job *job, uint32_t step,
                                 struct gm_broker_provenance **out)
 {
@@ -76,7 +76,7 @@ static void doubtful_set(struct gm_broker_job *job, struct gm_broker_provenance 
     block->doubtful = steps;
 }
 
-/* ---- changes ---- */
+/* ---- recording steps ---- */
 
 enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t step,
                                            const struct gm_hash *root)
@@ -97,7 +97,7 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
     return GM_OK;
 }
 
-/* Returns the key's part in the step's block. */
+/* Records that the key has computed part of the step, and returns its entry in the step's block. */
 static enum gm_status credit(const struct gm_broker *broker, struct gm_broker_job *job,
                              uint32_t step, const struct gm_key_public *key, bool verified,
                              struct gm_broker_author **author)
@@ -116,7 +116,8 @@ static enum gm_status credit(const struct gm_broker *broker, struct gm_broker_jo
     return GM_OK;
 }
 
-/* The named key takes the first worker's place as the one that answers for the step. */
+/* If the buyer has named this key as the checker, it becomes responsible for the step in place of
+   the first worker. */
 enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
                                             struct gm_broker_job *job, uint32_t step,
                                             const struct gm_key_public *key, bool whole)
@@ -125,7 +126,8 @@ enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
     struct gm_broker_author *author;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     GM_TRY(block_get(job, step, &block));
-    if (worker != NULL && worker->banned) { /* while the result was still a task */
+    /* The confirming worker was banned before the result was recorded. */
+    if (worker != NULL && worker->banned) {
         block->single |= bit_of(step);
         return gm_broker_provenance_doubt(job, step, false);
     }
@@ -139,7 +141,8 @@ enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
     return GM_OK;
 }
 
-/* A replica of DiLoCo that waits for a required replay is counted or marked by its segment. */
+/* Returns whether only one untrusted worker has computed the result. A DiLoCo replica that waits
+   for a required replay is left out, since its segment accounts for it. */
 static bool result_is_single(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_task *task)
 {
@@ -251,7 +254,8 @@ struct gm_broker_standing_steps gm_broker_provenance_weigh(const struct gm_broke
     return steps;
 }
 
-/* Stores what gm_broker_provenance_weigh finds, so that the scheduler rechecks those steps. */
+/* Stores the suspect steps that gm_broker_provenance_weigh finds, so that the scheduler recomputes
+   them. */
 static void block_distrust(const struct gm_broker *broker, struct gm_broker_job *job,
                            struct gm_broker_provenance *block, struct gm_broker_author *author,
                            struct gm_broker_doubted *doubted)
@@ -262,7 +266,9 @@ static void block_distrust(const struct gm_broker *broker, struct gm_broker_job 
         return;
     const struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, job, block);
     doubted->unverified += (uint32_t)__builtin_popcountll(vouched & steps.doubtful);
-    if (gm_broker_is_diloco(job)) /* the record does not say how many replicas the key repeated */
+    /* Assumes that the key repeated all replicas of a round, since the record does not say how
+       many. */
+    if (gm_broker_is_diloco(job))
         job->segments.replayed -=
             gm_u64_min(job->segments.replayed,
                        gm_broker_unit(job)->segment_steps(
@@ -290,7 +296,7 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
     return doubted;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step)
 {
@@ -299,7 +305,8 @@ struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32
     return found ? job->provenance[at]->roots[step % STEPS] : (struct gm_hash){{0}};
 }
 
-/* Earlier releases recorded no roots, but their checkpoints tell some. */
+/* A checkpoint of the step is preferred to the recorded root, since earlier releases recorded no
+   roots. */
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root)
 {
@@ -415,7 +422,7 @@ static const struct gm_schema_field author_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* For the same authors, in a list that stores before version 13 lack. */
+/* Further fields of the same authors, in a separate list that stores before version 13 lack. */
 static const struct gm_schema_field confirmer_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_author, 0, confirmed, &gm_schema_uint),
     GM_SCHEMA_FIELD(struct gm_broker_author, 1, confirmed_part, &gm_schema_uint),
@@ -505,7 +512,8 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
     GM_TRY(gm_cbor_map_key(r, 2, "stale steps"));
     GM_TRY(gm_cbor_read_u64(r, "stale steps", &block->stale));
     GM_TRY(authors_read(block, r));
-    block->single = steps_of(block, GM_BROKER_STEPS_UNVERIFIED); /* unless it says otherwise */
+    /* This is the default if key 4 is absent. */
+    block->single = steps_of(block, GM_BROKER_STEPS_UNVERIFIED);
     if (gm_cbor_map_try_key(r, 4))
         GM_TRY(gm_cbor_read_u64(r, "single steps", &block->single));
     if (!gm_cbor_map_try_key(r, 5))
@@ -516,7 +524,8 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
     return gm_cbor_end(r);
 }
 
-/* It names only the key's first unverified step, so all later ones count as such. */
+/* The old entry names only the worker's first unverified step, so all later steps count as
+   unverified too. */
 enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                       struct gm_cbor_reader *r)
 {
@@ -533,7 +542,7 @@ enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_
         struct gm_broker_author *author;
         GM_TRY(block_get(job, step, &block));
         GM_TRY(author_get(block, &worker, &author));
-        if (step == job->step) /* its results are still among the tasks */
+        if (step == job->step) /* The current step's results are still among the job's tasks. */
             break;
         author->computed |= bit_of(step);
         author->unverified |= bit_of(step);

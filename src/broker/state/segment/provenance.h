@@ -1,7 +1,7 @@
-/* A job's provenance is its record of evidence: for every step the root of the state that it gave,
-   the keys that computed it, the keys that confirmed it, and whether it is in doubt. A job is clean
-   while no step is in doubt. jobs/recheck.h decides what follows from a doubt, and assurance.h what
-   the buyer is told. */
+/* A job's provenance records, for every training step, the Merkle root of the resulting state, the
+   workers that computed and confirmed it, and whether it is suspect (doubtful). A job is clean
+   while no step is suspect. jobs/recheck.h recomputes suspect steps, and assurance.h summarizes the
+   record for the buyer. */
 #ifndef GM_BROKER_STATE_PROVENANCE_H
 #define GM_BROKER_STATE_PROVENANCE_H
 
@@ -9,73 +9,81 @@
 
 struct gm_cbor_reader;
 
-/* The step was computed, and gave this state. What was known of it before is forgotten. */
+/* Records that the step has produced the state `root`, and forgets all that was known about the
+   step before. */
 enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t step,
                                            const struct gm_hash *root) GM_MUST_USE;
-/* The task's result is in the weights, and nothing more will be done to verify it. */
+/* Records who computed and confirmed a task, once its result is in the weights and no further check
+   is due. */
 enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
                                            struct gm_broker_job *job,
                                            const struct gm_broker_task *task) GM_MUST_USE;
-/* The same of a step that a key has computed alone; `verified` may follow later. */
+/* Records that one worker has computed the whole step. It may be called again later with `verified`
+   set. */
 enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
                                            struct gm_broker_job *job, uint32_t step,
                                            const struct gm_key_public *key,
                                            bool verified) GM_MUST_USE;
-/* Only one untrusted key has computed some result of the step. */
+/* Records that only one untrusted worker has computed some result of the step. */
 enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
-/* The key has signed the same as the first worker, for the whole step or for one of its results. */
+/* Records that this key has signed the same result as the first worker, for the whole step or for
+   one of its tasks. */
 enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
                                             struct gm_broker_job *job, uint32_t step,
                                             const struct gm_key_public *key,
                                             bool whole) GM_MUST_USE;
-/* `stale`: because the state before the step was replaced. */
+/* Marks the step as suspect. `stale` says that this is because its input state was replaced. */
 enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
                                           bool stale) GM_MUST_USE;
-/* The run that contradicted the step has lost. A stale one stays in doubt. */
+/* Clears the suspicion on a step, after the run that contradicted it has lost the dispute. A step
+   whose input was replaced stays suspect. */
 enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
-/* For a new job that goes on from the weights of another. */
+/* Copies the provenance to a new job that continues from another job's weights. */
 enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
                                          const struct gm_broker_job *from) GM_MUST_USE;
-/* Sets of a block's steps, as they stand under today's bans. A key that was found wrong after an
-   unanswered challenge counts as banned for what it did before. */
+/* Bit sets over a block's steps, given the current bans. A worker that was found wrong after an
+   unanswered audit counts as banned for its earlier work. */
 struct gm_broker_standing_steps {
-    uint64_t computed, unverified; /* by any key */
-    uint64_t confirmed;            /* by an unbanned key, in whole or in part */
-    uint64_t repeated;             /* by an unbanned key, in whole */
+    /* Steps that any worker has computed, and those with an unverified result. */
+    uint64_t computed, unverified;
+    uint64_t confirmed; /* Steps that an unbanned worker has repeated, entirely or in part. */
+    uint64_t repeated;  /* Steps that an unbanned worker has repeated entirely. */
     uint64_t single, doubtful;
 };
 struct gm_broker_standing_steps gm_broker_provenance_weigh(
     const struct gm_broker *broker, const struct gm_broker_job *job,
     const struct gm_broker_provenance *block);
 
-/* Puts the steps in doubt that rest on the word of such a key: of `key`, or with NULL of any. */
+/* gm_broker_provenance_distrust marks as suspect the steps that rest only on a banned or faulty
+   worker, and returns these counts. It looks at `key`, or at all workers if that is NULL. */
 struct gm_broker_doubted {
-    uint32_t computed, unverified; /* steps of such keys */
+    /* The steps that such workers took part in, and those of them that are now suspect. */
+    uint32_t computed, unverified;
 };
 struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *broker,
                                                        struct gm_broker_job *job,
                                                        const struct gm_key_public *key);
 
-/* Whether the step on record used a result of this key. */
+/* Returns whether the recorded step used a result of this key. */
 bool gm_broker_provenance_by(const struct gm_broker_job *job, uint32_t step,
                              const struct gm_key_public *key);
-/* The root of the state after the step; zeros: unknown. */
+/* Returns the Merkle root of the state after the step, or zeros if it is unknown. */
 struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step);
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root);
 
 enum gm_broker_steps {
     GM_BROKER_STEPS_STALE,
-    GM_BROKER_STEPS_DOUBTFUL,   /* the stale ones too */
-    GM_BROKER_STEPS_UNVERIFIED, /* the doubtful ones too */
+    GM_BROKER_STEPS_DOUBTFUL,   /* This includes the stale steps. */
+    GM_BROKER_STEPS_UNVERIFIED, /* This includes the doubtful steps. */
     GM_BROKER_STEPS_SINGLE,
 };
-/* The first such step in [from, end), or `end`. */
+/* Returns the first step of the kind `which` in [from, end), or `end` if there is none. */
 uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
                                    uint32_t from, uint32_t end);
 uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_broker_steps which,
                                     uint32_t from, uint32_t end);
-/* The step after the last doubtful one in [from, end), or `from`. */
+/* Returns the step after the last doubtful one in [from, end), or `from` if there is none. */
 uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
                                         uint32_t end);
 bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_steps which,
@@ -88,10 +96,11 @@ struct gm_entry_key gm_broker_provenance_key(const struct gm_broker_job *job,
 void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struct gm_buf *out);
 enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                          struct gm_cbor_reader *r) GM_MUST_USE;
-/* A GM_ENTRY_TRUSTED of an earlier release becomes provenance when it is loaded... */
+/* Loads an earlier release's GM_ENTRY_TRUSTED entry, and converts it to provenance. */
 enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                       struct gm_cbor_reader *r) GM_MUST_USE;
-/* ...and is replaced by that in the store with the first step. */
+/* Replaces a job's old GM_ENTRY_TRUSTED entries in the store by provenance, on the broker's first
+   event. */
 enum gm_status gm_broker_provenance_migrate(struct gm_broker *broker,
                                             struct gm_broker_job *job) GM_MUST_USE;
 enum gm_status gm_broker_provenance_drop(struct gm_broker *broker,

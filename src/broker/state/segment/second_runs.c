@@ -34,15 +34,17 @@ uint32_t gm_broker_run_reach(const struct gm_broker_segment *run)
                                                      : gm_broker_segment_end(run);
 }
 
-/* Runs of a fed step can be compared only if they had the same feed and answers. A second run that
-   has claimed NaN has not committed the step, but still has what it was given for it. */
+/* When the buyer supplies each step's data, two runs are comparable only if they had the same data
+   and generated answers. A second run that has claimed NaN has not committed the step, so its input
+   is taken from `next`. */
 static bool had_same_input(const struct gm_broker_segment *segment,
                            const struct gm_broker_segment *second, uint32_t step)
 {
     const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
     const struct gm_broker_fed_step other =
         step < gm_broker_segment_end(second) ? gm_broker_segment_fed(second, step) : second->next;
-    if (second->is_claim) /* a first worker is given no answers */
+    /* A claim comes from a first worker, which is given no generated answers. */
+    if (second->is_claim)
         return gm_feed_equal(&own.fed.feed, &other.fed.feed);
     return gm_broker_fed_same_input(&own, &other);
 }
@@ -72,7 +74,8 @@ struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segme
     return (struct gm_broker_overlap){true, differs, step};
 }
 
-/* Nobody has drawn the run of a replica that came second. Any key may confirm the second key. */
+/* A DiLoCo replica that lost a race does not count, since its worker was not drawn at random. Any
+   worker may confirm a segment that the job's drawn checker itself has run. */
 bool gm_broker_second_counts(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment,
                              const struct gm_broker_segment *second)
@@ -108,8 +111,8 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
     return false;
 }
 
-/* The run will confirm the segment or dispute it. One that has ended early may yet do either, as
-   long as the segment is being computed. */
+/* Returns whether the second run will either confirm or dispute the segment. A run that has ended
+   early may still do so while the segment is being computed. */
 static bool serves(const struct gm_broker *broker, const struct gm_broker_job *job,
                    const struct gm_broker_segment *segment, const struct gm_broker_segment *second)
 {
@@ -128,9 +131,10 @@ bool gm_broker_second_due(const struct gm_broker_segment *segment)
             segment->second != GM_BROKER_SECOND_ZEROS);
 }
 
-/* A twin can begin as soon as the first state is stored. That of a fed job needs the answers, and
-   begins after the segment so that it never waits for them. Steps that follow from a doubtful state
-   wait for its recheck, which may replace them. */
+/* A simultaneous second run can begin as soon as the segment's first state is stored. If the buyer
+   feeds the job, the second run needs the generated answers, and begins after the segment so that
+   it never waits for them. Steps that follow a suspect state wait for its recheck, which may
+   replace them. */
 bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment)
 {
@@ -166,7 +170,7 @@ bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_brok
 {
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, step);
     if (step == job->step && gm_broker_divergence_claimed(job))
-        return false; /* the twin may be the only honest key, so it may refute the claim */
+        return false; /* The second worker may be the only honest one, so it may refute a NaN. */
     return twin != NULL && !request->house && gm_key_public_equal(&twin->lease->key, &request->key);
 }
 
@@ -233,7 +237,8 @@ bool gm_broker_second_reserved(const struct gm_broker_job *job,
     return reserved;
 }
 
-/* The winner of a dispute is paid for its rerun from what was set aside for the loser. */
+/* A rerun in a dispute needs no reserve, since the winner is paid from what was set aside for the
+   loser. */
 uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
                                          const struct gm_broker_segment *segment)
 {

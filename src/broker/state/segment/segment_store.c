@@ -1,4 +1,5 @@
-/* The stored form of a run: the last pairs of its lease's entry, and blocks of its steps. */
+/* The stored form of a multi-step run: extra CBOR pairs at the end of its lease's entry, and
+   separate entries with blocks of its steps. */
 #include "base/mem.h"
 #include "broker/state/list.h"
 #include "broker/state/records/codec.h"
@@ -27,10 +28,10 @@ static const struct gm_schema_field first_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* In the store, the three kinds of run share these items. */
+/* Stored fields whose meaning depends on the kind of run: training, second run or dispute. */
 struct shared {
-    uint64_t disputes; /* not 0: it does */
-    uint64_t unused;   /* since store 11 */
+    uint64_t disputes; /* Nonzero if the run is the challenger in a dispute. */
+    uint64_t unused;   /* This has been unused since store version 11. */
     bool side_or_demoted;
     struct gm_broker_id parent;
 };
@@ -50,7 +51,7 @@ static const struct gm_schema_field last_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* These follow in the same array, for each query. */
+/* These fields follow the segment's own in the same array, once for each query. */
 #define QUERY(...) GM_SCHEMA_FIELD(struct gm_broker_query, __VA_ARGS__)
 static const struct gm_schema_field query_fields[] = {
     QUERY(0, number, &gm_schema_uint),      QUERY(1, state, &gm_schema_uint),
@@ -152,7 +153,8 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
     return GM_OK;
 }
 
-/* A run is read as a second run, because its purpose comes only with its first block. */
+/* Moves the shared fields to the members that the run's purpose uses. Every run is first read as a
+   second run, because its purpose is only known once its first block is loaded. */
 static void shared_assign(struct gm_broker_segment *run)
 {
     if (run->plan.purpose == GM_SEGMENT_DISPUTE) {
@@ -168,7 +170,8 @@ static void shared_assign(struct gm_broker_segment *run)
         run->checks = (struct gm_broker_id){{0}};
 }
 
-/* Block 0 is the encoding, and the links follow. */
+/* Returns the number of store blocks. Block 0 holds the encoded plan, and the others the steps'
+   hashes. */
 static uint32_t block_count(const struct gm_broker_segment *segment)
 {
     return 1 + (uint32_t)((segment->links.size_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES);
@@ -196,7 +199,7 @@ static const struct gm_schema_field block_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* The part of an array with so many bytes for each step that belongs to a block. */
+/* Returns one block's slice of an array that has `step_bytes` for each step. */
 static struct gm_bytes block_part(const struct gm_buf *all, uint32_t block, size_t step_bytes)
 {
     const size_t most = BLOCK_STEPS * step_bytes, at = (block - 1) * most;

@@ -14,7 +14,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-/* ---- life ---- */
+/* ---- creating and removing segments ---- */
 
 enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker_lease *lease,
                                      struct gm_broker_segment **out)
@@ -142,7 +142,7 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
     return NULL;
 }
 
-/* ---- questions ---- */
+/* ---- inspecting segments ---- */
 
 const struct gm_broker_id *gm_broker_run_parent(const struct gm_broker_segment *run)
 {
@@ -329,7 +329,8 @@ static const uint8_t *losses_of(const struct gm_broker_segment *segment, uint32_
     return segment->losses.data + (size_t)(step - segment->plan.first) * GM_BROKER_LOSSES_BYTES;
 }
 
-/* Chains cover the traces too, but only those of traced runs with one beginning are equal. */
+/* The hash chains also cover intermediate tensors, but are comparable only if both runs record
+   those and began at the same step. Otherwise states, answers and losses are compared. */
 bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
                            uint32_t step)
 {

@@ -4,7 +4,7 @@
 
 #include "job/diloco.h"
 
-/* ---- steps ---- */
+/* ---- ordinary jobs, which advance in steps ---- */
 
 static const struct gm_recipe *steps_recipe(const struct gm_broker_job *job)
 {
@@ -70,7 +70,7 @@ static const struct gm_broker_unit fed_steps = {
     .segment_name = steps_name,
 };
 
-/* ---- rounds ---- */
+/* ---- DiLoCo jobs, which advance in rounds ---- */
 
 static const struct gm_recipe *rounds_recipe(const struct gm_broker_job *job)
 {
