@@ -5,13 +5,15 @@
 #include "base/text.h"
 #include "message/features.h"
 
-/* The loss has been measured within these limits, on very small models
-   (bench/results/diloco.md). */
+/* DiLoCo is only advised within these limits, where its effect on the loss has been measured on
+   very small models (bench/results/diloco.md). */
 enum { REPLICAS_MAX = 8, ROUNDS_MIN = 50, INNER_STEPS_FEW = 30, INNER_STEPS_MANY = 100 };
-/* Replicas cost loss. So they must gain this much, and more of them or longer rounds that much. */
+/* DiLoCo raises the loss, so it must be GAIN_TIMES as fast and save GAIN_S seconds. More replicas
+   or longer rounds must be another MORE_TIMES as fast. */
 static const double GAIN_TIMES = 1.5, GAIN_S = 600, MORE_TIMES = 1.15;
 
-enum { BATCH_PART = 4 }; /* by which a batch may grow, so that replicas divide it */
+/* The batch may grow by 1/BATCH_PART, so that the number of replicas divides it. */
+enum { BATCH_PART = 4 };
 enum { OPTIONS_SIZE = 192 };
 
 /* ---- the decision ---- */
@@ -21,7 +23,8 @@ static uint32_t able_count(const struct gm_estimate *quote)
     return quote->device_count + quote->rounds.slow_count;
 }
 
-/* The job with as many steps of another batch, in shards that are no larger than its own. */
+/* Returns the job with another batch size, the same number of steps, and shards no larger than
+   before. */
 static struct gm_estimate_job job_rebatch(const struct gm_estimate_job *job, uint32_t batch,
                                           uint32_t replicas)
 {
@@ -60,8 +63,8 @@ static void candidate_weigh(const struct gm_estimate_job *job,
     best->assumes_links = quote.seconds_high > quote.seconds;
 }
 
-/* Each number of replicas gets the least batch that it divides, up to `batch_max`. Returns whether
-   the best numbers gain enough. */
+/* Tries each number of replicas with the smallest batch that it divides, up to `batch_max`, and
+   keeps the fastest in `best`. Returns whether that one saves enough time. */
 static bool candidates_weigh(const struct gm_estimate_job *job,
                              const struct gm_estimate_market *market, uint32_t batch_max,
                              struct gm_advice *best)
@@ -122,7 +125,7 @@ struct gm_advice gm_advice_make(const struct gm_estimate_job *job,
     return advice;
 }
 
-/* ---- its words ---- */
+/* ---- the advice as text and JSON ---- */
 
 static const struct {
     const char *name, *text;

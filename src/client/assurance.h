@@ -1,5 +1,5 @@
-/* What is known of a job's weights, in words: how many steps rest on one key, and what is disputed.
- */
+/* Describes in words how well a job's weights are verified: how many steps only one worker's key
+   vouches for, and which are disputed. */
 #ifndef GM_CLIENT_ASSURANCE_H
 #define GM_CLIENT_ASSURANCE_H
 
@@ -8,12 +8,13 @@
 #include "client/market.h"
 #include "message/assurance.h"
 
-/* One sentence on each line. A job whose profile allows no checks has one only for missed rounds.
- */
+/* Describes how well the job is verified, in one sentence per line. If the job's profile cannot be
+   verified, the text only reports rounds that federated sites have missed. */
 const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM_ASSURANCE_CHARS]);
-/* "weighted", "even" or "named"; NULL: the job has no second key. */
+/* Returns how the second worker that repeats the job's steps is chosen: "weighted", "even" or
+   "named". Returns NULL if the job has none. */
 const char *gm_assurance_second_name(const struct gm_job_view *view);
-/* The lines of gm_assurance_text, in a column beside the label. */
+/* Prints the lines of gm_assurance_text, aligned in a column to the right of `label`. */
 void gm_assurance_print(FILE *stream, const char *label, const char *lines);
 
 #endif

@@ -39,7 +39,7 @@ static enum gm_status manifest_send(const struct gm_market *market,
 {
     struct gm_transfer transfer = market->transfer;
     struct gm_buf bytes;
-    transfer.moved = NULL; /* the upload's progress has not begun */
+    transfer.moved = NULL; /* Report no progress, since the job's main upload has not begun. */
     gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
     gm_base_manifest_encode(manifest, &bytes);
     const struct gm_blob_name name = {gm_blake3(bytes.data, bytes.size_bytes), bytes.size_bytes};
@@ -83,7 +83,8 @@ static enum gm_status derivation_await(const struct gm_market *market, const cha
     }
 }
 
-/* The tokenizer is most of what is left to upload of a published model. */
+/* Asks the broker to build the model's config from the Hub too, and returns whether it did. The
+   config holds the tokenizer, which is most of what remains to be uploaded of a published model. */
 static bool config_offer(const struct gm_market *market, const struct gm_composed *composed)
 {
     struct gm_base_manifest manifest = {.count = 0};
@@ -113,7 +114,8 @@ static bool is_stopped(void *ctx)
     return market->transfer.stop != NULL && atomic_load(market->transfer.stop);
 }
 
-/* Workers may have a Hub even if the broker has none, or no room for the files. */
+/* Workers may be able to download from the Hub even if the broker cannot, or has no room for the
+   files. */
 void gm_market_base_disclose(struct gm_market *market, const struct gm_composed *composed,
                              struct gm_market_base *base)
 {
@@ -132,7 +134,8 @@ void gm_market_base_disclose(struct gm_market *market, const struct gm_composed 
              why.text);
 }
 
-/* A download by a worker would tell the Hub who takes part in the job. */
+/* Returns why the base model must not come from the Hub, or NULL if it may. For a restricted or
+   federated job, the workers' downloads would tell the Hub who takes part. */
 static const char *obstacle_find(const struct gm_market *market, const struct gm_recipe *recipe,
                                  bool restricted)
 {
@@ -183,7 +186,7 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
     return GM_OK;
 }
 
-/* ---- of a saved job ---- */
+/* ---- the base model of a job that is saved in a folder ---- */
 
 static bool path_make(const char *dir, char out[static GM_PATH_MAX])
 {

@@ -116,7 +116,8 @@ static enum gm_status settings_write(const struct gm_config *config, json_t *roo
             return gm_error_set(err, GM_INVALID, "%s cannot be remembered: it is not UTF-8", text);
     }
     char folder[GM_CONFIG_TEXT_SIZE], path[GM_CONFIG_TEXT_SIZE];
-    char text[SETTING_COUNT * 7 * GM_CONFIG_TEXT_SIZE]; /* a byte is escaped as six at most */
+    /* JSON escapes a byte as at most six characters. */
+    char text[SETTING_COUNT * 7 * GM_CONFIG_TEXT_SIZE];
     size_t size = json_dumpb(root, text, sizeof text - 1, JSON_INDENT(2));
     if (size == 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

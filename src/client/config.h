@@ -7,7 +7,8 @@
 
 enum { GM_CONFIG_TEXT_SIZE = 1024 };
 
-/* Each is the value of the option of that name; "": not set. */
+/* Each field holds the value of the command-line option of the same name, or "" if it is not
+   set. */
 struct gm_config {
     char broker[GM_CONFIG_TEXT_SIZE];
     char broker_key[GM_CONFIG_TEXT_SIZE];
@@ -15,11 +16,12 @@ struct gm_config {
     char proxy[GM_CONFIG_TEXT_SIZE];
 };
 
-/* The path of a file in the config folder, such as "config.json". GM_NOT_FOUND: there is no home.
- */
+/* Builds the path of a file in the config folder, such as "config.json". Returns GM_NOT_FOUND if
+   there is no home directory. */
 enum gm_status gm_config_path(const char *name, char out[static GM_CONFIG_TEXT_SIZE],
                               struct gm_error *err) GM_MUST_USE;
-/* Without a file nothing is set. Relative paths in it are relative to its folder. */
+/* Loads the config, which is empty if the file does not exist. Relative paths in the file are
+   resolved against its folder. */
 enum gm_status gm_config_load(struct gm_config *out, struct gm_error *err) GM_MUST_USE;
 /* Only the user can read the file, because a proxy's URL may hold a password. */
 enum gm_status gm_config_save(const struct gm_config *config, struct gm_error *err) GM_MUST_USE;

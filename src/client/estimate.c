@@ -8,12 +8,12 @@
 #include "message/features.h"
 #include "rules/length.h"
 
-static const double OPEN_S = 1;    /* of a segment */
-static const double RESERVE = 1.1; /* of a suggested budget */
+static const double OPEN_S = 1;    /* the seconds that it takes to start a segment */
+static const double RESERVE = 1.1; /* the safety margin of a suggested budget */
 
 /* ---- the job ---- */
 
-/* Of the programs of one step, or of one inner step. */
+/* Returns the bytes that a worker hashes per FLOP in one step (with DiLoCo, one inner step). */
 static double traced_bytes_per_flop(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, double step_flops)
 {
@@ -34,7 +34,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     struct gm_job_sizes sizes;
     GM_TRY(gm_job_sizes_make(recipe, programs, &sizes, err));
     GM_TRY(gm_job_sizes_lower(recipe, programs, &sizes, err));
-    if (recipe->site_count > 0) /* which has no segments */
+    if (recipe->site_count > 0) /* A federated job does not run in segments. */
         sizes.cost = (struct gm_segment_cost){.step_flops = 1,
                                               .evaluate_flops = sizes.flops[GM_TASK_EVALUATE]};
     const bool initialises = first_step == 0 && (recipe->given_count < recipe->state_count ||
@@ -124,7 +124,8 @@ static struct gm_group_step group_step(const struct view *view,
     return gm_group_step_make(&view->job->recipe, &view->job->sizes, (double)device->flops_per_s);
 }
 
-/* The plan of a DiLoCo job gives each device replicas of its own, and counts on no group. */
+/* Returns the speedup from spreading a step over the devices of this device's worker. It is 1 for
+   DiLoCo, whose plan gives each device its own replicas. */
 static double gain_of(const struct view *view, const struct gm_estimate_device *device)
 {
     if (device->group_devices < 2 || gm_diloco_is_outer(&view->job->recipe))
@@ -139,8 +140,8 @@ uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate
     return gm_audit_rate_ppm(step_ms(view, device), 1000 * upload_s(view, device, evidence_bytes));
 }
 
-/* It copies a state to and fro, and runs a gradient twice, or in one case of four the whole step
-   and a gradient. */
+/* An audit copies a state to and from the device and computes a gradient twice. One audit in four
+   computes the whole step and one gradient instead. */
 double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_estimate_job *job = view->job;
@@ -155,7 +156,8 @@ static bool knows_twins(const struct view *view, const struct gm_estimate_device
     return (view->market->features & device->features & GM_FEATURE_TWINS) != 0;
 }
 
-/* For a step: a provider's copies of the state, and the steps that audits repeat since the last. */
+/* Returns a provider's overhead per step for staying auditable: it copies the state to the host now
+   and then, and an audit repeats the steps since the last copy. */
 static double holding_s(const struct view *view, double step_s, double chance)
 {
     const double copy_ms = gm_speed_copy_ms(view->job->sizes.state_bytes);
@@ -167,7 +169,7 @@ static double holding_s(const struct view *view, double step_s, double chance)
     return hold_ms / 1000 / every + chance * step_s * (every - 1) / 2;
 }
 
-/* Evidence is uploaded meanwhile. */
+/* Audit evidence is uploaded while the steps run, so only the slower of the two counts. */
 double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
                              double steps, double audits)
 {
@@ -181,10 +183,11 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
                          audits * upload_s(view, device, (uint64_t)job->audit.bytes));
 }
 
-/* ---- segments, and the choice ---- */
+/* ---- estimating segments, and choosing between segments and shards ---- */
 
-/* The fastest device that takes segments; a provider's if that is not much slower. Only an
- * established key is preferred for its group. NULL: none. */
+/* Returns the fastest device that can run segments, or NULL. A provider's device is preferred to a
+   trusted one unless it is much slower. The speedup from a worker's further devices counts only if
+   its key has enough verified work. */
 static const struct gm_estimate_device *trainer_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
@@ -204,7 +207,8 @@ static const struct gm_estimate_device *trainer_find(const struct view *view)
     return best;
 }
 
-/* A trusted worker goes first if it keeps up, and otherwise only where no provider can. */
+/* Ranks a device for replaying the trainer's segments; higher is better. A trusted worker ranks
+   above providers if it keeps up with the trainer, and below them otherwise. */
 static int replayer_rank(const struct gm_estimate_device *device,
                          const struct gm_estimate_device *trainer)
 {
@@ -213,7 +217,7 @@ static int replayer_rank(const struct gm_estimate_device *device,
     return gm_fit_keeps_up((double)device->flops_per_s, (double)trainer->flops_per_s) ? 2 : 0;
 }
 
-/* The slot that would replay a segment of so many operations, or NULL. */
+/* Returns the device that would recompute a segment of `flops` to verify it, or NULL. */
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *trainer,
                                                            double flops)
@@ -230,10 +234,11 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
     return found;
 }
 
-/* The job's segments on one device, as the broker would cut them. */
+/* The totals of the segments into which the broker would split the job on one device. */
 struct segments {
     double count, seconds;
-    double evaluations; /* segments of one step, which are replayed for their evaluation */
+    /* The number of one-step segments that are replayed to verify their evaluation. */
+    double evaluations;
 };
 
 static struct segments segments_cut(const struct view *view,
@@ -268,8 +273,8 @@ static struct segments segments_cut(const struct view *view,
     return all;
 }
 
-/* A whole segment is replayed or not, so a job of few segments does not cost the mean. This takes
-   the median number of replays. */
+/* Estimates the job in segments on `trainer`. A segment is replayed whole or not at all, so a job
+   of few segments rarely costs the mean, and the median number of replays is used instead. */
 static struct plan trainer_plan(const struct view *view, const struct gm_estimate_device *trainer)
 {
     const struct gm_estimate_job *job = view->job;
@@ -283,7 +288,8 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
                          gm_estimate_replayer_find(view, trainer, 0) != NULL;
     const struct segments all = segments_cut(view, trainer, checked);
     const double count =
-        fmax(1, all.count - all.evaluations - 2); /* the first and the last are short */
+        /* The first and the last segment are short, and do not count. */
+        fmax(1, all.count - all.evaluations - 2);
     const double evaluating_flops = all.evaluations * ((double)job->sizes.cost.step_flops +
                                                        (double)job->sizes.cost.evaluate_flops);
     const double work_s =
@@ -317,7 +323,8 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
     return plan;
 }
 
-/* The trainer uses as many of its group's devices as a twin keeps up with. */
+/* Estimates the job in segments. If a second worker must run every step too, the trainer uses only
+   as many of its devices as that worker can keep up with. */
 static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *trainer)
 {
     const struct gm_recipe *recipe = &view->job->recipe;
@@ -356,7 +363,8 @@ static struct plan plan_choose(const struct view *view)
             .upload_ms = 1000 * upload_s(view, device, job->sizes.upload_bytes[GM_TASK_GRADIENT])};
         gm_mode_capacity_add(&capacity, &job->sizes, &described);
     }
-    capacity.has_trusted = true; /* no job starts before one has come */
+    /* Assume a trusted worker, since no job starts before one has connected. */
+    capacity.has_trusted = true;
     const enum gm_mode mode =
         gm_mode_choose(&(struct gm_mode_facts){.recipe = &job->recipe,
                                                .sizes = &job->sizes,
@@ -370,7 +378,8 @@ static struct plan plan_choose(const struct view *view)
 
 /* ---- the quote ---- */
 
-/* Where nobody can compute the job yet, its cost is that with two established providers. */
+/* Estimates the cost of a job that no connected device can run yet, by assuming two providers with
+   a verified track record. */
 static struct plan plan_assume(const struct gm_estimate_job *job,
                                const struct gm_estimate_market *market)
 {
@@ -394,7 +403,8 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
     return plan;
 }
 
-/* At most, since the feeds are not known yet. */
+/* Estimates a job whose buyer supplies the data step by step. That data is not known yet, so the
+   result is an upper bound. */
 static struct plan fed_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
@@ -412,7 +422,8 @@ static struct plan fed_plan(const struct view *view)
     return plan;
 }
 
-/* The other batches, such as those of an evaluation, may have a single rollout task. */
+/* Returns a lower bound on a fed job's work. Only the full batches count, since the others, such as
+   an evaluation's, may have just one rollout task. */
 static double least_flops(const struct gm_estimate_job *job)
 {
     const double step_flops = (double)gm_feed_least_flops(&job->recipe, &job->sizes.cost.fed);
@@ -440,7 +451,7 @@ static bool can_begin(const struct view *view)
     return can;
 }
 
-/* To two digits, so that it is easy to type. */
+/* Rounds a budget up to two significant digits, so that it is easy to type. */
 static uint64_t round_up(double nano)
 {
     const uint64_t whole = (uint64_t)ceil(fmin(nano, (double)GM_COST_NANO_MAX));

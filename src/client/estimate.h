@@ -1,6 +1,6 @@
-/* What a job will cost at a broker, and how long it will take there. Pure: the caller brings the
-   job's sizes, the broker's terms and its devices. It decides by the rules that the broker uses
-   (rules/); bench/results/market.md compares it with real runs. */
+/* Estimates what a job will cost at a broker, and how long it will take. This does no I/O: the
+   caller supplies the job's sizes, and the broker's terms and devices. It applies the broker's own
+   scheduling rules (rules/); bench/results/market.md compares it with real runs. */
 #ifndef GM_CLIENT_ESTIMATE_H
 #define GM_CLIENT_ESTIMATE_H
 
@@ -13,46 +13,55 @@
 struct gm_estimate_job {
     struct gm_recipe recipe; /* a shallow copy */
     uint32_t first_step;
-    uint32_t full_batches; /* A fed job samples at least so many whole batches. */
-    bool buyer_stops;      /* The buyer of a fed job may end it early. */
-    bool initialises;      /* a trusted worker has to make its first state */
-    bool unpaid;           /* providers get nothing for its gradients, which cannot be verified */
+    /* A job that its buyer feeds step by step samples at least this many whole batches. */
+    uint32_t full_batches;
+    bool buyer_stops; /* The buyer, who feeds the job its data step by step, may end it early. */
+    bool initialises; /* A trusted worker has to compute the job's initial state. */
+    /* Providers are not paid for the job's gradients, because these cannot be verified. */
+    bool unpaid;
     struct gm_job_sizes sizes;
     double gradient_flops;
-    double traced_bytes_per_flop;   /* that a worker hashes during a step */
-    double gathered_bytes_per_flop; /* see gm_speed_gathered_bytes */
-    /* What a trusted worker is paid for (job/cost.h): the initial state, unless the job has it, and
-       a step's reductions and update, which for DiLoCo are the outer step. */
+    double traced_bytes_per_flop; /* the bytes that a worker hashes per FLOP of a step */
+    /* The memory traffic of gathers per FLOP; see gm_speed_gathered_bytes. */
+    double gathered_bytes_per_flop;
+    /* The FLOPs that a trusted worker is paid for (job/cost.h): those of the initial state, unless
+       the job comes with one, and those of a step's reductions and update (with DiLoCo, the outer
+       step). */
     double trusted_init_flops, trusted_sums_flops;
     struct gm_estimate_audit {
-        double bytes, ms; /* of a segment's step: its evidence, and for opening that */
+        /* An audit of one step of a segment uploads this much evidence, which takes this long to
+           build. */
+        double bytes, ms;
         double shard_bytes;
         bool limited; /* some audit exceeds the limits, and a replay takes its place */
         struct gm_audit_unreached unreached;
-    } audit;                     /* on average */
+    } audit;                     /* the average cost of one audit */
     uint32_t owed_ppm;           /* of the replays in `recipe`, those that make up for audits */
-    struct gm_op_set operations; /* of its gradients */
-    uint64_t features;           /* likewise */
-    uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
+    struct gm_op_set operations; /* the tensor operations that the gradient program uses */
+    uint64_t features; /* the GM_FEATURE_ bits that a worker needs for the gradient program */
+    /* The size of the trained parameters, as f32 weights and as a 4-bit update. */
+    uint64_t weights_bytes, update_bytes;
 };
-/* Plans the tasks' memory and draws some audits, at a broker with so many `audit_samples`. That
-   takes about a second for a model of 8B parameters. */
+/* Fills in `out` by planning the tasks' memory and simulating a few audits with the broker's
+   `audit_samples`. That takes about a second for a model of 8B parameters. */
 enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, uint32_t first_step,
                                     uint64_t audit_samples, struct gm_estimate_job *out,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* The same job with DiLoCo, without composing it. `replicas` must divide its batch. */
+/* Returns the job as it would be with DiLoCo, without building its programs again. `replicas` must
+   divide the batch size. */
 struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,
                                               uint32_t inner_steps);
 
-/* As enum gm_supply_column has them. */
+/* One device that is connected to the broker. The fields follow enum gm_supply_column. */
 struct gm_estimate_device {
     uint64_t owner;
     bool trusted;
     uint64_t features, profiles, memory_bytes, host_bytes, segment_bytes, price_min;
     uint64_t flops_per_s, up_bytes_per_s, verified_flops;
-    uint32_t group_devices; /* that can share a segment, this one included; 0: one */
+    /* The devices that can share one segment, this one included; 0 means 1. */
+    uint32_t group_devices;
     struct gm_op_set operations;
 };
 
@@ -61,51 +70,68 @@ struct gm_estimate_market {
     uint64_t replay_first, audit_full_every, replica_ppm;
     enum gm_segments_policy segments;
     uint64_t segment_ms;
-    uint64_t features; /* the broker's */
+    uint64_t features; /* the broker's GM_FEATURE_ bits */
     size_t device_count;
     struct gm_estimate_device devices[GM_SUPPLY_ROWS];
 };
 
 /* Amounts are in nano-credits. */
 struct gm_estimate {
-    double cost_nano;   /* if no worker lies; the operator's fee comes out of it */
-    double checks_nano; /* of that, for replays and replicas */
-    /* If the draws of replays, the division of the work or the links turn out badly. */
+    double cost_nano;   /* the cost if no worker cheats, which includes the operator's fee */
+    double checks_nano; /* the part of the cost that pays for repeating work to verify it */
+    /* The cost if the random replays, the division of the work or the network links turn out
+       badly. */
     double cost_high_nano;
-    double cost_low_nano; /* if every answer ends at once; 0 unless the pay follows the answers */
-    uint64_t budget_nano; /* a budget at which the job is not expected to wait */
-    /* With the devices to itself, and without the upload of the job; 0: unknown. */
+    /* The cost if every generated answer ends at once. It is 0 unless the pay depends on the
+       answers' lengths. */
+    double cost_low_nano;
+    uint64_t budget_nano; /* With this budget, the job is not expected to wait for more credits. */
+    /* The job's time if no other job uses the devices, not counting its upload. It is 0 if
+       unknown. */
     double seconds;
-    double seconds_high;   /* if the links that are not measured yet are home connections */
-    uint64_t memory_bytes; /* that a device needs at least, for a gradient or a replica */
-    /* Where `memory_bytes` rests on host memory: how much, and what a device needs without it. */
+    double seconds_high;   /* the time if all unmeasured links are as slow as home connections */
+    uint64_t memory_bytes; /* the least device memory for a gradient task or a DiLoCo replica */
+    /* If `memory_bytes` relies on offloading, these are the host memory that it takes, and the
+       device memory that is needed without offloading. */
     uint64_t host_bytes, alone_bytes;
-    uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
-    uint32_t old_count;    /* whose workers are too old for it */
-    bool has_trusted;      /* a trusted worker is there, without which no job starts */
-    bool trusted_knows;    /* one of them is new enough for the job */
-    bool lacks_trusted;    /* no trusted worker can run the tasks that only they may */
-    bool lacks_second;     /* it needs two keys, and only one can run it */
-    bool lacks_segments;   /* it cannot run in shards, and the broker allows nothing else */
+    /* The number of devices that can run the job. If it is 0, the cost assumes providers with a
+       verified track record. */
+    uint32_t device_count;
+    uint32_t old_count; /* the number of devices whose worker software is too old for the job */
+    bool has_trusted;   /* A trusted worker is connected; no job starts without one. */
+    bool trusted_knows; /* Some trusted worker's software is new enough for the job. */
+    /* No trusted worker can run the tasks that are reserved for trusted workers. */
+    bool lacks_trusted;
+    /* Every step must be run by two different providers, but only one can run the job. */
+    bool lacks_second;
+    bool lacks_segments; /* The job can only run in segments, which this broker has disabled. */
     bool in_segments;
-    struct gm_group_use group; /* of the worker that would run its segments */
-    uint64_t held_bytes; /* of a fed job: the host memory that a worker must offer to segments */
-    bool fed;            /* its feeds are not known yet, and are taken to be the largest */
-    bool stops_early;    /* the job may end before its last step, and then costs less */
+    /* How many of a multi-device worker's devices the job's segments would use. */
+    struct gm_group_use group;
+    /* For a job that is fed step by step, a worker must offer this much host memory to segments. */
+    uint64_t held_bytes;
+    /* The buyer supplies the data step by step, so the estimate assumes the largest possible
+       batches. */
+    bool fed;
+    bool stops_early; /* the job may end before its last step, and then costs less */
     struct gm_estimate_rounds {
-        uint32_t count, replicas; /* 0: the job does not use DiLoCo */
+        uint32_t count, replicas; /* Both are 0 if the job does not use DiLoCo. */
         /* A replica sends one update in a round, and its worker receives one. A worker that joins
            fetches the weights. */
         uint64_t update_bytes, weights_bytes;
-        uint64_t base_bytes; /* of the frozen weights, which it fetches too unless it has them */
-        double audits;       /* of a provider's replica, on average */
+        /* The size of the frozen weights, which a joining worker fetches unless they are cached. */
+        uint64_t base_bytes;
+        double audits;       /* the average number of audits in one round of a provider's replica */
         uint32_t slow_count; /* devices that could run a replica, but are too slow to get one */
-        uint64_t host_bytes, trusted_bytes; /* of memory: a worker's, and the trusted worker's */
+        /* The host memory that a worker needs, and the device memory that the trusted worker
+           needs. */
+        uint64_t host_bytes, trusted_bytes;
     } rounds;
 };
 
-/* New keys are paid less once a tenth of the budget has gone into their replays, so the cost
-   depends on `budget_nano`; 0 stands for the suggested one. */
+/* Estimates the job's cost and time. The cost depends on `budget_nano` (0 for the suggested
+   budget), because new workers are paid less once a tenth of it has been spent on replaying their
+   results. */
 struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
                                     const struct gm_estimate_market *market, uint64_t budget_nano);
 

@@ -1,8 +1,11 @@
-/* What an audit costs its worker. */
+/* Estimates the bytes and time that answering an audit costs a worker, by sampling random
+   challenges. */
 #include "client/estimate_plan.h"
 #include "proof/audit/audit.h"
 
-enum { DRAWS = 8, SHARD_DRAWS = 2 }; /* a shard has more tiles, so its draws vary less */
+/* The number of challenges sampled. A shard's audit opens more tiles and varies less, so it needs
+   fewer. */
+enum { DRAWS = 8, SHARD_DRAWS = 2 };
 
 /* An audit beyond the limits gets no answer. */
 static enum gm_status limit_note(enum gm_status status, struct gm_estimate_audit *audit)

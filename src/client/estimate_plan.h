@@ -1,4 +1,5 @@
-/* What the ways to run a job have in common. Internal to this folder. */
+/* Helpers that are shared by the estimates for shards, segments and DiLoCo. Internal to this
+   folder. */
 #ifndef GM_CLIENT_ESTIMATE_PLAN_H
 #define GM_CLIENT_ESTIMATE_PLAN_H
 
@@ -8,15 +9,18 @@
 #include "rules/fit.h"
 #include "rules/speed.h"
 
-enum { DOWN_TIMES = 5 };                   /* a home connection's downlink against its uplink */
-static const double MEDIAN_OFFSET = 0.307; /* 1 - ln 2: a Poisson count's median from its mean */
+enum { DOWN_TIMES = 5 }; /* A home connection downloads this many times faster than it uploads. */
+/* This is 1 - ln 2. A Poisson count's median is about floor(mean + MEDIAN_OFFSET). */
+static const double MEDIAN_OFFSET = 0.307;
 
-/* The market under one assumption. */
+/* A job and a market, with the assumptions under which one estimate is made. */
 struct view {
     const struct gm_estimate_job *job;
     const struct gm_estimate_market *market;
-    bool slow_links;        /* those that are not measured are home connections */
-    double newcomers_flops; /* of replays for new keys, after which these get half the price */
+    bool slow_links; /* Assume that unmeasured links are as slow as home connections. */
+    /* Once replays of new workers' results have cost this many FLOPs, those workers get half the
+       price. */
+    double newcomers_flops;
 };
 
 static inline double steps_of(const struct gm_estimate_job *job)
@@ -30,13 +34,15 @@ static inline double evaluations_of(const struct gm_estimate_job *job)
                                     job->first_step, job->recipe.step_count - job->first_step);
 }
 
-/* As for the broker, a device of unknown speed is never too slow. */
+/* Returns the seconds to compute `flops`. A device of unknown speed takes 0, so that it never
+   counts as too slow, just as at the broker. */
 static inline double compute_s(const struct gm_estimate_device *device, double flops)
 {
     return device->flops_per_s == 0 ? 0 : flops / (double)device->flops_per_s;
 }
 
-/* The broker's rules count neither the gathers of the job's steps nor the hashing of a trace. */
+/* Returns the seconds for training steps of `flops`, including their gathers and the hashing of
+   `traced_bytes`, both of which the broker's rules leave out. */
 static inline double steps_s(const struct view *view, const struct gm_estimate_device *device,
                              double flops, double traced_bytes)
 {
@@ -68,7 +74,7 @@ static inline double upload_s(const struct view *view, const struct gm_estimate_
     return (double)bytes / (double)device->up_bytes_per_s;
 }
 
-/* Of the base model, which a worker may have already. */
+/* Returns the seconds to download the base model, although a worker may have it cached. */
 static inline double fetch_s(const struct view *view, const struct gm_estimate_device *device)
 {
     return upload_s(view, device, view->job->sizes.frozen_bytes) / DOWN_TIMES;
@@ -90,18 +96,19 @@ static inline bool holds(const struct view *view, const struct gm_estimate_devic
     return gm_fit_task(&view->job->sizes, kind, &offer);
 }
 
-/* Work is in operations at the full price. */
+/* The estimate for one way to run a job. Costs are in FLOPs at the full price. */
 struct plan {
-    double flops, checks_flops; /* the first includes the second */
-    double spread_flops;        /* that bad luck may add */
-    double reserve_flops;       /* that the budget must hold beside what it pays */
+    double flops, checks_flops; /* the total cost, and the part of it that goes to verification */
+    double spread_flops;        /* the extra cost that bad luck may add */
+    double reserve_flops; /* The budget must hold this much in reserve, on top of what is spent. */
     double seconds;
     uint32_t device_count;
-    uint32_t slow_count; /* more devices, which could run a replica and would not get one */
-    double audits;       /* of one replica */
+    /* Further devices that could run a DiLoCo replica, but are too slow to get one. */
+    uint32_t slow_count;
+    double audits; /* the expected audits of one DiLoCo replica in a round */
     bool in_segments;
     struct gm_group_use group;
-    bool lacks_trusted; /* for the outer step */
+    bool lacks_trusted; /* No trusted worker can run DiLoCo's outer step. */
     bool lacks_second;
 };
 
@@ -115,20 +122,22 @@ static inline bool owes_replays(const struct view *view)
 }
 /* The time for which an audit stops the device. */
 double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_device *device);
-/* The time of a segment of so many steps, of which `audits` are audited. */
+/* Returns the seconds that the device needs for a segment of `steps` steps, of which `audits` are
+   audited. */
 double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
                              double steps, double audits);
-/* The least chance that a provider's step is audited. */
+/* Returns the minimum probability, in parts per million, that a provider's step is audited. */
 uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device);
 bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device);
-/* With shards, reductions, updates and evaluations are left to trusted workers. */
+/* Returns whether the device is trusted and can run the reductions, updates and evaluations, which
+   only trusted workers get when a job runs in shards. */
 bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimate_device *device);
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device);
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *trainer,
                                                            double flops);
 struct plan gm_estimate_shards_plan(const struct view *view);
-/* Of a DiLoCo job. Without a device that takes its replicas, it has only the cost. */
+/* Estimates a DiLoCo job. If no device can run its replicas, the plan has a cost but no time. */
 struct plan gm_estimate_rounds_plan(const struct view *view);
 
 #endif

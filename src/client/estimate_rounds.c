@@ -5,7 +5,7 @@
 #include "client/estimate_plan.h"
 #include "job/cost.h"
 
-static const double ROUND_S = 1.5; /* the messages around a round */
+static const double ROUND_S = 1.5; /* the seconds of messaging overhead per round */
 
 /* ---- the job with replicas ---- */
 
@@ -17,7 +17,8 @@ static uint32_t least_multiple(uint32_t a, uint32_t b)
     return multiple;
 }
 
-/* Weights, rounding error, momentum and the newest updates. */
+/* Returns the size of the outer optimizer's state: the weights, their rounding error, the momentum
+   and the newest updates. */
 static uint64_t outer_state_bytes(const struct gm_estimate_job *job)
 {
     return 3 * job->weights_bytes + GM_DILOCO_UPDATES_KEPT * job->update_bytes;
@@ -57,7 +58,8 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
 
 /* ---- a round ---- */
 
-/* Of a provider's replica; NULL stands for one whose speed is unknown. */
+/* Returns the expected number of audits in `steps` steps of a provider's replica. A NULL device
+   stands for one of unknown speed. */
 static double audits_of(const struct view *view, const struct gm_estimate_device *device,
                         double steps)
 {
@@ -105,11 +107,11 @@ static size_t trainers_find(const struct view *view,
 }
 
 struct round {
-    double seconds;      /* until the last update has arrived */
-    double start_s;      /* more in the first round, for the base model and the weights */
-    double replica_s;    /* of one replica, on average */
-    uint32_t by_trusted; /* replicas, which are not replayed */
-    const struct gm_estimate_device *provider; /* one that has a replica; NULL: none */
+    double seconds;      /* the time until the last replica's update has arrived */
+    double start_s;      /* extra time in the first round, to download the base model and weights */
+    double replica_s;    /* the average time of one replica */
+    uint32_t by_trusted; /* the number of replicas on trusted workers, which are not replayed */
+    const struct gm_estimate_device *provider; /* any provider that runs a replica, or NULL */
 };
 
 /* How many standard deviations the largest of n draws lies above their mean: about sqrt(2 ln n). */
@@ -121,7 +123,7 @@ static double deviations_of_largest(size_t n)
     return sqrt(2 * ln);
 }
 
-/* Each replica goes to the device that would deliver it first. */
+/* Simulates one round, in which each replica goes to the device that would finish it first. */
 static struct round round_deal(const struct view *view,
                                const struct gm_estimate_device *const *trainers, size_t count,
                                double steps)
@@ -160,7 +162,7 @@ static struct round round_deal(const struct view *view,
     return round;
 }
 
-/* The fastest trusted device that holds the outer step; NULL: none. */
+/* Returns the fastest trusted device with enough memory for DiLoCo's outer step, or NULL. */
 static const struct gm_estimate_device *outer_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
@@ -227,14 +229,16 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
                  plan.checks_flops + job->trusted_init_flops;
     if (count == 0 || trusted == NULL)
         return plan;
-    /* Replays and evaluations fill the devices' idle time first, and the job waits for the last. */
+    /* Replays and evaluations use the devices' idle time first, and the job waits for the last of
+       them. */
     const double round_s = ROUND_S + round.seconds + outer_s(job, trusted);
     const double beside_s =
         (plan.checks_flops + evaluations_flops) / replica_flops * round.replica_s;
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);
     plan.seconds = round.start_s + rounds * round_s + fmax(0, beside_s - spare_s) / (double)count +
                    fmin(1, chance * replicas) * round.replica_s;
-    if (job->recipe.replicate_ppm == GM_PPM) /* one key replays all of them */
+    /* When every replica is run twice, a single worker does all the replays. */
+    if (job->recipe.replicate_ppm == GM_PPM)
         plan.seconds =
             fmax(plan.seconds, round.start_s + plan.checks_flops / replica_flops * round.replica_s);
     return plan;

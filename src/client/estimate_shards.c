@@ -1,11 +1,12 @@
-/* The quote of a job that runs in shards. */
+/* Estimates the cost and time of a job whose steps are split into shards among the workers. */
 #include <math.h>
 
 #include "client/estimate_plan.h"
 
-static const double TASK_S = 0.01; /* the messages around a task */
+static const double TASK_S = 0.01; /* the seconds of messaging overhead per task */
 
-/* The fastest trusted device that can do all that shards leave to it; NULL: none. */
+/* Returns the fastest trusted device that can run the reductions, updates and evaluations, or
+   NULL. */
 static const struct gm_estimate_device *trusted_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
@@ -23,14 +24,16 @@ static double shard_s(const struct view *view, const struct gm_estimate_device *
     return traced_s(view, device, view->job->gradient_flops) + TASK_S;
 }
 
-/* A provider sends the answer to a challenge with every gradient. */
+/* Returns the seconds to upload a gradient. An untrusted worker also uploads its audit evidence
+   each time. */
 static double result_s(const struct view *view, const struct gm_estimate_device *device)
 {
     const uint64_t answer_bytes = device->trusted ? 0 : (uint64_t)view->job->audit.shard_bytes;
     return upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT] + answer_bytes);
 }
 
-/* The step goes on when the broker has checked that answer. */
+/* Returns the seconds for which a step waits while the broker checks a provider's audit
+   evidence. */
 static double check_s(const struct view *view, const struct gm_estimate_device *device)
 {
     return device->trusted ? 0 : gm_speed_check_ms((uint64_t)view->job->audit.shard_bytes) / 1000;
@@ -52,7 +55,8 @@ struct team {
     double providers;
 };
 
-/* A trusted worker that would hold up every step leaves the shards to this provider. */
+/* Removes from the team each trusted worker that is so much slower than `provider` that it would
+   delay every step. */
 static void slow_trusted_drop(const struct view *view, const struct gm_estimate_device *provider,
                               struct team *team)
 {
@@ -67,8 +71,8 @@ static void slow_trusted_drop(const struct view *view, const struct gm_estimate_
     }
 }
 
-/* A provider whose results come too late is left out of the job. With shards to spare it takes a
-   second one, whose upload waits for the first. */
+/* Chooses the devices that compute shards, leaving out providers whose results would come too late.
+   If shards outnumber devices, a provider takes a second one, whose upload waits for the first. */
 static struct team team_make(const struct view *view, bool with_providers)
 {
     const size_t count = view->market->device_count;
@@ -89,10 +93,11 @@ static struct team team_make(const struct view *view, bool with_providers)
     return team;
 }
 
-/* Deals a step's shards to whoever is free first, adds them to `shards` with a weight, and returns
-   when the last one is accepted. Providers are waiting already when a trusted worker ends the
-   update, and it may have `chores_flops` to do first. A device computes while its last result is
-   uploaded, but not while two are. */
+/* Simulates one step, in which each shard goes to the first free device. Adds each device's shard
+   count to `shards`, and returns the seconds until the last is accepted, both times `weight`.
+   Providers start at once, while a trusted worker has just done the update and may have
+   `chores_flops` to do first. A device keeps computing while one result is uploading, but not while
+   two are. */
 static double shards_deal(const struct view *view, const struct team *team, double chores_flops,
                           double weight, double shards[static GM_SUPPLY_ROWS])
 {
@@ -105,7 +110,8 @@ static double shards_deal(const struct view *view, const struct team *team, doub
             devices[i].trusted ? TASK_S / 2 + compute_s(&devices[i], chores_flops) : 0;
         free_s[i] = team->has[i] ? start_s : HUGE_VAL;
     }
-    /* With more providers than shards, they take turns. */
+    /* If providers outnumber shards, they take turns, and each gets a fraction of a shard per
+       step. */
     const double part = fmin(1, job->recipe.shard_count / fmax(1, team->providers));
     const double turns = fmax(job->recipe.shard_count, team->providers);
     for (uint32_t turn = 0; count > 0 && turn < turns; turn++) {
@@ -125,8 +131,8 @@ static double shards_deal(const struct view *view, const struct team *team, doub
     return weight * end_s;
 }
 
-/* So many steps. Some begin with an evaluation, and some with a replay that the step before has
-   drawn. */
+/* Simulates `steps` steps, and returns their seconds. In some, the trusted worker first runs an
+   evaluation, or a replay that was drawn in the step before. */
 static double steps_deal(const struct view *view, const struct team *team, double steps,
                          double shards[static GM_SUPPLY_ROWS])
 {
@@ -142,7 +148,8 @@ static double steps_deal(const struct view *view, const struct team *team, doubl
            shards_deal(view, team, 0, steps - evaluating - replaying, shards);
 }
 
-/* All steps. The trusted workers go on alone while providers fetch a large base model. */
+/* Simulates all steps, and returns their seconds. The trusted workers train alone while providers
+   download a large base model. */
 static double job_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
 {
     const struct team all = team_make(view, true), trusted = team_make(view, false);
@@ -158,12 +165,13 @@ static double job_deal(const struct view *view, double shards[static GM_SUPPLY_R
            steps_deal(view, &all, steps - early, shards);
 }
 
-/* Expected counts of what is done again. */
+/* The expected numbers of shards that are computed again to verify them. */
 struct checks {
     double forced, replays, replicas;
 };
 
-/* Follows a key's trust through its tasks, in strides that grow with it. */
+/* Adds the expected replays and second runs of one worker's `tasks`. Their rate falls as its trust
+   grows, so the tasks are simulated in strides that grow with the trust. */
 static void checks_add(const struct view *view, double trust, double tasks, bool has_peer,
                        struct checks *checks)
 {
@@ -237,8 +245,8 @@ struct plan gm_estimate_shards_plan(const struct view *view)
         (checks.forced - halved / 2 + checks.replays) * replay + checks.replicas * own;
     plan.flops = (tasks - by_trusted - halved / 2) * paid + by_trusted * replay +
                  plan.checks_flops + sums + evaluations;
-    /* Three standard deviations of the draws; and a trusted worker, who may cost more for the same
-       task, may get a quarter more of them. */
+    /* The margin covers three standard deviations of the random checks, and a quarter of the tasks
+       moving to a trusted worker, which may cost more for the same task. */
     plan.spread_flops =
         3 * sqrt(checks.replays + checks.replicas) * replay +
         (trusted_devices > 0 ? fmin(tasks / 4, tasks - by_trusted) * (replay - paid) : 0);

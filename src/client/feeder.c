@@ -136,7 +136,8 @@ static enum gm_status prompts_write(const struct gm_composed *composed, uint32_t
         uint64_t index;
         const struct gm_decode_request request = gm_composed_request(composed, batch, i, &index);
         gm_prompt_row_write(&request, number, recipe->tokens_per_sample, rows + i * words);
-        if (i >= answer_count(composed, step)) /* it only fills the task */
+        /* This row only pads the last task, so its prompt is marked as empty. */
+        if (i >= answer_count(composed, step))
             rows[i * words + GM_PROMPT_COUNT] = 0;
     }
     upload->feed.prompts = gm_blake3(rows, size_bytes);

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/warnings.h"
 
-/* An older broker ignores the filter. */
+/* The filter is applied here again, because an older broker ignores it. */
 static bool job_passes(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
 {
     return (!filter->running || job->state == GM_JOB_RUNNING || job->rechecking) &&
@@ -35,7 +35,7 @@ static enum gm_status partition_visit(struct gm_market *market, const struct gm_
         status = gm_job_view_get(market, ids.data + at, &job, err);
         if (status == GM_OK && job_passes(filter, &job))
             status = visit(ctx, &job, err);
-        else if (status == GM_NOT_FOUND) /* it has expired since it was listed */
+        else if (status == GM_NOT_FOUND) /* The job has expired since it was listed. */
             status = GM_OK;
     }
     gm_reply_fini(&reply);
@@ -56,7 +56,7 @@ enum { SHOWN_MAX = 4, SHORT_ID_BYTES = 4, SUBMISSION_BYTES_MAX = 4096 };
 struct matches {
     size_t count, running_count;
     uint8_t running[GM_ID_BYTES];
-    struct gm_job_view newest[SHOWN_MAX]; /* a ring */
+    struct gm_job_view newest[SHOWN_MAX]; /* a ring buffer of the newest matches */
 };
 
 static enum gm_status match_add(void *ctx, const struct gm_job_view *job, struct gm_error *err)
@@ -117,7 +117,8 @@ bool gm_job_of_folder(const char *folder, uint8_t id[static GM_ID_BYTES])
     return gm_hex_decode(id, GM_ID_BYTES, hex) && memcmp(id, none, sizeof none) != 0;
 }
 
-/* A name that picks one job goes before a folder, so that it means the same in every directory. */
+/* A unique job name takes precedence over a folder of that name, so that it means the same in every
+   directory. */
 enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                                   enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
                                   struct gm_error *err)

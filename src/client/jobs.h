@@ -20,7 +20,7 @@ enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_fil
 
 /* Which job is meant when a text matches several. */
 enum gm_job_choice {
-    GM_JOB_ONLY,        /* none: the text has to be unique */
+    GM_JOB_ONLY,        /* No job is preferred: the text must match exactly one. */
     GM_JOB_ONLY_RUNNING /* the running one, if only one is running */
 };
 
@@ -30,8 +30,9 @@ enum gm_job_choice {
 /* Returns false unless the folder has that file, and a broker has accepted its job. */
 bool gm_job_of_folder(const char *folder, uint8_t id[static GM_ID_BYTES]);
 
-/* `text` is an id, the start of one, a name, or else such a folder. GM_USAGE: it matches no job, or
-   several, which the message lists. A whole id is taken without asking the broker. */
+/* Finds the job that `text` names: an id, an id's prefix, a job name, or a folder written by
+   `submit --out`. Returns GM_USAGE if no job matches, or if several do, which the message then
+   lists. A full id is accepted without asking the broker. */
 enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                                   enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
                                   struct gm_error *err) GM_MUST_USE;

@@ -1,4 +1,5 @@
-/* A job from one broker to another, by way of a folder: no broker holds anybody. */
+/* Saves a running job to a folder and submits it to another broker, so that no broker can lock a
+   buyer in. */
 #include <stdlib.h>
 
 #include "base/file.h"
@@ -36,7 +37,7 @@ static void folder_close(struct folder *folder)
     gm_mem_free(folder->file);
 }
 
-/* `out` is empty. */
+/* Reads a blob from the folder's store into `out`, which must be empty. */
 static enum gm_status blob_read(struct gm_blob_store *store, const struct gm_hash *name,
                                 struct gm_buf *out, struct gm_error *err)
 {
@@ -63,7 +64,7 @@ static enum gm_status recipe_read(struct gm_blob_store *store, const struct gm_h
     return status;
 }
 
-/* ---- taking ---- */
+/* ---- downloading a job into a folder ---- */
 
 struct taking {
     struct gm_market *market;
@@ -80,7 +81,7 @@ static void blob_take(void *ctx, const struct gm_hash *name)
         return;
     taking->status =
         gm_transfer_get_stored(&taking->market->transfer, name, taking->store, &held, taking->err);
-    /* The folder has no quota, so its disk is too small, and may be enlarged. */
+    /* The folder has no quota, so this means that its disk is too small, which the user can fix. */
     if (taking->status == GM_NO_SPACE && taking->err != NULL && taking->err->os_code == 0)
         (void)gm_error_because(taking->err, GM_REASON_DISK_FULL, GM_NO_SPACE);
 }
@@ -108,8 +109,8 @@ static bool is_gone(enum gm_status status)
     return status == GM_NOT_FOUND || status == GM_REFUSED;
 }
 
-/* The newest one. When it is not whole yet, the one before; when the job has left both behind
-   before they were here, the newest checkpoint, which stays longer. */
+/* Downloads the job's newest state. If that is still incomplete, it tries the one before. If the
+   broker has dropped both meanwhile, it takes the newest checkpoint, which is kept longer. */
 static enum gm_status newest_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
                                   struct gm_state_view *out)
 {
@@ -122,9 +123,11 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
         return gm_error_set(taking->err, GM_UNSUPPORTED,
                             "a fed job cannot be moved; at another broker it starts anew, with the "
                             "rewards of its record");
-    if (job.state == GM_JOB_DONE && job.doubtful_steps == 0) /* it may have stopped early */
+    /* Check the state and not the step, since the job may have stopped early. */
+    if (job.state == GM_JOB_DONE && job.doubtful_steps == 0)
         return done_refuse(taking->err);
-    /* Another broker would know nothing of the doubt, and call the weights clean. */
+    /* Doubtful steps must not be moved, since another broker would report their weights as
+       clean. */
     if (job.doubtful_steps > 0)
         return job.clean_step < job.step ? state_take(taking, id, job.clean_step, out)
                                          : gm_job_view_clean(&job, taking->err);
@@ -143,7 +146,8 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
     return status;
 }
 
-/* Of a job that asks for checkpoints, unless the best state is that of `until`, or is gone. */
+/* Downloads the state with the best validation loss, if the job keeps checkpoints. It is skipped if
+   it is the state of step `until`, or the broker no longer has it. */
 static enum gm_status best_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
                                 const struct gm_recipe *recipe, struct gm_bytes losses,
                                 uint32_t until, struct gm_state_view *out)
@@ -177,7 +181,8 @@ static enum gm_status pending_take(struct taking *taking, const uint8_t id[stati
             continue;
         status = state_take(taking, id, step, &out->states[out->count]);
         out->count += status == GM_OK;
-        status = is_gone(status) ? GM_OK : status; /* its evaluation has ended meanwhile */
+        /* A state is dropped once its evaluation has ended, so a missing one is no error. */
+        status = is_gone(status) ? GM_OK : status;
     }
     gm_buf_fini(&losses);
     return status;
@@ -189,7 +194,8 @@ static struct gm_bytes roots_of(const struct gm_state_view *state)
                              state->root_count * sizeof *state->roots};
 }
 
-/* The move's losses were read after these states, so each evaluation has one or the other. */
+/* Lists in `move` the states whose loss is still unknown. The losses were read after the states, so
+   every evaluation has either its loss or its state. */
 static void pending_name(const struct pending *pending, struct gm_move *move)
 {
     for (uint32_t i = 0; i < pending->count; i++) {
@@ -200,7 +206,8 @@ static void pending_name(const struct pending *pending, struct gm_move *move)
     }
 }
 
-/* Takes the losses and the earlier states, and writes the file that names all. */
+/* Downloads the losses and the earlier states that are still needed, and writes the job.state file
+   that refers to them all. */
 static enum gm_status file_write(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
                                  const struct gm_recipe *recipe, const struct gm_state_view *state,
                                  const char *path)
@@ -307,12 +314,13 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
         status = job_take(&taking, id, &folder, step);
     }
     if (status == GM_OK)
-        gm_blob_store_sweep(folder.store); /* states that were left behind */
+        /* Delete the blobs of states whose download was abandoned. */
+        gm_blob_store_sweep(folder.store);
     folder_close(&folder);
     return status;
 }
 
-/* ---- giving ---- */
+/* ---- submitting a job from a folder ---- */
 
 static void name_add(void *ctx, const struct gm_hash *name)
 {
@@ -324,7 +332,8 @@ static int names_compare(const void *a, const void *b)
     return gm_hash_compare(a, b);
 }
 
-/* Each once, and all of them there. */
+/* Makes `names` the job's list of blobs, sorted and without duplicates. Fails if one is missing
+   from the folder. */
 static enum gm_status names_settle(struct gm_composed *composed, struct gm_buf *names,
                                    struct gm_error *err)
 {
@@ -368,7 +377,8 @@ struct giving {
     void *ctx;
 };
 
-/* As if it had been composed here, with the state in place of the recipe. */
+/* Passes the saved job to the callback like a freshly composed one, except that the saved state's
+   hash takes the place of the recipe's. */
 static enum gm_status job_give(struct gm_composed *composed, const struct gm_move *move,
                                const struct giving *giving, struct gm_error *err)
 {
@@ -434,7 +444,7 @@ enum gm_status gm_market_give(const char *dir, gm_market_moved_fn *use, void *ct
     char *file = gm_path_join(dir, "job.state");
     const bool is_there = file != NULL && gm_path_exists(file);
     gm_mem_free(file);
-    if (!is_there) /* before anything is made in it */
+    if (!is_there) /* Check this first, since opening the folder creates files in it. */
         return gm_error_set(err, GM_NOT_FOUND, "%s: no job was fetched there with --state", dir);
     enum gm_status status = folder_open(&folder, dir, err);
     if (status == GM_OK)

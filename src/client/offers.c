@@ -8,7 +8,8 @@
 #include "train/compose/compose.h"
 #include "train/compose/compose_words.h"
 
-enum { DEVICES_ASKED = 64 }; /* each takes a round trip */
+/* Only this many devices are fetched, since each takes a round trip. */
+enum { DEVICES_ASKED = 64 };
 
 enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *last,
                              struct gm_reply *reply, bool *more, struct gm_error *err)
@@ -17,7 +18,8 @@ enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *
     GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OFFER, reply, err));
     const struct gm_msg_offer *offer = &reply->message.offer;
     const int order = memcmp(offer->key, last->key, GM_KEY_BYTES);
-    /* In order, so that it ends whatever the broker says. */
+    /* Offers must come in increasing order, so that a faulty broker cannot make the listing loop
+       forever. */
     *more = order > 0 || (order == 0 && offer->slot > last->slot);
     memcpy(last->key, offer->key, GM_KEY_BYTES);
     last->slot = offer->slot;
@@ -39,7 +41,8 @@ static struct gm_market_natives natives_count(struct gm_market *market)
     return natives;
 }
 
-/* The operator's own devices are not for rent, but they compute the job, too. */
+/* Adds the trusted workers' devices to the counts. They are not listed as offers, but compute the
+   job too. */
 static void trusted_count(struct gm_market *market, struct gm_market_natives *natives)
 {
     const struct gm_message request = {.type = GM_MESSAGE_SUPPLY_ASK,
@@ -58,7 +61,8 @@ static void trusted_count(struct gm_market *market, struct gm_market_natives *na
     gm_reply_fini(&reply);
 }
 
-/* Devices without tensor cores matter only where none has the job's. */
+/* Devices without tensor cores get a warning only if no device supports the job's profile
+   natively. */
 struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
                                                const struct gm_recipe *recipe, bool adapter)
 {

@@ -4,14 +4,14 @@
 
 #include "client/market.h"
 
-/* The device after `last`, which becomes this one and begins as all zero. *more is false where
-   there is none. With GM_OK the caller ends the reply. */
+/* Fetches the next device in the broker's list and advances the cursor `last`, which starts as all
+   zeros. *more is false once the list is exhausted. On success, the caller frees `reply`. */
 enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *last,
                              struct gm_reply *reply, bool *more, struct gm_error *err) GM_MUST_USE;
 
-/* Counts the broker's first 64 devices by their tensor cores, and warns of those, and of trusted
-   ones, that would have to emulate the recipe's profile. A broker that lists none, or does not
-   answer, has none. */
+/* Counts the broker's first 64 devices by their kind of tensor core, and warns about those that
+   would have to emulate the recipe's arithmetic profile, trusted workers included. The counts are 0
+   if the broker lists no devices or does not answer. */
 struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
                                                const struct gm_recipe *recipe, bool adapter);
 

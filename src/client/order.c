@@ -14,7 +14,8 @@ static void tell(const struct gm_market *market, const char *text)
         market->tell(market->tell_ctx, text);
 }
 
-/* Where a new id is booked, so that two commands that run at the same time meet. */
+/* Returns the id's home partition, which records it when new, so that two concurrent commands with
+   one id go to the same place. */
 static uint32_t home_of(const struct gm_request_id *id, uint32_t count)
 {
     return count <= 1 ? count : 1 + gm_load_u32(id->bytes) % count;
@@ -32,7 +33,8 @@ static enum gm_status name_check(const char *name, struct gm_error *err)
     return GM_OK;
 }
 
-/* The session shows the broker's features and partitions. The first release has no terms. */
+/* Connects with a harmless request, to learn the broker's features and partitions. Brokers of the
+   first release do not support the request, which is no error. */
 static enum gm_status session_open(struct gm_market *market, struct gm_error *err)
 {
     const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
@@ -43,7 +45,7 @@ static enum gm_status session_open(struct gm_market *market, struct gm_error *er
     return status == GM_UNSUPPORTED ? GM_OK : status;
 }
 
-/* Sets *found if the partition that the client is at has the id. */
+/* Sets *found if the client's current partition has seen the request id. */
 static enum gm_status id_find(struct gm_market *market, struct gm_request_id id, bool *found,
                               struct gm_error *err)
 {
@@ -70,7 +72,8 @@ static enum gm_status note_find(struct gm_market *market, struct gm_order *order
                    &order->note_repeated, err);
 }
 
-/* Asks every partition, and stays at the one that has the id. */
+/* Looks up the user's request id at every partition, and leaves the client pinned to the one that
+   has it. */
 static enum gm_status name_find(struct gm_market *market, struct gm_order *order, uint32_t count,
                                 struct gm_error *err)
 {
@@ -90,8 +93,8 @@ static enum gm_status name_find(struct gm_market *market, struct gm_order *order
     return GM_OK;
 }
 
-/* Two commands with one id may both have found it unused. If they are bound for different
-   partitions, the id's home lets only the first one through. */
+/* Reserves the id at its home partition. Two concurrent commands may both have found it unused, and
+   if they go to different partitions, only the first gets the reservation. */
 static enum gm_status id_claim(struct gm_market *market, const struct gm_order *order,
                                uint32_t partition, uint32_t count, struct gm_error *err)
 {
@@ -100,7 +103,8 @@ static enum gm_status id_claim(struct gm_market *market, const struct gm_order *
     bool found = false;
     memcpy(request.request_ask.request, order->id.bytes, GM_ID_BYTES);
     gm_client_pin(market->client, home_of(&order->id, count));
-    GM_TRY(id_find(market, order->id, &found, err)); /* shows this partition's features */
+    /* The reply also tells the client this partition's features. */
+    GM_TRY(id_find(market, order->id, &found, err));
     if ((gm_client_features(market->client) & GM_FEATURE_CLAIM) == 0)
         return GM_OK;
     const enum gm_status status =
@@ -111,7 +115,8 @@ static enum gm_status id_claim(struct gm_market *market, const struct gm_order *
     return GM_OK;
 }
 
-/* The id is drawn so that this partition is its home, where a repetition with --id goes. */
+/* Draws random ids until one has `partition` as its home, so that a retry with --id goes to the
+   same partition. */
 static void name_draw(struct gm_order *order, uint32_t partition, uint32_t count)
 {
     do {
@@ -163,8 +168,8 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
     return note_find(market, order, err);
 }
 
-/* The broker looks up the id before it refuses in one of these ways, so no earlier attempt has
-   succeeded either. */
+/* Returns whether the status proves that the request never took effect. The broker looks up the id
+   before it refuses in these ways, so no earlier attempt has succeeded either. */
 static bool is_refusal(enum gm_status status)
 {
     return status == GM_REFUSED || status == GM_LIMIT || status == GM_STALE ||

@@ -10,22 +10,25 @@
 enum { GM_ORDER_NAME_MAX = 128 };
 struct gm_order {
     /* Set by the caller. */
-    const char *name;   /* the id that the user chose; NULL: one is drawn */
-    const uint8_t *job; /* it goes to the partition of this job; NULL: it is about none */
-    bool here;          /* a new request stays with the partition that answers first */
-    const struct gm_msg_credit *credit; /* to warn of a repeated note; NULL: it is no credit */
+    const char *name;   /* the request id that the user chose, or NULL for a random one */
+    const uint8_t *job; /* The request goes to this job's partition. NULL if it concerns no job. */
+    bool here;          /* Send a new request to the partition that answers first. */
+    /* The credit that is requested, for warning of a duplicate note. NULL for other requests. */
+    const struct gm_msg_credit *credit;
 
     /* Set by gm_order_begin. */
     struct gm_request_id id;
     char drawn[2 * GM_ID_BYTES + 1];
-    bool durable;       /* the broker keeps ids for good */
-    bool repeated;      /* it has this one already */
-    bool note_repeated; /* or another credit with the same account, amount and note */
+    bool durable;  /* The broker remembers request ids permanently. */
+    bool repeated; /* The broker has already seen this request id. */
+    /* The broker has an earlier credit with the same account, amount and note. */
+    bool note_repeated;
 };
 
-/* Settles the id and the partition, at which the client stays until gm_order_send. It books
-   nothing. `market->tell` hears an id that was drawn. GM_UNSUPPORTED: there is a name, and the
-   broker is too old to honour it. */
+/* Chooses the request's id and partition, and pins the client to that partition until
+   gm_order_send. The request does not take effect yet. A random id is reported through
+   `market->tell`. Returns GM_UNSUPPORTED if the user chose an id and the broker is too old to
+   honour it. */
 enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
                               struct gm_error *err) GM_MUST_USE;
 
@@ -35,7 +38,8 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
                              const struct gm_message *request, enum gm_message_type expected,
                              struct gm_reply *reply, struct gm_error *err) GM_MUST_USE;
 
-/* Both steps for a request that is only acknowledged. `id` is the request's field for it. */
+/* Calls gm_order_begin and gm_order_send for a request whose reply is a plain OK. `id` points to
+   the request's id field, which is filled in. */
 enum gm_status gm_order_book(struct gm_market *market, struct gm_order *order,
                              struct gm_message *request, uint8_t id[static GM_ID_BYTES],
                              struct gm_error *err) GM_MUST_USE;

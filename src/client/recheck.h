@@ -1,20 +1,22 @@
-/* The buyer's choice about a job whose weights are in doubt. */
+/* Lets a buyer recompute or accept a job's doubtful weights, which depend on unverified results of
+   a worker that later cheated or was contradicted. */
 #ifndef GM_CLIENT_RECHECK_H
 #define GM_CLIENT_RECHECK_H
 
 #include "client/market.h"
 
 struct gm_recheck_order {
-    const char *name;     /* the request's id; NULL: one is drawn */
-    bool keep;            /* the weights stay as they are, marked */
-    uint64_t budget_nano; /* 0: as much as the recheck can need */
+    const char *name; /* the request's id, or NULL for a random one */
+    bool keep;        /* Keep the weights without recomputing them; they stay marked as doubtful. */
+    uint64_t budget_nano; /* the most to spend, or 0 for as much as the recheck can need */
 };
-/* *needed is false, and nothing is asked for, if no step of the job is in doubt. */
+/* Sends the buyer's choice to the broker. If no step of the job is doubtful, nothing is requested
+   and *needed is false. */
 enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  const struct gm_recheck_order *choice, bool *needed,
                                  struct gm_error *err) GM_MUST_USE;
 
-/* GM_UNTRUSTED, with the broker's reason, if the job's weights are in doubt or in dispute. */
+/* Returns GM_UNTRUSTED, with the broker's reason, if the job's weights are doubtful or disputed. */
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -1,4 +1,4 @@
-/* A job, from its file to a broker: what it needs as blobs, then the recipe. */
+/* Submits a job to a broker: composes it from its file, uploads its blobs, and sends its recipe. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -60,7 +60,8 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     return status;
 }
 
-/* An older broker would not hear of the key, and draw its own. */
+/* Checks that --second can be honoured. An older broker would ignore the named key, and choose the
+   second worker itself. */
 static enum gm_status second_check(const struct gm_market *market, const struct gm_recipe *recipe,
                                    const struct gm_market_budget *budget, struct gm_error *err)
 {
@@ -76,7 +77,7 @@ static enum gm_status second_check(const struct gm_market *market, const struct 
                      "the broker is too old for --second: its operator has to update gradmill");
 }
 
-/* The job's cost, and the cost of having every step computed under two keys. */
+/* Compares the job's costs with and without having every step computed by two different workers. */
 const char *gm_market_quote_twins_note(const struct gm_market_quote *quoted)
 {
     const double own = quoted->quote.cost_nano, other = quoted->other.cost_nano;
@@ -142,7 +143,8 @@ static enum gm_status terms_heed(struct gm_market *market, const struct gm_marke
     return GM_OK;
 }
 
-/* Says why the budget keeps the new job from starting, if it does, and how to end that. */
+/* If the new job cannot start for lack of a budget, writes why and how to fix that to
+   sent->waits. */
 static void wait_note(struct gm_market *market, const struct gm_market_quote *quoted,
                       struct gm_market_sent *sent)
 {
@@ -173,7 +175,7 @@ static void wait_note(struct gm_market *market, const struct gm_market_quote *qu
                    gm_text_from_credits(amount, quoted->quote.budget_nano));
 }
 
-/* A budget that was refused for a lack of credits gets a word on how to obtain them. */
+/* If the job was refused for lack of credits, adds to the error how to obtain them. */
 static enum gm_status refusal_explain(struct gm_market *market,
                                       const struct gm_market_quote *quoted, uint64_t budget_nano,
                                       struct gm_market_sent *sent, enum gm_status status,
@@ -210,7 +212,8 @@ static bool has_operation(const struct gm_program *program, enum gm_op op)
     return false;
 }
 
-/* A broker does not list its operations. Without GM_FEATURE_BEST it knows these at most. */
+/* Returns the operations that a broker without GM_FEATURE_BEST knows at most. They are listed here
+   because brokers do not report theirs. */
 static struct gm_op_set operations_before_best(void)
 {
     static const enum gm_op added[] = {GM_OP_MIDDLE, GM_OP_PADDING, GM_OP_ROPE_ANGLES,
@@ -221,7 +224,8 @@ static struct gm_op_set operations_before_best(void)
     return set;
 }
 
-/* What in a job takes newer operations than those, as its owner would call it; NULL if nothing. */
+/* Returns the user's name for the feature of a job that needs operations which a broker without
+   GM_FEATURE_BEST lacks, or NULL if there is none. */
 static const char *newer_operations(const struct gm_recipe_programs *programs)
 {
     const struct gm_program *const all[] = {programs->init, programs->gradient, programs->second,
@@ -249,7 +253,7 @@ static const char *graph_operations(const struct gm_program *gradient)
     return has_softmax ? "the operation softmax" : NULL;
 }
 
-/* A job that is moved has no model. */
+/* `model` is NULL for a job that was saved from another broker. */
 static bool has_adapter(const struct gm_composed *composed)
 {
     return composed->model != NULL && composed->model->base != NULL;
@@ -305,8 +309,7 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
     return lacks;
 }
 
-/* Whether the broker is new enough for the job. That comes before the upload, which can take hours.
- */
+/* Fails if the broker is too old for the job. This runs before the upload, which can take hours. */
 static enum gm_status broker_check(struct gm_market *market, const struct gm_composed *composed,
                                    struct gm_error *err)
 {
@@ -320,7 +323,7 @@ static enum gm_status broker_check(struct gm_market *market, const struct gm_com
                         lacks, has_remedy ? "write \"version\": 2 in the job file, or " : "");
 }
 
-/* An id outlives its job. */
+/* Fails if the job is gone. A broker remembers a request id even after its job has been removed. */
 static enum gm_status job_check(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                 struct gm_error *err)
 {
@@ -343,7 +346,8 @@ static bool job_lacks_blobs(struct gm_market *market, const uint8_t id[static GM
            gm_job_view_has(&view, GM_REASON_WAITS);
 }
 
-/* The path to a folder is not the broker's business, so it hears only the last part. */
+/* Returns the base model's name for the broker. A local path is private, so only its last component
+   is sent. */
 static struct gm_bytes base_name(const struct gm_composed *composed)
 {
     const struct gm_job *job = composed->job;
@@ -362,7 +366,8 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
 {
     struct gm_message request = {.type = GM_MESSAGE_SUBMIT};
     struct gm_reply reply;
-    /* A small upload ends before it looks for a stop, and a job cannot be taken back. */
+    /* Check for cancellation here, since a small upload never does and a submission cannot be
+       undone. */
     if (market->transfer.stop != NULL && atomic_load(market->transfer.stop))
         return gm_error_set(err, GM_CANCELLED, "stopped");
     memcpy(request.submit.request, order->id.bytes, GM_ID_BYTES);
@@ -376,7 +381,8 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.workers = budget->workers;
     request.submit.second = budget->second;
     request.submit.base = base_name(composed);
-    /* A job that moves has no job file, and a fed one no rows yet. */
+    /* The share of padding is unknown for a job from another broker, or one whose data comes
+       later. */
     if (composed->job != NULL && !composed->recipe.fed)
         request.submit.real_ppm = (uint64_t)(gm_composed_real_share(composed) * GM_PPM);
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
@@ -389,7 +395,8 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     return order->repeated ? job_check(market, sent->id, err) : GM_OK;
 }
 
-/* Equal blobs are stored once. */
+/* Returns the total size of the job's blobs, counting equal ones once, as the broker stores
+   them. */
 static uint64_t stored_bytes(const struct gm_composed *composed)
 {
     uint64_t total_bytes = 0;
@@ -422,7 +429,8 @@ static enum gm_status job_try(struct gm_market *market, const struct gm_composed
     return gm_market_send_ok(market, &request, err);
 }
 
-/* A broker that has taken over meanwhile may lack the base that the last one derived. */
+/* Uploads the blobs and submits the recipe. After a failover, the new broker may lack the base
+   model that the old one fetched from the Hub; then it is uploaded after all. */
 static enum gm_status job_deliver(struct gm_market *market, const struct gm_composed *composed,
                                   const struct gm_market_budget *budget,
                                   const struct gm_order *order, struct gm_market_sent *sent,
@@ -441,8 +449,9 @@ static enum gm_status job_deliver(struct gm_market *market, const struct gm_comp
     return recipe_submit(market, composed, budget, order, &base, sent, err);
 }
 
-/* Another job can take the free place during the upload, and a broker keeps blobs without a job
-   only for an hour, so each attempt begins at the start. It keeps its order's id and partition. */
+/* Retries the submission while the broker has no room for another job. Each attempt starts over
+   with the same id and partition, since another job can take the free place during the upload, and
+   a broker keeps blobs without a job for only an hour. */
 static enum gm_status job_queue(struct gm_market *market, const struct gm_composed *composed,
                                 const struct gm_market_budget *budget, const struct gm_order *order,
                                 struct gm_market_sent *sent, struct gm_error *err)
@@ -464,7 +473,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     struct gm_market_quote quoted;
     GM_TRY(terms_heed(market, budget, &quoted, err));
     GM_TRY(second_check(market, &composed->recipe, budget, err));
-    /* The job can do without a quote. */
+    /* A failed quote does not stop the submission. */
     if ((quoted.terms.price == 0 ||
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
         market->tell != NULL)
@@ -552,7 +561,7 @@ enum gm_status gm_market_compose(struct gm_market *market, const struct gm_job_s
 struct sending {
     struct gm_market *market;
     const struct gm_market_budget *budget;
-    struct gm_market_sent *sent; /* NULL: it is only quoted */
+    struct gm_market_sent *sent; /* NULL if the job is only quoted */
     struct gm_market_quote *quoted;
 };
 

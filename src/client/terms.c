@@ -59,9 +59,9 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
     out->fee_ppm = said->fee_ppm;
     out->partition = (uint32_t)said->partition;
     out->has_held = token_open(market, said->token, &out->held);
-    out->has_next =
-        token_open(market, said->next, &out->next) &&
-        !(out->has_held && gm_terms_equal(&out->next.terms, &out->held.terms)); /* withdrawn */
+    out->has_next = token_open(market, said->next, &out->next) &&
+                    /* Announcing the current terms again withdraws a planned change. */
+                    !(out->has_held && gm_terms_equal(&out->next.terms, &out->held.terms));
     help_write(market, said->help, out->help);
     currency_keep(market, said->currency);
     gm_reply_fini(&reply);
@@ -156,7 +156,8 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     return GM_OK;
 }
 
-/* A packed step can be divided into as many parts as still hold its longest sample. */
+/* Makes the DiLoCo advice. A step of packed sequences can be split into as many parts as still hold
+   its longest sample, so each such part counts as one sample. */
 static struct gm_advice advice_make(const struct gm_composed *composed, struct gm_estimate_job job,
                                     const struct gm_estimate_market *supply)
 {
@@ -176,8 +177,8 @@ static struct gm_advice advice_make(const struct gm_composed *composed, struct g
     return advice;
 }
 
-/* GRPO's evaluations and early stopping are not in its recipe. The earliest stop comes if the first
-   evaluation after an update stays the best. */
+/* Adds GRPO's evaluations and early stopping to `job`, since they are not in the recipe. The job
+   stops earliest if the first evaluation after an update stays the best. */
 static void schedule_note(const struct gm_composed *composed, struct gm_estimate_job *job)
 {
     const struct gm_recipe view = gm_composed_evaluations(composed);

@@ -7,22 +7,24 @@
 #include "client/market.h"
 #include "trust/token/token_terms.h"
 
-/* The operator's name for a credit, safe to show. The broker is asked once. "credits" if it is too
-   old or does not answer. The text lives as long as `market`. */
+/* Returns the operator's name for the currency, sanitized for display, or "credits" if the broker
+   is too old or does not answer. The broker is asked only once. The text lives as long as
+   `market`. */
 const char *gm_market_currency(struct gm_market *market);
 
 struct gm_market_terms {
     uint64_t price, fee_ppm;
-    uint32_t partition;          /* the partition with most room for a job; 0: this one */
-    char help[GM_WIRE_TEXT_MAX]; /* how this key gets credits, as a sentence; safe to show */
-    /* The signed terms, and those that are announced. Older brokers send neither. */
+    uint32_t partition; /* the partition with most room for a job; 0: this one */
+    /* A sentence that tells the user how to get credits, sanitized for display. */
+    char help[GM_WIRE_TEXT_MAX];
+    /* The signed terms in force, and those announced for later. Older brokers send neither. */
     bool has_held, has_next;
     struct gm_terms_token held, next;
-    bool is_private; /* as the market has it */
+    bool is_private; /* The broker serves only this command, on the user's own hosts. */
 };
-/* Returns what a quote says of the cost where there is no price. */
+/* Returns the text that a quote shows as the cost when the broker charges nothing. */
 const char *gm_market_free_text(const struct gm_market_terms *terms);
-/* GM_UNSUPPORTED: the broker is older than prices. */
+/* Fetches the broker's terms. Returns GM_UNSUPPORTED if the broker is too old to have prices. */
 enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
                                    struct gm_error *err) GM_MUST_USE;
 
@@ -30,25 +32,31 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
 enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nano,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* A quote, and what it rests on. */
+/* An estimate of a job's cost and time, with the facts on which it is based. */
 struct gm_market_quote {
     struct gm_estimate quote;
-    struct gm_estimate other;   /* with verify.replicate at 1; if the job has that, at 0 */
-    bool replicated, checkable; /* it has verify.replicate at 1; its profile is exact */
+    /* The estimate with verify.replicate set to 1, or to 0 if the job already sets it to 1. */
+    struct gm_estimate other;
+    /* Whether the job sets verify.replicate to 1, and whether its profile is exact, so that results
+       can be verified. */
+    bool replicated, checkable;
     struct gm_unreached unreached;
     bool lacks_replays; /* too much is unreached, and the broker is too old to make up for it */
     struct gm_advice advice;
     struct gm_market_terms terms;
-    bool knows_devices; /* false: the broker is too old to list them */
-    bool at_sites;      /* a federated job */
+    bool knows_devices; /* false if the broker is too old to list its devices */
+    bool at_sites;      /* The job is federated: it runs at the sites that hold the data. */
     bool price_moves;
-    double audit_bytes; /* of the evidence for one audit of a segment */
+    double audit_bytes; /* the size of the evidence for one audit of a segment */
     uint64_t device_count, jobs_running;
-    uint64_t data_bytes, base_bytes; /* of a worker's disk */
-    uint64_t small_disk_count;       /* devices whose worker cannot hold the data */
-    uint64_t balance_nano; /* set by gm_market_quote_job and gm_market_quote_state alone */
+    /* The disk space that a worker needs for the data and the base model. */
+    uint64_t data_bytes, base_bytes;
+    uint64_t small_disk_count; /* devices whose worker cannot hold the data */
+    /* The buyer's balance. gm_market_quote_make does not set it; the other quote functions do. */
+    uint64_t balance_nano;
 };
-/* Returns the assumption under which a second key costs nothing, or NULL if it costs more. */
+/* If running every step twice adds nothing to the quoted cost, returns a note on the assumption
+   behind that. Otherwise returns NULL. */
 const char *gm_market_quote_twins_note(const struct gm_market_quote *quoted);
 /* Quotes a job from `first_step` on, under `out->terms`, which the caller has set. */
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
@@ -61,8 +69,8 @@ enum gm_status gm_market_unreached_tell(const struct gm_market *market,
                                         const struct gm_composed *composed,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* As gm_market_submit, gm_market_send and gm_market_give, but nothing is uploaded or booked. A job
-   file's weights are not read. */
+/* These quote what gm_market_submit, gm_market_send and gm_market_give would submit, without
+   uploading or charging anything. The weights that a job file names are not read. */
 enum gm_status gm_market_quote_job(struct gm_market *market, const struct gm_job_source *source,
                                    const struct gm_market_budget *budget,
                                    struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;

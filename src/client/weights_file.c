@@ -21,7 +21,7 @@ struct download {
     char part[GM_PATH_MAX];
     struct gm_file *file;
     uint32_t next;       /* the first tensor that the file lacks */
-    uint64_t next_bytes; /* where it begins */
+    uint64_t next_bytes; /* the offset of that missing tensor in the file */
     struct gm_blake3 hasher;
 };
 
@@ -44,7 +44,7 @@ static void tensor_pass(struct download *download)
     download->next_bytes += gm_tensor_size_bytes(&download->weights.inputs[download->next++].desc);
 }
 
-/* ---- what is there already ---- */
+/* ---- checking what an earlier attempt has downloaded ---- */
 
 static bool bytes_read(const struct download *download, uint64_t at_bytes, void *out,
                        size_t size_bytes)
@@ -102,14 +102,16 @@ static bool is_complete(struct download *download, const char *path)
 
 /* ---- writing ---- */
 
-/* The download does not begin until it fits, or it would fill the disk and then wait. */
+/* Waits until the disk has room for the rest of the file. Starting earlier would only fill the disk
+   and then wait. */
 static enum gm_status room_await(const struct download *download, struct gm_error *err)
 {
     const uint64_t needed_bytes = download->file_bytes - download->next_bytes;
     for (uint32_t retries = 0;;) {
         const enum gm_status status =
             gm_file_room_check(download->file, download->part, needed_bytes, err);
-        /* A disk that is too small even when it is empty may be enlarged. */
+        /* Even a disk that would be too small when empty counts as full, since the user may enlarge
+           it. */
         if (status != GM_OK)
             (void)gm_error_because(err, GM_REASON_DISK_FULL, status);
         if (status == GM_OK || !gm_market_disk_await(download->market, status, &retries, err))
@@ -157,7 +159,8 @@ static enum gm_status batch_fetch(struct download *download, const struct gm_tas
     return GM_OK;
 }
 
-/* Small tensors come together, and large ones several at a time, to hide the latency. */
+/* Downloads the missing tensors. To hide the latency, small ones are batched and large ones are
+   fetched in parallel. */
 static enum gm_status tensors_fetch(struct download *download, struct gm_error *err)
 {
     struct gm_market *market = download->market;
@@ -166,7 +169,8 @@ static enum gm_status tensors_fetch(struct download *download, struct gm_error *
     for (uint32_t i = download->next; i < download->weights.count; i++) {
         struct gm_tile_layout layout;
         GM_TRY(gm_tensor_layout(&download->weights.inputs[i].desc, &layout, err));
-        bytes_max += layout.blob_bytes + sizeof(uint32_t); /* a small one comes with its size */
+        /* A small tensor is sent with a 4-byte size. */
+        bytes_max += layout.blob_bytes + sizeof(uint32_t);
     }
     if (market->expect != NULL)
         market->expect(market->expect_ctx, download->file_bytes - download->next_bytes);
@@ -198,7 +202,8 @@ static enum gm_status part_complete(struct download *download, const char *path,
     return gm_path_name_sync(path, err);
 }
 
-/* Writing through a link would change somebody's other file. */
+/* Opens and locks the .part file. A symbolic or hard link at that path is removed first, since
+   writing through it would overwrite another file. */
 static enum gm_status part_lock(struct download *download, struct gm_error *err)
 {
     struct gm_file_info found;

@@ -14,7 +14,8 @@ struct gm_weights_list {
     const struct gm_hash *roots;
 };
 
-/* Downloads nothing if the file has these weights already. GM_BUSY: another fetch writes it. */
+/* Downloads the weights to `path`, unless the file has them already. Returns GM_EXISTS if another
+   fetch is writing the file. */
 enum gm_status gm_weights_file_fetch(struct gm_market *market, struct gm_weights_list weights,
                                      const char *path, struct gm_error *err) GM_MUST_USE;
 

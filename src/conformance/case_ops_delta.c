@@ -1,4 +1,4 @@
-/* How to draw a case of the causal convolution, and of the delta rule. */
+/* Generates random test cases for the causal convolution and the delta rule. */
 #include <math.h>
 
 #include "conformance/case_make.h"
@@ -43,8 +43,8 @@ struct delta {
     uint64_t batch, t_count, heads, key_heads, key_dim, value_dim;
 };
 
-/* On both sides of a chunk, of the kernels' vectors, and of heads of 128, which GPUs treat apart.
- */
+/* These shapes lie on both sides of the limits where kernels change their path: the chunk of 64
+   tokens, the vector width, and the head size of 128, which GPUs treat specially. */
 static const struct delta EDGES[] = {
     {1, 1, 1, 1, 1, 1},    {2, 70, 2, 1, 128, 128}, {2, 129, 4, 2, 16, 16}, {3, 65, 3, 1, 7, 33},
     {1, 64, 2, 2, 33, 7},  {1, 63, 1, 1, 256, 3},   {1, 128, 1, 1, 3, 256}, {1, 1, 4, 2, 128, 128},
@@ -65,7 +65,8 @@ static struct delta delta_shape(struct gm_case *c)
     return s;
 }
 
-/* An input (B, T, n) of numbers shift + factor x. */
+/* Adds an input of shape (batch, tokens, n) with the elements shift + factor * x, for random x.
+   Returns its data. */
 static float *tokens(struct gm_case *c, const struct delta *s, enum gm_fill fill, uint64_t n,
                      float factor, float shift)
 {
@@ -81,7 +82,8 @@ static void values(struct gm_case *c, const struct delta *s)
     (void)tokens(c, s, GM_FILL_NORMAL, s->heads * s->value_dim, 1.0f, 0.0f);
 }
 
-/* Keys shorter than 1 and decays near 1: the state neither explodes nor forgets within a chunk. */
+/* Draws the inputs that all delta-rule operations share. Keys have norms below 1 and decays are
+   near 1, so that the state neither explodes nor vanishes within a chunk. */
 static struct delta delta_begin(struct gm_case *c)
 {
     const struct delta s = delta_shape(c);
@@ -117,7 +119,8 @@ void gm_case_make_delta_rule_state(struct gm_case *c)
 void gm_case_make_delta_rule_grad(struct gm_case *c)
 {
     const struct delta s = delta_begin(c);
-    /* In some cases the decay is strong. dv is as small, or the betas would set the tolerance. */
+    /* Some cases test a strong decay. Then dv is scaled down equally, or else the betas' gradients
+       would dominate the tolerance. */
     const float scale = c->op == GM_OP_DELTA_RULE_GRAD_GATES && c->seed % 3 == 0 ? 0x1p-13f : 1.0f;
     float *factors = c->inputs[3].data;
     for (uint64_t i = 0; factors != NULL && i < s.batch * s.t_count * s.heads; i++)

@@ -1,4 +1,4 @@
-/* Cases of pack_int4 and unpack_int4, and of concatenating their words. */
+/* Generates test cases for pack_int4 and unpack_int4, and for concatenating their packed words. */
 #include <string.h>
 
 #include "conformance/case_make.h"
@@ -7,7 +7,7 @@
 
 enum { BLOCK = GM_INT4_GROUP / 2 };
 
-/* A vector, a narrow matrix or a wide one. */
+/* Draws the shape of a vector, a narrow matrix or a wide matrix, and returns its rank. */
 static uint32_t shape_draw(struct gm_case *c, uint64_t dims[2])
 {
     dims[0] = c->seed % 3 == 0 ? gm_case_dim(c, 700, 70000) : gm_case_dim(c, 20, 130);
@@ -15,7 +15,8 @@ static uint32_t shape_draw(struct gm_case *c, uint64_t dims[2])
     return c->seed % 3 == 0 ? 1 : 2;
 }
 
-/* A scale as bf16. One in three is at an end of the valid range, or beyond it. */
+/* Draws a block's scale as bf16 bits. One in three is at the edge of the valid range, or outside
+   it. */
 static uint32_t scale_draw(struct gm_draw *draw)
 {
     static const uint16_t EDGES[] = {0,      0x0001, 0x007f, 0x0080, 0x0081, 0x4f7e, 0x4f7f,
@@ -25,8 +26,8 @@ static uint32_t scale_draw(struct gm_draw *draw)
     return (uint32_t)gm_draw_range(draw, 0x0080, 0x4f7f);
 }
 
-/* Multiples of half a scale, which are codes and the ties between them, and the floats next to
-   those. The first element decides the block's scale. */
+/* Fills a block with values that test rounding: multiples of half the scale, which are either exact
+   4-bit values or ties, and their neighbouring floats. The first element sets the block's scale. */
 static void block_of_ties(struct gm_draw *draw, float *x, uint64_t count)
 {
     const float scale = gm_attr_to_f32((scale_draw(draw) & 0x7fff) % 0x7e00 << 16);
@@ -67,7 +68,8 @@ void gm_case_make_unpack_int4(struct gm_case *c)
     }
 }
 
-/* The first word of each would be a NaN as a float. */
+/* Each input's first word has the bits of a NaN, to catch a kernel that treats the words as
+   floats. */
 void gm_case_make_concat_u32(struct gm_case *c)
 {
     const uint64_t count = gm_draw_range(&c->draw, 1, 8);

@@ -1,4 +1,4 @@
-/* How to draw cases of matmuls, and of the operations of a mixture of experts. */
+/* Generates random test cases for matmuls, and for the operations of a mixture of experts. */
 #include "conformance/case_make.h"
 #include "conformance/edges.h"
 #include "core/quant.h"
@@ -32,8 +32,8 @@ static struct gm_edge_matmul matmul_shape(struct gm_case *c)
     return s;
 }
 
-/* Small, wide, tall, deep across segments; batched or not, transposed either way, bias or none.
-   The rows of b hold whole blocks of `block` elements. */
+/* Draws a matmul that may be small, wide, tall, or deep enough to span several 1,024-term partial
+   sums, with or without batches, transposes and a bias. B's row length is a multiple of `block`. */
 static void make_matmul(struct gm_case *c, bool may_batch, uint64_t block)
 {
     bool edge = gm_case_is_edge(c);
@@ -85,7 +85,8 @@ static uint64_t choices_draw(struct gm_case *c)
     return gm_draw_range(&c->draw, 1, c->flavour == GM_CASE_PLAIN ? 3 : 8);
 }
 
-/* Plain logits are well apart, for finite differences. Others have many ties. */
+/* In plain cases the logits are well apart, so that finite differences can check the gradient. The
+   other cases have many ties. */
 void gm_case_make_route(struct gm_case *c)
 {
     const uint64_t k = choices_draw(c), experts = k - 1 + gm_case_dim(c, 9, 65);
@@ -105,7 +106,8 @@ void gm_case_make_route_grad(struct gm_case *c)
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(c->inputs[0].desc.dims[0], c->attrs[0]));
 }
 
-/* Experts without rows, and with several tiles of them; one case in four crosses a segment. */
+/* Draws an expert matmul in which an expert may get no rows, or several tiles of them. One case in
+   four is deep enough to span two 1,024-term partial sums. */
 static void make_experts(struct gm_case *c, uint64_t block)
 {
     const bool deep = c->flavour != GM_CASE_PLAIN && c->seed % 4 == 1;
@@ -141,7 +143,7 @@ void gm_case_make_experts_quantized(struct gm_case *c)
     gm_case_quantize(c, 1, dtype);
 }
 
-/* Of weighted_sum and its two gradients, each of which takes two of x, w and dy. */
+/* Draws a case for weighted_sum or one of its two gradients. Each takes two of x, w and dy. */
 void gm_case_make_weighted_sum(struct gm_case *c)
 {
     const uint64_t k = choices_draw(c), rows = gm_case_dim(c, 9, 40), n = gm_case_dim(c, 40, 2100);

@@ -20,7 +20,8 @@ void gm_kernel_verdicts_note(struct gm_kernel_verdicts *all, const char *setting
 {
     char text[GM_CONFORMANCE_TEXT_CHARS];
     bool running[GM_KERNEL_VERDICTS_MAX] = {false};
-    uint32_t rank = result->values == 0 ? GM_KERNEL_VERDICTS_MAX : 0; /* only a hash differs */
+    /* A failure in which only a hash differs says little, so it gets the worst rank. */
+    uint32_t rank = result->values == 0 ? GM_KERNEL_VERDICTS_MAX : 0;
     for (uint32_t i = 0; i < all->count; i++) {
         running[i] = all->kernels[i].running;
         rank += running[i];

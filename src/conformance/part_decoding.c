@@ -1,5 +1,6 @@
-/* Attention over a KV cache, which no task holds. Each token of a sequence is a row of the batch,
-   and must get the bits that the reference's causal attention gives it in training. */
+/* Tests attention over a KV cache, which other tests miss because no task contains it. Each token
+   of a sequence is one row of the batch, and must match the reference's causal attention bit for
+   bit. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -14,13 +15,14 @@ enum { Q, K, V, SPANS, INPUT_COUNT };
 
 struct trial {
     uint64_t tokens, heads, kv_heads, head_dim;
-    uint64_t window; /* 0: a token sees all earlier keys */
+    uint64_t window; /* the sliding window, or 0 if a token sees all earlier keys */
     char text[128];
     struct gm_tensor inputs[INPUT_COUNT], want;
     struct gm_program *training, *decoding;
 };
 
-/* The prompt's keys lie behind those of the answer, so that both runs of rows are used. */
+/* Places the prompt's keys after the answer's in the cache, so that the kernel has to read two
+   separate ranges of rows. */
 static void spans_fill(uint32_t *words, uint32_t tokens, uint32_t prompt)
 {
     for (uint32_t t = 0; t < tokens; t++, words += GM_SPAN_WORDS) {
@@ -38,7 +40,7 @@ static enum gm_status inputs_draw(struct trial *t, uint64_t seed, struct gm_erro
     t->kv_heads = gm_draw_range(&draw, 1, 2);
     t->heads = t->kv_heads * gm_draw_range(&draw, 1, 3);
     t->head_dim = 8 * gm_draw_range(&draw, 1, 8);
-    if (seed % 4 == 3) { /* more heads and dimensions than a GPU's tile has */
+    if (seed % 4 == 3) { /* Use more heads and dimensions than fit in one tile of the GPU kernel. */
         t->tokens = t->tokens / 8 + 2;
         t->heads = t->kv_heads * 9;
         t->head_dim += 64;

@@ -1,6 +1,6 @@
-/* The programs of the start-up tests of tensor cores and of int8/1, one by one: they reach the
-   fused kernels and the large tiles, which no single operation does. The device's own emulation is
-   the reference. */
+/* Runs each program of the start-up self-tests for tensor cores and for the int8/1 profile. They
+   reach the fused kernels and large tiles that single operations do not. The reference is the
+   device's own emulation of the same arithmetic. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -31,7 +31,7 @@ static void check(struct gm_suite *suite, uint32_t subject, uint32_t index)
     gm_suite_report(suite, subject, &result);
 }
 
-/* In every way up to the one that the device uses. */
+/* Tests the device's int8 matmul method and each slower one, except f32, which is the reference. */
 static void int8_check(struct gm_suite *suite, uint32_t subject)
 {
     struct gm_device *device = suite->subjects[subject].device;

@@ -1,7 +1,8 @@
-/* The logits by bands of rows. The values that are as wide as the vocabulary, from the head's
-   matmul through the loss to the matmuls of its gradient, never exist whole: all operations on them
-   run on one band after the other. Rows do not depend on each other, so no bit changes. A sum over
-   the rows, such as the gradient of a trained head, goes by the segments of the dot rule. */
+/* Saves memory by computing the logits in bands of rows. The "wide" values, which have a column per
+   vocabulary entry, are never stored whole: all operations on them, from the head's matmul through
+   the loss to its gradient's matmuls, run on one band after another. Rows are independent, so no
+   bit changes. For a sum over rows, such as a trained head's gradient, the bands match the fixed
+   summation order's segments of GM_DOT_SEGMENT terms. */
 #include "base/mem.h"
 #include "core/commit_reach.h"
 #include "core/plan_derive.h"
@@ -9,33 +10,35 @@
 #include "trust/merkle/tile.h"
 
 enum {
-    BAND_ROWS = 512, /* enough for a GPU's matmuls to run at their rate */
+    BAND_ROWS = 512, /* This many rows let a GPU's matmuls run at full speed. */
     ROOT_WORDS = 8,
 };
 
-/* How a node that touches wide values is cut. */
+/* How a node is treated when the logits are split into bands of rows. */
 enum cut {
     CUT_NONE,
-    CUT_ROWS,  /* a band of its outputs comes from that of its inputs */
-    CUT_SUM,   /* its output is the sum of those of the bands */
-    CUT_LATER, /* it is not cut, but reads what the bands give, and so has to wait for them */
+    CUT_ROWS, /* Each band of its outputs is computed from the same band of its inputs. */
+    CUT_SUM,  /* The node's output is the sum of its results for each band. */
+    /* The node is not split, but depends on a split one, and so runs after the last band. */
+    CUT_LATER,
 };
 
 struct banding {
     const struct gm_derived *from;
     const struct gm_program *program;
     struct gm_plan_life *lives;
-    bool *wide;           /* per value */
-    enum cut *cuts;       /* per node */
-    uint32_t first, last; /* of the nodes that are cut */
+    bool *wide;           /* for each value, whether it is as wide as the vocabulary */
+    enum cut *cuts;       /* how each node is split */
+    uint32_t first, last; /* the first and last node that are split into bands */
     uint64_t rows, columns, band_rows;
     uint32_t band_count;
 
     struct gm_derived *to;
     gm_value *map;
-    gm_value *band;  /* per value: its part of the band at hand */
-    gm_value *parts; /* per output of the nodes first ... last, and band: what is to be joined */
-    uint32_t number; /* of the band at hand */
+    gm_value *band; /* for each value, the new value that holds its current band */
+    /* For each output of the nodes first ... last, one result per band, to be joined at the end. */
+    gm_value *parts;
+    uint32_t number; /* the index of the current band */
 };
 
 static uint32_t output_count_of(const struct gm_node *node)
@@ -58,7 +61,7 @@ static bool is_cut(enum cut cut)
     return cut == CUT_ROWS || cut == CUT_SUM;
 }
 
-/* ---- which nodes ---- */
+/* ---- finding the nodes to split into bands ---- */
 
 static bool is_sum(const struct gm_node *node)
 {
@@ -67,7 +70,8 @@ static bool is_sum(const struct gm_node *node)
             node->attrs[2] == 0 && node->input_count == 2);
 }
 
-/* The inputs that have a part for every row, as a set; 0 where the node cannot be cut. */
+/* Returns a bit mask of the node's inputs that are sliced by rows, or 0 if the node cannot be
+   split. */
 static uint32_t inputs_by_rows(const struct gm_node *node)
 {
     switch (node->op) {
@@ -101,7 +105,7 @@ static bool touches_wide(const struct banding *b, const struct gm_node *node)
     return touches;
 }
 
-/* Makes the value wide; true if that is new. */
+/* Marks the value as being as wide as the vocabulary. Returns true if it was not marked before. */
 static bool widen(struct banding *b, gm_value value)
 {
     const bool is_new = !b->wide[value];
@@ -109,7 +113,8 @@ static bool widen(struct banding *b, gm_value value)
     return is_new;
 }
 
-/* Matmuls, the loss and sampling bound the wide values; all other operations pass the width on. */
+/* Spreads the `wide` mark across a node, from any input or output to the others, and returns
+   whether it marked more. Matmuls, row sums, the loss and sampling stop the spread. */
 static bool width_spread(struct banding *b, const struct gm_node *node)
 {
     bool grown = false;
@@ -122,7 +127,8 @@ static bool width_spread(struct banding *b, const struct gm_node *node)
     return widen(b, node->output_first) || grown;
 }
 
-/* False: some wide value is needed whole. */
+/* Marks all values that are as wide as the vocabulary. Returns false if one of them cannot be split
+   into bands. */
 static bool wide_find(struct banding *b, gm_value logits)
 {
     enum { PASSES_MAX = 16 };
@@ -142,7 +148,8 @@ static bool wide_find(struct banding *b, gm_value logits)
     return !grown;
 }
 
-/* The count and cross_entropy's loss are sums over all bands; other outputs go by rows. */
+/* Returns whether the value is computed row by row. The losses' token count and cross_entropy's
+   loss are not, since they are sums over all bands. */
 static bool is_by_rows(const struct banding *b, gm_value value)
 {
     const uint32_t n = b->lives[value].first;
@@ -153,7 +160,7 @@ static bool is_by_rows(const struct banding *b, gm_value value)
     return b->cuts[n] == CUT_ROWS && (sums >> (value - node->output_first) & 1) == 0;
 }
 
-/* Whether the value is there only after the last band. */
+/* Returns whether the value is complete only after the last band. */
 static bool comes_later(const struct banding *b, gm_value value)
 {
     return value >= b->program->input_count && b->cuts[b->lives[value].first] != CUT_NONE;
@@ -203,7 +210,7 @@ static bool bands_find(struct banding *b, gm_value logits)
     return count >= 2 && count * (b->last - b->first + 1) <= GM_PROGRAM_NODES_MAX;
 }
 
-/* ---- a band ---- */
+/* ---- emitting the nodes of one band ---- */
 
 static gm_value add(struct banding *b, enum gm_op op, const gm_value *inputs, uint32_t input_count,
                     uint64_t attr, struct gm_tensor_desc output)
@@ -224,7 +231,8 @@ static uint64_t row_elements(const struct banding *b, gm_value value)
     return gm_tensor_count(&b->program->values[value]) / b->rows;
 }
 
-/* A vector with an element for every row stays a vector. */
+/* Returns the shape of the value's current band: one-dimensional if `vector`, and otherwise a
+   matrix. */
 static struct gm_tensor_desc band_desc(const struct banding *b, gm_value value, bool vector)
 {
     const uint64_t left = b->rows - band_first(b);
@@ -252,7 +260,8 @@ static struct gm_tensor_desc chunks_desc(const struct banding *b, uint64_t rows)
     return gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
 }
 
-/* Of a committed wide value, the hashes of its tiles are kept instead. */
+/* A vocabulary-wide value is not kept. If it belongs to the trace that the result commits to, this
+   adds a node that hashes the band's tiles, and returns those hashes. */
 static gm_value wide_part(struct banding *b, gm_value value)
 {
     if (b->from->values[value].origin == GM_VALUE_NONE || b->to->failed)
@@ -264,7 +273,8 @@ static gm_value wide_part(struct banding *b, gm_value value)
                chunks_desc(b, band_desc(b, value, false).dims[0]));
 }
 
-/* The part of a sum is its total so far. */
+/* Adds the current band's result to the running total of a sum over bands, and returns that
+   total. */
 static gm_value sum_part(struct banding *b, gm_value value)
 {
     if (b->number == 0)
@@ -310,7 +320,8 @@ static void band_node_add(struct banding *b, const struct gm_node *whole)
 
 /* ---- after the last band ---- */
 
-/* Eight at a time, until one is left; that has the shape `whole`. */
+/* Concatenates the bands' parts into one value of shape `whole`, in rounds of up to eight inputs
+   per node. */
 static gm_value concat(struct banding *b, gm_value *parts, struct gm_tensor_desc whole)
 {
     uint32_t count = b->band_count;
@@ -418,7 +429,8 @@ static enum gm_status logits_band(const struct gm_derived *from, gm_value logits
 
 /* ---- several sets of logits ---- */
 
-/* The first logits with so many rows, or with any number for 0. Bands have fewer. */
+/* Returns the first logits tensor with `rows` rows (any number if 0). Logits that are already split
+   have fewer rows, and so are skipped. */
 static gm_value logits_find(const struct gm_program *program, uint64_t rows)
 {
     for (uint32_t n = 0; n < program->node_count; n++) {
@@ -430,8 +442,8 @@ static gm_value logits_find(const struct gm_program *program, uint64_t rows)
     return GM_VALUE_NONE;
 }
 
-/* The gradient of token losses may depend on all of them, so it cannot share their pass over the
-   bands. Its logits are computed a second time. *out is NULL if there is no such gradient. */
+/* The gradient of token_losses may depend on the losses of all rows, so it needs a second pass over
+   the bands, for which this recomputes the logits. *out is NULL if there is no such gradient. */
 static enum gm_status passes_separate(const struct gm_derived *from, struct gm_derived **out)
 {
     enum { CHAIN_MAX = 4 };
@@ -444,7 +456,8 @@ static enum gm_status passes_separate(const struct gm_derived *from, struct gm_d
             continue;
         gm_value drops[CHAIN_MAX] = {logits};
         uint32_t count = 1;
-        for (; count < CHAIN_MAX; count++) { /* soft-capping stands between the head and the loss */
+        /* Also recompute elementwise nodes between the head and the loss, such as soft-capping. */
+        for (; count < CHAIN_MAX; count++) {
             const struct gm_node *writer = gm_program_writer(&from->program, drops[count - 1]);
             if (!gm_reach_is_elementwise(writer->op) ||
                 writer->inputs[0] < from->program.input_count)
@@ -460,7 +473,8 @@ static enum gm_status passes_separate(const struct gm_derived *from, struct gm_d
 
 enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived **out)
 {
-    enum { SETS_MAX = 3 }; /* DPO's: of the reference, of the losses and of their gradient */
+    /* DPO has three sets of logits: for the reference model, the losses and their gradient. */
+    enum { SETS_MAX = 3 };
     gm_value logits = logits_find(&from->program, 0);
     *out = NULL;
     if (logits == GM_VALUE_NONE)

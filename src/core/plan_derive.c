@@ -28,7 +28,8 @@ void gm_derived_free(struct gm_derived *derived)
     gm_mem_free(derived);
 }
 
-/* With so many of the program's nodes and values. Inputs and carries stay the task's own arrays. */
+/* Copies the program's first `node_count` nodes and `value_count` values. The arrays of inputs and
+   carried state are shared with the original. */
 static struct gm_derived *derived_new(const struct gm_program *program, uint32_t node_count,
                                       uint32_t value_count)
 {
@@ -84,7 +85,8 @@ struct gm_derived *gm_derived_begin(const struct gm_derived *from, gm_value **ma
     return to;
 }
 
-/* Doubles the array when it is too small; the caller notes the capacity that is returned. */
+/* Grows the array if it holds fewer than `needed` elements, and returns its capacity, which the
+   caller stores. */
 static uint32_t room(struct gm_derived *to, void **array, uint32_t capacity, uint32_t needed,
                      size_t element_bytes)
 {
@@ -206,7 +208,8 @@ enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes, u
     for (uint32_t v = 0; there && v < program->value_count; v++) {
         const uint64_t size_bytes = lives[v].buffer ? 0 : gm_tensor_size_bytes(&program->values[v]);
         change[lives[v].first] += size_bytes;
-        change[lives[v].last + (program->node_count > 0)] -= size_bytes; /* modulo 2^64 */
+        /* This may wrap around, but the running sum below is still right. */
+        change[lives[v].last + (program->node_count > 0)] -= size_bytes;
     }
     uint64_t alive = 0;
     *bytes = *node = 0;

@@ -1,5 +1,5 @@
-/* Programs that the planner derives from a task's, to save memory. One has the task's inputs, and
-   its outputs before any others; it computes the same bits. Internal to the planner. */
+/* Rewrites a task's program so that it needs less memory. A derived program has the same inputs and
+   computes the same bits; any outputs that it adds follow the task's. Internal to the planner. */
 #ifndef GM_CORE_PLAN_DERIVE_H
 #define GM_CORE_PLAN_DERIVE_H
 
@@ -7,74 +7,82 @@
 
 struct gm_derived {
     struct gm_program program;
-    struct gm_plan_value *values; /* without their places */
-    uint32_t turn;                /* after this node, what was dropped or stored comes back */
+    /* The plan's record of each value, without a memory address yet. */
+    struct gm_plan_value *values;
+    uint32_t turn; /* Values that were dropped or offloaded are brought back after this node. */
     uint64_t recompute_flops;
     uint32_t node_capacity, value_capacity, output_capacity;
-    bool failed; /* for lack of memory; nothing more is added */
+    bool failed; /* An allocation has failed, and further additions are ignored. */
 };
 
-/* The task's program as it is. All of these functions return NULL without memory. */
+/* Returns an unchanged copy of the task's program. Every function here that returns a pointer
+   returns NULL if out of memory. */
 struct gm_derived *gm_derived_of(const struct gm_program *program, enum gm_trace trace);
 void gm_derived_free(struct gm_derived *derived); /* NULL is allowed */
 
 /* ---- the three derivations, in the order in which they are applied ---- */
 
-/* With the logits by bands of rows (plan_bands.c). *out is NULL if the program has no such part. */
+/* Rewrites the program to compute its logits in bands of rows (plan_bands.c). *out is NULL if the
+   program has no logits that can be split. */
 enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived **out) GM_MUST_USE;
 
-/* Values that can be given up until they are needed again, the best first. */
+/* Values to drop or offload until they are needed again, with the best candidates first. */
 struct gm_plan_moves {
     gm_value *values;
     uint32_t count;
 };
 
-/* Activation recomputation (plan_recompute.c): what to drop, within GM_PLAN_RECOMPUTE_PERCENT, for
-   the lowest peak with so much host memory. It also sets from->turn. */
+/* Chooses the activations to drop and recompute (plan_recompute.c) for the lowest peak memory,
+   given `host_bytes` for offloading and at most GM_PLAN_RECOMPUTE_PERCENT more work. Sets
+   from->turn. */
 enum gm_status gm_plan_drops(struct gm_derived *from, uint64_t host_bytes,
                              struct gm_plan_moves *out) GM_MUST_USE;
 struct gm_derived *gm_derive_recompute(const struct gm_derived *from, struct gm_plan_moves drops);
 
-/* Offloading (plan_offload.c): what to keep in host memory, within so many bytes of it. */
+/* Chooses the values to offload to host memory (plan_offload.c), up to `host_bytes` in all. */
 enum gm_status gm_plan_offloads(const struct gm_derived *from, uint64_t host_bytes,
                                 struct gm_plan_moves *out) GM_MUST_USE;
 struct gm_derived *gm_derive_offload(const struct gm_derived *from, struct gm_plan_moves offloads);
 
-/* ---- for these ---- */
+/* ---- helpers for writing a derived program ---- */
 
-/* Has the inputs, and room for the outputs. `map` gets a number for every value of `from`: that of
-   an input is its own, the others are GM_VALUE_NONE. The caller frees it. */
+/* Starts a new program with the inputs of `from` and room for its outputs. *map translates each
+   value of `from` to the new program: inputs map to themselves, and the rest start as
+   GM_VALUE_NONE. The caller frees *map, usually through gm_derived_finish. */
 struct gm_derived *gm_derived_begin(const struct gm_derived *from, gm_value **map);
-/* Appends a node, without commit bits, whose outputs have these shapes. Returns the first. */
+/* Appends a node whose outputs have the given shapes and are not hashed into the trace. Returns its
+   first output. */
 gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
                          const struct gm_tensor_desc *outputs);
-/* Appends node n of `from`, with its inputs by `map`, and maps its outputs that are not mapped yet.
-   `first`: it is computed for the first time, and keeps its part in the trace. */
+/* Appends a copy of node `n` of `from`, translating its inputs through `map`, and adds its unmapped
+   outputs to `map`. `first` is false for a recomputation, whose outputs are not traced again. */
 void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
                      gm_value *map, bool first);
-/* The newest node's output `added` is `from`'s value `was`, for the trace. */
+/* Makes `added`, an output of the newest node, stand in the trace for the value `was` of `from`. */
 void gm_derived_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
                         gm_value was);
 void gm_derived_output(struct gm_derived *to, gm_value value);
-/* Names the outputs of `from` by `map`, and frees that. NULL, and `to` is freed, if it has failed.
- */
+/* Sets the program's outputs to those of `from`, translated through `map`, and frees `map`. If an
+   allocation has failed, it frees `to` and returns NULL. */
 struct gm_derived *gm_derived_finish(struct gm_derived *to, const struct gm_derived *from,
                                      gm_value *map);
 
-/* Per value: the node that writes it, and the last that reads it or else writes it. Inputs and
-   outputs, which are not in the arena, have `buffer`. The caller frees the array. */
+/* A value's lifetime, from the node that writes it to the last that reads it (the writer, if none
+   does). `buffer` marks the program's inputs and outputs, which live outside the arena.
+   gm_plan_lives returns an array with one per value, which the caller frees. */
 struct gm_plan_life {
     uint32_t first, last;
-    uint32_t forward_last; /* the same among the nodes up to the turn */
+    uint32_t forward_last; /* like `last`, but only among the nodes up to `turn` */
     uint32_t read_count;
     bool buffer;
 };
 struct gm_plan_life *gm_plan_lives(const struct gm_program *program, uint32_t turn);
-/* The most bytes of the arena that are alive at once, and the first node at which they are. */
+/* Computes the arena's peak of live bytes, and the first node at which it is reached. */
 enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes,
                             uint32_t *node) GM_MUST_USE;
 
-/* plan.c: places a derived program, which the plan owns from then on, also on failure. */
+/* Assigns memory to a derived program's values (plan.c). It takes ownership of `derived`, even on
+   failure. */
 enum gm_status gm_plan_derived(const struct gm_program *task, enum gm_trace trace,
                                struct gm_derived *derived, struct gm_plan **out) GM_MUST_USE;
 

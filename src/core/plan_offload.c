@@ -1,13 +1,16 @@
-/* Offloading to host memory. A frozen input stays there, and a saved activation goes there when it
-   has been computed; either is copied into the arena one matmul before it is needed, so that the
-   transfer runs beside that. An embedding reads the few rows that it needs where they are. */
+/* Offloads tensors to host memory. A frozen input stays on the host, and a saved activation is
+   copied there once computed. Either is copied to the device one matmul before it is needed, so
+   that the transfer overlaps that matmul. An embedding reads its few rows directly from the
+   host. */
 #include "base/mem.h"
 #include "core/plan_derive.h"
 
 enum {
-    SMALL_PART = 4096, /* of all frozen inputs, or all saved values: anything smaller stays */
-    /* A copy serves again if less than this part of the frozen inputs was read since its last use,
-       as between a layer's recomputation and its backward pass. */
+    /* A tensor below 1/SMALL_PART of all frozen inputs (or all saved activations) is not
+       offloaded. */
+    SMALL_PART = 4096,
+    /* A weight's device copy is reused if less than 1/REUSE_PART of the frozen inputs was read
+       since its last use, as between a layer's recomputation and its backward pass. */
     REUSE_PART = 16,
 };
 
@@ -57,7 +60,8 @@ uint64_t gm_plan_offloaded_bytes(const struct gm_plan *plan)
 
 /* ---- what to offload ---- */
 
-/* In the order of the bytes that cross the bus for each byte that is saved. */
+/* The kinds of tensor in the order in which they are offloaded: by rising bus traffic per byte
+   saved. */
 enum kind { TABLE, ACTIVATION, WEIGHT, NEITHER };
 
 static void kinds_find(const struct gm_derived *from, const struct gm_plan_life *lives,
@@ -113,25 +117,27 @@ enum gm_status gm_plan_offloads(const struct gm_derived *from, uint64_t host_byt
 
 struct offloaded {
     bool host;
-    gm_value home;       /* in the derived program: where it is in host memory */
-    uint32_t used;       /* the last node that read its copy; NO_NODE: it has none yet */
-    uint64_t used_bytes; /* the frozen bytes that had been read by then */
+    gm_value home; /* the value of the derived program that holds it in host memory */
+    uint32_t used; /* the last node that read the device copy, or NO_NODE if there is none yet */
+    uint64_t used_bytes; /* the loader's read_bytes at that last use */
 };
 
 struct load {
-    uint32_t before; /* node */
+    uint32_t before; /* The copy to the device is inserted before this node. */
     gm_value value;
 };
 
 struct loader {
     const struct gm_derived *from;
     struct offloaded *values;
-    struct load *loads; /* in the order of their nodes */
+    struct load *loads; /* the copies to the device, sorted by node */
     uint32_t load_count;
     uint64_t small_bytes, reuse_bytes;
-    uint64_t read_bytes; /* of frozen inputs so far: the clock of this schedule */
-    gm_value weight;     /* the large frozen input that was read last... */
-    uint32_t ahead;      /* ...by this node, before which a copy may begin */
+    /* The bytes of frozen inputs read so far, which serve as this schedule's clock. */
+    uint64_t read_bytes;
+    gm_value weight; /* the large frozen input that was read last */
+    /* The node that read `weight`. Prefetches are inserted before it, to overlap with it. */
+    uint32_t ahead;
 };
 
 static void load_note(struct loader *l, uint32_t n, gm_value value)
@@ -170,12 +176,13 @@ static void loads_find(struct loader *l)
             l->weight = value;
             l->ahead = n;
         }
-        if (l->small_bytes == 0 && gm_op_find(node->op)->heavy) /* nothing is frozen */
+        /* Without frozen inputs, prefetches overlap with the last heavy operation instead. */
+        if (l->small_bytes == 0 && gm_op_find(node->op)->heavy)
             l->ahead = n;
     }
 }
 
-/* ---- the program ---- */
+/* ---- writing the derived program ---- */
 
 static gm_value copy_add(struct gm_derived *to, gm_value value, const struct gm_tensor_desc *desc)
 {

@@ -12,18 +12,22 @@
 #include "core/plan_derive.h"
 
 enum {
-    SMALL_PART = 64,  /* of a typical saved value: anything smaller is kept */
-    READERS_MAX = 16, /* of a value that is dropped; tables that all layers share have more */
-    BOUNDS_MAX = 10,  /* each half of the one before */
-    HOST_PART = 4,    /* a byte in host memory weighs this part of one on the device */
-    /* Per node and bound. Models need about two; without a limit the time can be quadratic. */
+    /* A value below 1/SMALL_PART of a typical saved activation is never dropped. */
+    SMALL_PART = 64,
+    /* A value with more readers is never dropped, such as a table that all layers share. */
+    READERS_MAX = 16,
+    /* This many limits on a group's size are tried, each half of the one before. */
+    BOUNDS_MAX = 10,
+    HOST_PART = 4, /* A byte in host memory counts as 1/HOST_PART of a byte on the device. */
+    /* The search for one size limit may make this many visits per node. Real models need about two,
+       but without a cap the time can be quadratic. */
     VISITS_MAX = 32,
 };
 
 enum fate {
     KEPT,
-    SAVED,   /* kept, but may be dropped */
-    DROPPED, /* not alive after the turn, unless it is computed again */
+    SAVED,   /* kept for the backward pass, but a candidate for dropping */
+    DROPPED, /* freed before the memory peak, and recomputed if it is needed later */
 };
 
 static uint32_t output_count_of(const struct gm_node *node)
@@ -36,7 +40,8 @@ static double size_of(const struct gm_program *program, gm_value value)
     return (double)gm_tensor_size_bytes(&program->values[value]);
 }
 
-/* Before anything is chosen, large values that die before the turn are dropped already. */
+/* Returns each value's initial fate. Large values whose last use precedes the memory peak
+   (from->turn) start as DROPPED. */
 static enum fate *fates_new(const struct gm_derived *from, const struct gm_plan_life *lives)
 {
     const struct gm_program *program = &from->program;
@@ -54,9 +59,9 @@ static enum fate *fates_new(const struct gm_derived *from, const struct gm_plan_
     return fates;
 }
 
-/* ---- the program ---- */
+/* ---- writing the derived program ---- */
 
-/* The first input of the node that is not there, or GM_VALUE_NONE. */
+/* Returns the node's first input that has been dropped and not yet recomputed, or GM_VALUE_NONE. */
 static gm_value input_missing(const struct gm_node *node, const gm_value *map)
 {
     for (uint32_t i = 0; i < node->input_count; i++) {
@@ -66,7 +71,8 @@ static gm_value input_missing(const struct gm_node *node, const gm_value *map)
     return GM_VALUE_NONE;
 }
 
-/* Node n, after whatever has to be computed again for it. `stack` has room for all nodes. */
+/* Appends node `n`, preceded by the nodes that recompute its dropped inputs. `stack` has room for
+   all nodes. */
 static void node_write(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
                        const struct gm_plan_life *lives, gm_value *map, uint32_t *stack)
 {
@@ -114,14 +120,17 @@ struct candidate {
     double flops_per_byte;
 };
 
-/* Nodes that run again form groups: a union-find structure. */
+/* One node's entry in a union-find structure, which groups the nodes that are recomputed
+   together. */
 struct member {
     double flops;
-    double chain_flops; /* with those of the nodes that it needs, whatever else is saved */
+    /* The node's FLOPs plus those of the dropped values that it needs, if all candidates stay
+       saved. */
+    double chain_flops;
     bool again;
     uint32_t parent;
-    double bytes;      /* of a group's root: the saved values that the group has dropped */
-    gm_value seen_for; /* + 1: the candidate for which it was last visited */
+    double bytes; /* In a group's root, the total size of the activations that the group drops. */
+    gm_value seen_for; /* 1 + the candidate value for which this node was last visited */
 };
 
 struct chooser {
@@ -129,17 +138,18 @@ struct chooser {
     const struct gm_program *program;
     struct gm_plan_life *lives;
     enum fate *fates;
-    struct member *members; /* per node */
-    uint32_t *visited;      /* nodes, for the candidate at hand */
+    struct member *members; /* one entry per node */
+    uint32_t *visited;      /* the nodes visited for the current candidate */
     uint32_t visited_count;
-    uint64_t visits; /* to nodes, for the bound at hand */
+    uint64_t visits; /* the node visits so far for the current size limit */
     struct candidate *candidates;
     uint32_t candidate_count;
     double saved_bytes;
     uint64_t host_bytes;
 };
 
-/* Among equals the earliest, whose values would be alive for longest. */
+/* Sorts candidates by recomputation cost per byte. Ties go to the earliest value, which would stay
+   alive longest. */
 static int compare_candidates(const void *a, const void *b)
 {
     const struct candidate *x = a, *y = b;
@@ -148,9 +158,9 @@ static int compare_candidates(const void *a, const void *b)
     return x->value < y->value ? -1 : x->value > y->value;
 }
 
-/* Where a branch ends in a norm, as in Gemma and OLMo, the norm's input is saved, and the sums
-   along the residual stream look free. Dropped first, they would join all layers into one group and
-   leave no room in it for anything else. So such a sum is priced with the branch that it ends. */
+/* Returns the extra cost of a residual addition whose branch ends in a norm, as in Gemma and OLMo.
+   The norm's input is saved, so such additions look free to recompute. Dropped first, they would
+   join all layers into one group and fill its size limit, so each is charged for its branch. */
 static double branch_flops(const struct chooser *c, const struct gm_node *node, gm_value term)
 {
     const struct gm_node *norm = &c->program->nodes[c->lives[term].first];
@@ -181,7 +191,8 @@ static void candidates_find(struct chooser *c)
     qsort(c->candidates, c->candidate_count, sizeof *c->candidates, compare_candidates);
 }
 
-/* A node that runs again already stands for its group. */
+/* Adds node `n` to `visited`, at most once per candidate. A node that is already recomputed is
+   represented by its group's root. */
 static void visit(struct chooser *c, uint32_t n, gm_value candidate)
 {
     struct member *members = c->members;
@@ -202,7 +213,7 @@ static bool reads(const struct gm_node *node, gm_value value)
     return false;
 }
 
-/* The nodes and groups that would become one group if the value were dropped. */
+/* Collects in `visited` the nodes and groups that would merge if the value were dropped. */
 static void group_visit(struct chooser *c, gm_value value)
 {
     const struct gm_plan_life *life = &c->lives[value];
@@ -222,7 +233,8 @@ static void group_visit(struct chooser *c, gm_value value)
     c->visits += c->visited_count + (life->forward_last - life->first);
 }
 
-/* Drops the value if its group stays within the bound and the operations within what is left. */
+/* Drops the value if its recomputation group stays within `bound_bytes`, and the extra work within
+ *flops_left. Returns whether it did. */
 static bool drop_try(struct chooser *c, gm_value value, double bound_bytes, double *flops_left)
 {
     double bytes = size_of(c->program, value), flops = 0;
@@ -246,7 +258,8 @@ static bool drop_try(struct chooser *c, gm_value value, double bound_bytes, doub
 
 static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_moves *out)
 {
-    /* What the bands compute twice is no part of the task, and has used some of the share. */
+    /* Splitting the logits into bands may already recompute some values. That is no part of the
+       task's own work, and uses up some of the recomputation budget. */
     const double twice = (double)c->from->recompute_flops;
     double flops_left =
         ((double)gm_program_operations(c->program) - twice) * GM_PLAN_RECOMPUTE_PERCENT / 100 -
@@ -264,7 +277,8 @@ static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_m
     }
 }
 
-/* A checkpoint that goes to host memory counts for less, so that more of them may be better. */
+/* Computes the peak memory with these values dropped. Checkpoints that are offloaded to the host
+   count for less, so keeping more of them may be better. */
 static enum gm_status peak_with(const struct chooser *c, struct gm_plan_moves drops,
                                 uint64_t *bytes)
 {
@@ -284,7 +298,8 @@ static enum gm_status peak_with(const struct chooser *c, struct gm_plan_moves dr
         *bytes +=
             gm_tensor_size_bytes(&derived->program.values[derived->program.outputs[j].value]) /
             HOST_PART;
-    /* Weights stay on the device when checkpoints have filled the host memory. */
+    /* Count the weights that stay on the device, as they must when checkpoints fill the host
+       memory. */
     for (gm_value v = 0; status == GM_OK && v < derived->program.input_count; v++)
         *bytes += derived->values[v].host ? 0 : gm_tensor_size_bytes(&derived->program.values[v]);
     gm_mem_free(offloads.values);
@@ -315,8 +330,8 @@ static enum gm_status best_choose(struct chooser *c, struct gm_plan_moves *out)
     candidates_find(c);
     for (uint32_t k = 0; k < BOUNDS_MAX && c->candidate_count > 0; k++)
         GM_TRY(bound_try(c, c->saved_bytes / (1U << k), &best, out));
-    /* Where layers differ in size, as in Qwen3.5, halving can skip the bound that holds one each.
-     */
+    /* If layers differ in size, as in Qwen3.5, halving can skip the limit that fits one layer per
+       group, so also try limits near the best one. */
     const double near_bytes = best.bound_bytes;
     if (near_bytes > 0) {
         GM_TRY(bound_try(c, 1.5 * near_bytes, &best, out));

@@ -1,6 +1,6 @@
-/* The search for a plan that fits. Remedies are taken in the order of their cost, and of the last
-   one that is needed no more than will do: bands of logits, which cost nothing; recomputation; host
-   memory. */
+/* Searches for a memory plan that fits the device. It tries the cheapest remedies first: computing
+   the logits in bands, which is free, then recomputation, then offloading to host memory. Of the
+   last remedy that it needs, it uses as little as possible. */
 #include <inttypes.h>
 
 #include "base/mem.h"
@@ -10,7 +10,7 @@ struct search {
     const struct gm_program *task;
     enum gm_trace trace;
     struct gm_plan_limits limits;
-    struct gm_plan *best; /* the last that has fit, or else the smallest */
+    struct gm_plan *best; /* the latest plan that fitted, or else the smallest so far */
 };
 
 typedef struct gm_derived *remedy(const struct gm_derived *from, struct gm_plan_moves moves);
@@ -35,7 +35,8 @@ static enum gm_status attempt(struct search *s, struct gm_derived *derived, bool
     return GM_OK;
 }
 
-/* If all of the moves together fit, bisection finds how few of them do. */
+/* If the plan fits with all the values dropped or offloaded, bisects for the fewest that
+   suffice. */
 static enum gm_status moves_search(struct search *s, remedy *apply, const struct gm_derived *from,
                                    struct gm_plan_moves moves)
 {
@@ -50,7 +51,8 @@ static enum gm_status moves_search(struct search *s, remedy *apply, const struct
     return GM_OK;
 }
 
-/* `from` has its bands, so that no drops at all stand for bands alone. */
+/* Searches for a plan with recomputation. `from` already computes its logits in bands, so the first
+   attempt, with nothing dropped, tests the bands alone. */
 static enum gm_status drops_search(struct search *s, struct gm_derived *from)
 {
     struct gm_plan_moves drops;
@@ -80,8 +82,8 @@ static enum gm_status offloads_search(struct search *s, struct gm_derived *from,
     return status;
 }
 
-/* Bands are left out where they would not lower the peak, as with a few classes for a vocabulary.
- */
+/* Makes the program from which the search starts. Its logits are split into bands unless that
+   raises the peak memory, as it can for a classifier with few classes. */
 static enum gm_status start_derive(const struct search *s, struct gm_derived **out)
 {
     struct gm_derived *banded;

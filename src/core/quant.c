@@ -45,7 +45,8 @@ float gm_quant_nf4_value(uint32_t code)
     return gm_bits_f32(gm_nf4_table[code]);
 }
 
-/* The largest magnitude, or a NaN: magnitudes are ordered as their bits are. */
+/* Returns the largest absolute value, or a NaN if there is one. Non-negative floats compare like
+   their bit patterns. */
 static float magnitude_max(const float *weights, uint32_t count)
 {
     uint32_t most = 0;
@@ -72,12 +73,13 @@ static bool nf4_encode(const float *weights, uint8_t *block)
     return gm_f32_is_finite(scale);
 }
 
-/* Of a number that is not negative; to nearest, ties to even. */
+/* Converts a non-negative f32 to f16, rounding to nearest with ties to even. */
 static uint16_t f16_from_f32(float x)
 {
     if (!(x < 65520.0f))
         return F16_INF;
-    if (x < 0x1p-14f) /* beside 0.5 the last place of an f32 is that of a subnormal f16 */
+    /* A subnormal result: adding 0.5 rounds x to f16's subnormal spacing of 2^-24. */
+    if (x < 0x1p-14f)
         return (uint16_t)(gm_f32_bits(x + 0.5f) - gm_f32_bits(0.5f));
     const uint32_t bits = gm_f32_bits(x) - 0x38000000u;
     return (uint16_t)((bits + 0xfffu + (bits >> 13 & 1u)) >> 13);
@@ -95,7 +97,7 @@ static bool q8_encode(const float *weights, uint8_t *block)
     for (uint32_t i = 0; i < GM_Q8_BLOCK; i++) {
         const float x = weights[i] * inverse;
         const int32_t whole = (int32_t)x;
-        const float rest = x - (float)whole; /* halves round away from zero */
+        const float rest = x - (float)whole; /* Ties round away from zero. */
         block[sizeof half + i] = (uint8_t)(whole + (rest >= 0.5f) - (rest <= -0.5f));
     }
     return true;

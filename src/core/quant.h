@@ -15,15 +15,17 @@
 
 #include "core/tensor.h"
 
-/* Weights in a block, and its size. */
+/* These return the number of weights in a block, and the block's size in bytes. */
 uint32_t gm_quant_block(enum gm_dtype dtype);
 uint32_t gm_quant_block_bytes(enum gm_dtype dtype);
-/* Of the whole blocks among so many weights. */
+/* Returns the bytes that `count` weights take, counting only whole blocks. */
 uint64_t gm_quant_size_bytes(enum gm_dtype dtype, uint64_t count);
 
-/* A matrix of 16-bit elements with the same bytes and the same blob as the quantized `desc`. */
+/* Describes the quantized tensor `desc` as a matrix of 16-bit elements that has the same bytes and
+   the same stored form. */
 struct gm_tensor_desc gm_quant_storage(const struct gm_tensor_desc *desc);
-/* The bf16 tensor that a quantized `desc` stands for; any other is returned as it is. */
+/* Returns the bf16 tensor that a quantized `desc` decodes to. Any other `desc` is returned
+   unchanged. */
 struct gm_tensor_desc gm_quant_decoded(const struct gm_tensor_desc *desc);
 
 /* Quantizes as bitsandbytes' quantize_4bit (without nested scales) and gguf's Q8_0 do. False if a
@@ -36,7 +38,8 @@ void gm_quant_nf4_put(const uint8_t *codes, const float *scales, uint64_t count,
 /* The value of an NF4 code from 0 to 15. */
 float gm_quant_nf4_value(uint32_t code);
 
-/* Weights [first, first + count) of `blocks` as bf16. Here both numbers may be anything. */
+/* Decodes the weights [first, first + count) of `blocks` to bf16. Neither number has to be a
+   multiple of the block. */
 void gm_quant_decode(enum gm_dtype dtype, const void *blocks, uint64_t first, uint64_t count,
                      uint16_t *out);
 

@@ -6,10 +6,11 @@
 
 enum { BAND_BYTES = 1 << 20 };
 
-/* Elements of every band but the last. */
+/* Returns the number of elements in a band. Only the last band may have fewer. */
 static uint64_t band_count(const struct gm_tensor_desc *desc, const struct gm_tile_layout *whole)
 {
-    if (!whole->tiled && gm_dtype_is_quant(desc->dtype)) /* rows shorter than a tile's */
+    /* A quantized tensor is untiled if its rows are narrower than a tile. */
+    if (!whole->tiled && gm_dtype_is_quant(desc->dtype))
         return BAND_BYTES / GM_TILE_ROW_BYTES * gm_tensor_cols(desc);
     if (!whole->tiled)
         return BAND_BYTES / gm_dtype_size_bytes(desc->dtype);

@@ -6,11 +6,12 @@
 #include "core/tensor.h"
 
 struct gm_tensor_band {
-    uint64_t first, count;        /* elements; whole rows if the tensor is tiled or quantized */
-    uint64_t offset_bytes;        /* in the row-major tensor */
-    uint64_t blob_offset_bytes;   /* in its blob */
-    struct gm_tile_layout layout; /* of the band as a tensor of its own */
-    void *data, *blob;            /* room for layout.data_bytes and layout.blob_bytes */
+    /* The band's range of elements, which are whole rows if the tensor is tiled or quantized. */
+    uint64_t first, count;
+    uint64_t offset_bytes;        /* where the band starts in the row-major tensor */
+    uint64_t blob_offset_bytes;   /* where the band starts in the tensor's blob */
+    struct gm_tile_layout layout; /* the layout that the band would have as a separate tensor */
+    void *data, *blob;            /* scratch buffers of layout.data_bytes and layout.blob_bytes */
 };
 
 /* Calls `visit` for each band in order, until it fails. An empty tensor has no band. */
@@ -20,8 +21,8 @@ enum gm_status gm_tensor_bands_visit(const struct gm_tensor_desc *desc,
                                                              struct gm_error *err),
                                      void *ctx, struct gm_error *err) GM_MUST_USE;
 
-/* Receives the row-major bytes of a tensor in order. A producer that finds the wrong hash at the
-   end may be followed by another, which starts at offset 0 again. */
+/* Receives a tensor's row-major bytes in order. If the data turns out to have the wrong hash,
+   another source may write it again from offset 0. */
 struct gm_tensor_sink {
     void *ctx;
     enum gm_status (*write)(void *ctx, uint64_t offset_bytes, const void *data, uint64_t size_bytes,

@@ -46,18 +46,20 @@ struct writing {
     const struct gm_packed_shape *shape;
     uint32_t pieces;
     uint64_t epoch_tasks;
-    const uint32_t *rows; /* of the current epoch */
-    /* Its lists of samples, by the row of their first piece and by sample. */
+    const uint32_t *rows; /* the row of each sample's pieces in the current epoch */
+    /* Linked lists of the samples whose first piece is in each row: `first` is indexed by row, and
+       `next` by sample. */
     uint32_t *first, *next;
     struct gm_blob_writer *writers[2];
     uint64_t words[2];
-    uint8_t *sequence[2]; /* the tokens and the targets of one */
+    uint8_t *sequence[2]; /* buffers for one sequence's tokens and targets */
     /* The task that is being filled: */
     uint8_t *fields[2];
     struct gm_packed_writer task;
-    uint32_t *filled;                           /* tokens, by row */
-    uint32_t prefixes;                          /* the set of those that it has */
-    uint32_t prefix_positions[GM_PREFIXES_MAX]; /* of a sequence that begins with each */
+    uint32_t *filled;  /* the tokens placed in each row so far */
+    uint32_t prefixes; /* a bit mask of the prefixes that the task contains */
+    /* For each prefix, the position of a sequence that begins with it. */
+    uint32_t prefix_positions[GM_PREFIXES_MAX];
 };
 
 /* Lets a sample's first sequence share the longest prefix that the task has already. */
@@ -88,7 +90,7 @@ static enum gm_status sample_add(struct writing *w, uint32_t sample, struct gm_e
             prefix_share(w, size.prefix, &packed);
         gm_packed_writer_add(&w->task, &packed);
         w->filled[row] += sequence->length;
-        /* A pair's second side repeats the start of its first. */
+        /* The second sequence of a preference pair shares its start with the first. */
         packed.like = packed.position;
         packed.common = size.repeated;
     }
@@ -140,7 +142,8 @@ static enum gm_status tasks_write(struct writing *w, const uint32_t *rows, uint6
     return GM_OK;
 }
 
-/* Each field is a few bytes, which differ between different samples as the real ones would. */
+/* Writes a few bytes in place of each field's data. They depend on the samples' digests, so that
+   different samples still give different hashes. */
 static enum gm_status placeholders_write(const struct writing *w, uint64_t tasks,
                                          struct gm_dataset *out, struct gm_error *err)
 {

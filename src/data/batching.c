@@ -6,18 +6,23 @@
 #include "data/trading.h"
 
 enum {
-    PADDING_PERCENT = 3, /* a shape with no more is tight */
-    HEAD_PERCENT = 5,    /* of the operations, which skipping positions has to save */
-    /* Sweeps without progress before a limit is given up. A shape is chosen with little patience,
-       so that the other epochs reach it too. */
+    PADDING_PERCENT = 3, /* A shape with at most this percentage of padding counts as tight. */
+    /* The model's head skips positions without a target only if that saves this percentage of the
+       FLOPs. */
+    HEAD_PERCENT = 5,
+    /* After this many sweeps of swaps without progress, a limit is raised. Choosing a shape gives
+       up early, so that every epoch can be packed into the shape that it finds. */
     PATIENCE_CHOOSING = 12,
     PATIENCE_PLACING = 128,
 
-    /* These are rules of version 3. */
-    BATCH_PERCENT = 10,  /* by which steps may grow, so that long samples fit smaller tasks */
-    BLEMISH_PERCENT = 2, /* of the operations, which a shape has to save for each blemish */
-    /* Split pairs rarely find a trade, since both sides have to fit. Evening out the last of their
-       targets takes hundreds of sweeps and saves a thousandth, so only few pairs get them. */
+    /* The remaining constants apply to version 3 of the job file. */
+    /* Steps may grow by this percentage, so that long samples fit into smaller tasks. */
+    BATCH_PERCENT = 10,
+    /* A shape must save this percentage of the FLOPs for each drawback (see plan_rank). */
+    BLEMISH_PERCENT = 2,
+    /* A preference pair that spans two rows rarely finds a swap, since both sides have to fit.
+       Fully balancing the targets then takes hundreds of sweeps and saves 0.1 %, so more than
+       FEW_PAIRS pairs get HEAD_SLACK_PERCENT of slack instead. */
     HEAD_SLACK_PERCENT = 2,
     FEW_PAIRS = 1024,
 };
@@ -151,12 +156,12 @@ struct search {
     struct {
         uint64_t sum, most;
     } own;
-    uint64_t prefix_tokens; /* of all prefixes together */
-    uint32_t steps;         /* from steps_choose */
-    bool shares;            /* which kind of shape is being sought */
+    uint64_t prefix_tokens; /* the total length of all shared prefixes */
+    uint32_t steps;         /* the steps per epoch, from steps_choose() */
+    bool shares;            /* The search is currently for a shape that shares prefixes. */
 };
 
-/* On success the caller ends the epoch. */
+/* Returns false if out of memory. Otherwise the caller frees s->epoch with gm_trading_fini. */
 static bool search_init(struct search *s, const struct gm_batching_request *request)
 {
     uint32_t prefixes = 0;
@@ -175,7 +180,7 @@ static uint32_t longest_piece(const struct search *s)
     return gm_batching_pieces(s->request) == 2 ? s->all.most.longer : s->all.most.tokens;
 }
 
-/* No task can have fewer own tokens than this as its limit. */
+/* Returns the lowest possible limit on a task's tokens outside shared prefixes. */
 static uint32_t own_least(const struct search *s, const struct gm_batching *plan)
 {
     return blocks_up(gm_u64_max(divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
@@ -197,7 +202,8 @@ static void epoch_select(struct gm_trading *e, uint32_t *rows, uint32_t number)
     e->rows = rows + (size_t)number * e->request->count * gm_batching_pieces(e->request);
 }
 
-/* Pairs need the lists in any case, to tell their sequences apart, and so do shared tokens. */
+/* Returns whether the model's head should run only on a list of target positions. Preference pairs
+   always need the lists, to tell their sequences apart, and so do shared prefixes. */
 static bool lists_pay(const struct gm_trading *e)
 {
     struct gm_batching plain = e->plan;
@@ -207,8 +213,9 @@ static bool lists_pay(const struct gm_trading *e)
                cost_of(&plain, &e->request->costs) * (100 - HEAD_PERCENT);
 }
 
-/* The fullest row or task sets the size of all, so three loads are evened out in turn: the tokens
-   of rows, the own tokens of tasks that share prefixes, and the targets. */
+/* Assigns the samples of all epochs to rows. The fullest row or task sets the size of all, so three
+   loads are balanced in turn: the tokens per row, the unshared tokens per task if prefixes are
+   shared, and the targets per task. */
 static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *plan,
                          uint32_t *rows)
 {
@@ -267,12 +274,13 @@ static struct gm_batching plan_of(const struct search *s, uint32_t steps, uint32
     struct gm_batching plan = {steps, shards, {.rows = rows}, gm_batching_pieces(s->request)};
     const uint64_t least = gm_u64_max(longest_piece(s), divide_up(s->all.most.tokens, rows));
     plan.shape.length = blocks_up(gm_u64_max(divide_up(s->all.tokens, row_count(&plan)), least));
-    if (s->shares) /* an estimate, until the samples are placed */
+    if (s->shares) /* This is an estimate until the samples are placed. */
         plan.shape.distinct = blocks_up(own_least(s, &plan) + s->prefix_tokens);
     return plan;
 }
 
-/* As many as `batch` asks for, or the fewest that hold all samples in rows of the longest. */
+/* Returns the steps per epoch that `batch` implies. If the longest sample forces larger steps, it
+   returns the fewest that hold all samples in rows of that sample's length. */
 static uint32_t steps_choose(struct search *s)
 {
     const struct gm_batching_request *request = s->request;
@@ -291,8 +299,9 @@ static uint32_t steps_choose(struct search *s)
     return usual;
 }
 
-/* The shards that suit a GPU, or as many as hold the longest sample in steps of `percent` % of
-   their size. */
+/* Returns the shards per step at which tasks have a good size for a GPU. It returns fewer if a task
+   would otherwise be too small for the longest sample, even in steps of `percent` % of their
+   size. */
 static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t percent)
 {
     const uint32_t unit = s->request->shards;
@@ -311,14 +320,16 @@ static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t pe
     return (uint32_t)gm_u64_max(1, times) * unit;
 }
 
-/* Padding in the rows of shared tokens costs little, and the operations count it. */
+/* Returns whether the plan has little padding. With shared prefixes it always counts as tight,
+   since padding is cheap there and already included in the cost. */
 static bool plan_is_tight(const struct search *s, const struct gm_batching *plan)
 {
     return s->shares || is_tight(s->all.tokens, row_count(plan) * plan->shape.length);
 }
 
-/* Less is better. Version 2 takes any tight shape before a loose one. In version 3, padding is
-   only a blemish, as are tasks that need more memory than they must. A changed batch is two. */
+/* Scores a plan; lower is better. Version 2 of the job file prefers any plan with little padding.
+   Version 3 adds a penalty to the cost for much padding, another for tasks that need more memory
+   than necessary, and two for a changed batch size. */
 static wide plan_rank(const struct search *s, const struct gm_batching *plan)
 {
     const wide cost = cost_of(plan, &s->request->costs);
@@ -335,7 +346,8 @@ static bool plan_beats(const struct search *s, const struct gm_batching *best)
     return best->shards == 0 || plan_rank(s, &s->epoch.plan) < plan_rank(s, best);
 }
 
-/* Shorter rows make attention cheaper, but are harder to fill. */
+/* Tries several numbers of rows per task, and keeps the cheapest in `best`. Shorter rows make
+   attention cheaper, but are harder to fill. */
 static void rows_try(struct search *s, uint32_t steps, uint32_t shards, struct gm_batching *best)
 {
     struct gm_trading *e = &s->epoch;
@@ -372,8 +384,8 @@ static void shards_try(struct search *s, uint32_t steps, struct gm_batching *bes
     }
 }
 
-/* Where a long sample sets the length of rows, slightly larger steps may fill one more such row,
-   instead of stretching the others. */
+/* Tries slightly fewer, larger steps. If a long sample sets the row length, these may fill one more
+   row of that length, instead of making all rows longer. */
 static void larger_steps_try(struct search *s, struct gm_batching *best)
 {
     const struct gm_batching_request *request = s->request;
@@ -397,7 +409,8 @@ static struct gm_batching plan_find(struct search *s)
     return best;
 }
 
-/* The operations of the first epoch, with the head and the distinct tokens that it really needs. */
+/* Places the first epoch, and returns its FLOPs with the real counts of targets and distinct
+   tokens. */
 static wide placed_cost(struct search *s, struct gm_batching plan)
 {
     epochs_place(s, 1, &plan, s->epoch.rows);
@@ -411,7 +424,7 @@ static void sharing_try(struct search *s, struct gm_batching *best)
     s->shares = true;
     const struct gm_batching shared = plan_find(s);
     const wide cost = placed_cost(s, shared);
-    /* Placing takes long, and cannot make a plan cheaper than this. */
+    /* Placing samples is slow, so first compare with a lower bound on the unshared plan's cost. */
     struct gm_batching ideal = *best;
     ideal.shape.head = head_least(s, best);
     if (cost * 100 <= cost_of(&ideal, &s->request->costs) * (100 - GM_SHARING_PERCENT) ||

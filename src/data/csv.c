@@ -66,8 +66,8 @@ static size_t quote_find(struct gm_bytes text, size_t at)
 
 struct cell {
     enum { CELL_PLAIN, CELL_QUOTED, CELL_UNCLOSED, CELL_TEXT_AFTER_QUOTE } form;
-    size_t from, to; /* what it holds */
-    size_t end;      /* the separator or line end after it */
+    size_t from, to; /* the range of the cell's content, without its quotes */
+    size_t end;      /* the offset of the separator or line ending after the cell */
 };
 
 static struct cell cell_scan(struct gm_bytes text, size_t at, char separator)
@@ -87,7 +87,7 @@ static struct cell cell_scan(struct gm_bytes text, size_t at, char separator)
     return (struct cell){CELL_QUOTED, from, to, end};
 }
 
-/* The bytes of the line end at `at`. */
+/* Returns the length of the line ending at `at`: 2 for CRLF, 1 for CR or LF, and otherwise 0. */
 static size_t line_end_size(struct gm_bytes text, size_t at)
 {
     if (at == text.size_bytes || !is_line_end(text.data[at]))

@@ -41,7 +41,8 @@ void gm_csv_records_fini(struct gm_csv_records *records)
 
 /* ---- rows ---- */
 
-/* Doubles the text, since a row that is not whole is scanned again from its start. */
+/* Reads more of the file. It doubles the buffered text, since an incomplete row is rescanned from
+   its start, which would otherwise take quadratic time. */
 static enum gm_status buffer_fill(struct gm_csv_records *records, struct gm_error *err)
 {
     struct gm_buf *buffer = &records->buffer;
@@ -110,7 +111,7 @@ static enum gm_status header_refuse(struct gm_bytes header, const char *column,
                         size, (const char *)header.data);
 }
 
-/* Names the columns that the job maps to fields. */
+/* Assigns field names to the columns that the job's "columns" mapping mentions. */
 static enum gm_status mapped_name(struct gm_csv_records *records, struct gm_bytes header,
                                   struct gm_error *err)
 {
@@ -139,7 +140,8 @@ static char *case_lower(char *name)
     return name;
 }
 
-/* Any other column is the field of its own name, unless the job gives that field another column. */
+/* A column that the job does not map becomes the field of its own name, unless the job fills that
+   field from another column. */
 static enum gm_status own_name(struct gm_csv_records *records, size_t index, char *name,
                                struct gm_error *err)
 {
@@ -170,7 +172,7 @@ static enum gm_status others_name(struct gm_csv_records *records, struct gm_erro
     return GM_OK;
 }
 
-/* Whether rows with these fields are records at all. */
+/* Fails unless the header has fields that can be trained on, or the job has a "columns" mapping. */
 static enum gm_status names_check(const struct gm_csv_records *records, struct gm_bytes header,
                                   struct gm_error *err)
 {
@@ -254,7 +256,8 @@ static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes r
         GM_TRY(value_read(field, gm_csv_cell(&records->csv, i), &value, err));
         if (json_object_set_new(out, field, value) != 0)
             return gm_error_no_memory(err);
-        /* The job's "columns" may have given a field's name to another column. */
+        /* Also store the cell under its column's own name, unless that is a standard field, which
+           "columns" may have assigned to another column. */
         const char *written = json_string_value(json_array_get(records->header, i));
         if (records->spells && !gm_dataset_field_known(written) &&
             json_object_get(out, written) == NULL && json_object_set(out, written, value) != 0)

@@ -9,7 +9,7 @@
 
 enum { TOKEN_BYTES = 4, PIECE = 2048 };
 
-/* Consecutive positions that have a target. */
+/* A range of consecutive positions whose next token counts in the loss. */
 struct run {
     uint64_t from, to;
 };
@@ -39,9 +39,10 @@ static uint32_t token_at(const struct gm_sample_tokens *tokens, size_t at)
     return gm_load_u32(tokens->ids.data + TOKEN_BYTES * at);
 }
 
-/* ---- what a limit does to a record ---- */
+/* ---- how a sequence length truncates or drops a record ---- */
 
-/* For pairs, "seq" is TRL's max_length, which counts the last target too. */
+/* Returns how many input positions a sample may have. For preference pairs, "seq" is TRL's
+   max_length, which also counts the last target. */
 static uint64_t positions_of(const struct gm_documents *documents, uint64_t seq)
 {
     return seq - documents->pairs;
@@ -119,7 +120,7 @@ enum gm_status gm_documents_begin(struct gm_documents *documents, struct gm_blob
     return GM_OK;
 }
 
-/* Stores the positions that predict the tokens from `from` up to `to`. */
+/* Stores the input and the target of each position whose target is a token in [from, to). */
 static enum gm_status positions_store(struct gm_documents *documents,
                                       const struct gm_sample_tokens *tokens, size_t from, size_t to,
                                       struct gm_error *err)
@@ -256,8 +257,9 @@ void gm_documents_fini(struct gm_documents *documents)
 
 /* ---- cutting ---- */
 
-/* The sequence of up to `limit` positions from `offset` on. Nothing depends on what follows its
-   last target, so it ends there. *run moves on past the runs that end in it. */
+/* Returns the document's sequence of at most `limit` positions from `offset` on. It ends at its
+   last target, since later tokens cannot affect the loss. *run advances past the runs of targets
+   that end within it. */
 static struct gm_sequence sequence_of(const struct gm_documents *documents, uint64_t index,
                                       uint64_t offset, uint64_t limit, uint64_t *run)
 {

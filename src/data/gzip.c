@@ -8,11 +8,11 @@
 
 #include "base/mem.h"
 
-enum { GZIP_FORMAT = 16 }; /* added to the window's bits */
+enum { GZIP_FORMAT = 16 }; /* Adding this to zlib's windowBits selects the gzip format. */
 
 struct gm_gzip {
     z_stream stream;
-    bool between; /* a member has ended, and no other has begun */
+    bool between; /* One gzip member has ended, and the next has not begun. */
     uint8_t input[GM_GZIP_HEAD_BYTES_MAX];
 };
 
@@ -50,7 +50,8 @@ static enum gm_status input_fill(struct gm_gzip *gzip, struct gm_source_file *fi
 static enum gm_status step(struct gm_gzip *gzip, const char *path, struct gm_error *err)
 {
     z_stream *stream = &gzip->stream;
-    if (gzip->between && stream->next_in[0] == 0) { /* padding, as gzip itself allows */
+    /* Skip zero padding after a member, as the gzip tool does. */
+    if (gzip->between && stream->next_in[0] == 0) {
         stream->next_in++;
         stream->avail_in--;
         return GM_OK;

@@ -1,4 +1,4 @@
-/* Inside the layer: the contents of a gzip file, read from front to back. */
+/* Decompresses a gzip file sequentially. Internal to src/data. */
 #ifndef GM_DATA_GZIP_H
 #define GM_DATA_GZIP_H
 
@@ -6,14 +6,15 @@
 
 struct gm_gzip;
 
-/* `head` is what was already read of the file, GM_GZIP_HEAD_BYTES_MAX at most. */
+/* gm_gzip_new takes as `head` the bytes that were already read from the file, up to this many. */
 enum { GM_GZIP_HEAD_BYTES_MAX = 1 << 18 };
 enum gm_status gm_gzip_new(struct gm_bytes head, struct gm_gzip **out,
                            struct gm_error *err) GM_MUST_USE;
 void gm_gzip_free(struct gm_gzip *gzip); /* NULL is allowed */
 
-/* Fills `out`; *size_bytes is its room, and becomes smaller only at the end of the last member.
-   GM_INVALID: the file is truncated or damaged, or something else follows its members. */
+/* Decompresses *size_bytes bytes into `out`. At the end of the file it stores a smaller count
+   there. Returns GM_INVALID if the file is truncated or damaged, or has other data after its gzip
+   members. */
 enum gm_status gm_gzip_read(struct gm_gzip *gzip, struct gm_source_file *file, uint8_t *out,
                             size_t *size_bytes, struct gm_error *err) GM_MUST_USE;
 

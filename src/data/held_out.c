@@ -5,17 +5,19 @@
 
 #include "base/mem.h"
 
-/* ---- drawing ---- */
+/* ---- choosing the held-out rows ---- */
 
 enum { COPY_BYTES = 1 << 20 };
-/* An epoch that no job reaches, so that the draw is independent of the order of training. */
+/* The shuffle uses an epoch number that no job reaches, so that it is independent of the training
+   order. */
 static const uint64_t DRAW_EPOCH = UINT64_MAX;
 
 struct draw {
     struct gm_blob_store *store;
-    const bool *held;               /* by row */
-    const struct gm_feistel *order; /* begins with the held-out rows; NULL: they keep their own */
-    uint8_t *buffer;                /* COPY_BYTES */
+    const bool *held; /* for each row, whether it is held out */
+    /* The order in which the held-out rows are written, or NULL for their original order. */
+    const struct gm_feistel *order;
+    uint8_t *buffer; /* a scratch buffer of COPY_BYTES */
 };
 
 static enum gm_status rows_copy(const struct draw *draw, const struct gm_dataset_field *field,
@@ -119,20 +121,24 @@ enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t held_count,
     return status;
 }
 
-/* ---- comparing ----
+/* ---- comparing the held-out rows with the rest ----
 
-   A permutation test. A row is the set of its tokens, as a vector of length 1. The statistic is the
-   squared distance between the mean of the held-out rows and the mean of all. The held-out rows
-   differ if it is clearly larger for them than for each of TRIALS random choices of as many. */
+   This is a permutation test. Each row becomes the set of its tokens, as a unit vector. The
+   statistic is the squared distance between the mean of the held-out rows and the mean of all rows.
+   The held-out rows differ if it is clearly larger for them than for each of TRIALS random subsets
+   of the same size. */
 
 enum { TAIL_MAX = 96, REST_MAX = 288, ROWS_MAX = TAIL_MAX + REST_MAX, TRIALS = 1000 };
 enum { SET_BITS = 4096, SET_WORDS = SET_BITS / 64 };
 static const double CLEARLY = 1.1;
 
 struct comparison {
-    uint32_t count, tail_count;          /* rows that were read; the held-out ones come first */
-    uint64_t sets[ROWS_MAX][SET_WORDS];  /* bit t % SET_BITS: the row has the token t */
-    double products[ROWS_MAX][ROWS_MAX]; /* of the vectors, less their mean */
+    /* How many rows were read, and how many of them, the first ones, are held out. */
+    uint32_t count, tail_count;
+    /* Each row's set of tokens, in which token t sets bit t % SET_BITS. */
+    uint64_t sets[ROWS_MAX][SET_WORDS];
+    /* The dot products of the rows' vectors, after subtracting their mean. */
+    double products[ROWS_MAX][ROWS_MAX];
 };
 
 static enum gm_status set_read(const struct gm_samples *samples, uint64_t sample, uint64_t *set,
@@ -154,11 +160,11 @@ static enum gm_status set_read(const struct gm_samples *samples, uint64_t sample
     return status;
 }
 
-/* Reads `taken` of the `count` from `first` on. */
+/* Reads the token sets of `taken` samples, chosen among the `count` that begin at `first`. */
 static enum gm_status sets_read(const struct gm_samples *samples, uint64_t first, uint64_t count,
                                 uint64_t taken, struct comparison *out, struct gm_error *err)
 {
-    /* Drawn, as an even stride could keep step with a pattern in the file. */
+    /* Choose at random, since a fixed stride could coincide with a pattern in the file. */
     const struct gm_feistel order = gm_feistel_begin(first, DRAW_EPOCH, count);
     for (uint64_t i = 0; i < taken; i++)
         GM_TRY(set_read(samples, first + gm_feistel_at(&order, i), out->sets[out->count++], err));
@@ -193,7 +199,8 @@ static void products_fill(struct comparison *c)
     }
 }
 
-/* Trial 0 takes the held-out rows themselves. */
+/* Returns the test statistic for one random subset of rows. Trial 0 uses the held-out rows
+   themselves. */
 static double distance_of(const struct comparison *c, uint32_t trial)
 {
     const struct gm_feistel order = gm_feistel_begin(trial, 0, c->count);
@@ -210,7 +217,8 @@ static double distance_of(const struct comparison *c, uint32_t trial)
 
 static bool tail_differs(struct comparison *c)
 {
-    static const double rounding = 1e-6; /* all that is left when the rows are equal */
+    /* The rounding error that remains when all rows are equal. */
+    static const double rounding = 1e-6;
     products_fill(c);
     const double own = distance_of(c, 0);
     for (uint32_t trial = 1; trial <= TRIALS; trial++) {

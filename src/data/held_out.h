@@ -10,18 +10,19 @@
 enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t held_count, uint64_t seed,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* Moves the rows that are marked to the end, and keeps the order on both sides. */
+/* Moves the rows marked in `held` to the end of the dataset. Both groups keep their order. */
 enum gm_status gm_held_out_move(struct gm_dataset *dataset, const bool *held,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* The order in which the seed draws among `count` rows. */
+/* Returns the random permutation of `count` rows from which the held-out ones are taken for this
+   seed. */
 struct gm_feistel gm_held_out_order(uint64_t count, uint64_t seed);
-/* Marks the `held_count` of `count` rows that the draw takes. */
+/* Sets held[i] for the `held_count` of `count` rows that this seed holds out. */
 void gm_held_out_mark(bool *held, uint64_t count, uint64_t held_count, uint64_t seed);
 
-/* Whether the last `count` rows of a text dataset use other tokens than the rest, more than chance
-   explains. Of datasets whose rows are in random order it says so for fewer than 1 in 1000. It
-   reads a few hundred rows, however many there are. */
+/* Tests whether the last `count` rows of a text dataset use other tokens than the rest, more than
+   chance explains. For shuffled rows, the false positive rate is below 1 in 1000. It reads only a
+   few hundred rows, however large the dataset. */
 enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t count, bool *out,
                                    struct gm_error *err) GM_MUST_USE;
 

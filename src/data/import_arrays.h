@@ -4,19 +4,20 @@
 
 #include "data/dataset.h"
 
-/* A run of columns with ids or classes. */
+/* A range of an array's columns that hold token ids or class labels. */
 struct gm_array_span {
-    const char *field; /* It is NULL if the array holds nothing else. */
-    uint64_t end;      /* The span lies before this column, and behind the span before it. */
-    uint64_t limit;    /* Every element of the span is below this. */
-    bool may_omit;     /* An element may be 0xffffffff or -100, for a label that is left out. */
+    const char *field; /* the field's name, or NULL if it is the array's only field */
+    uint64_t end;   /* The span ends before this column, and starts where the previous span ends. */
+    uint64_t limit; /* Every element of the span is below this. */
+    bool may_omit;  /* An element may be 0xffffffff or -100, for a label that is left out. */
 };
 
 struct gm_array_needs {
-    /* The first dimension is not looked at, and with rank 0 any shape will do. */
+    /* The expected type and shape. The first dimension is ignored, and rank 0 accepts any shape. */
     struct gm_tensor_desc desc;
-    bool takes_bytes;                  /* A file of u8 may stand for f32. */
-    const struct gm_array_span *spans; /* Those of an array of u32 cover its rows. */
+    bool takes_bytes; /* A file of u8 is also accepted where f32 is expected. */
+    /* For an array of u32, these spans together cover each row. */
+    const struct gm_array_span *spans;
 };
 
 /* Imports x and y as gm_dataset_import_arrays does. */

@@ -1,4 +1,4 @@
-/* Texts and conversations to rows of tokens. */
+/* Tokenizes files of texts and conversations into rows of tokens. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,24 +12,29 @@
 #include "data/text/text_record_values.h"
 #include "data/text/text_rows.h"
 
-enum { QUIET_RECORDS = 100000, QUIET_TOKENS = 10000000 }; /* either takes some seconds */
+/* Progress is reported after this many records or tokens, either of which takes a few seconds. */
+enum { QUIET_RECORDS = 100000, QUIET_TOKENS = 10000000 };
 
 struct import {
     const struct gm_text_rules *rules;
     struct gm_text_facts *facts;
     const atomic_bool *stop; /* may be NULL */
     struct gm_documents *documents;
-    struct gm_text_rows *rows; /* NULL: only the documents are wanted */
+    struct gm_text_rows *rows; /* NULL if the caller wants only the documents, and no rows */
     struct gm_record_reader *reader;
     struct gm_text_queue *queue;
     struct gm_prompting_tally prompting;
     struct gm_subset_draw draw;
-    uint64_t record_count, told_tokens; /* in all files; when progress was last told */
-    uint32_t record_number;             /* in its file */
-    struct gm_sample_tokens lesson;     /* a plain file, or the next part of it */
-    struct gm_buf text;                 /* This part of a plain file awaits the tokenizer. */
-    struct gm_error label_zero; /* the refusal of the first such record, unless it is GM_OK */
-    /* Plain files: */
+    /* The records in all files so far, and the token count at the last progress report. */
+    uint64_t record_count, told_tokens;
+    uint32_t record_number; /* the current record's number within its file */
+    /* The tokens and loss mask of a plain text file, or of its next part. */
+    struct gm_sample_tokens lesson;
+    struct gm_buf text; /* This part of a plain file awaits the tokenizer. */
+    /* The error for the first record with "label": 0, which is reported at the end unless the
+       labels turn out to be classes. Its status is GM_OK if there is none. */
+    struct gm_error label_zero;
+    /* These describe the plain text files, for a warning. */
     uint64_t plain_count;
     char plain_names[300];
     bool has_readme;
@@ -94,7 +99,8 @@ static enum gm_status pair_take(struct import *import, const struct gm_text_reco
 
 /* ---- records ---- */
 
-/* Whether "label": 0 marks a record as bad shows only when all labels have been seen. */
+/* Remembers the first record with "label": 0. Whether that marks a bad record or just a class is
+   known only after all labels have been seen. */
 static void label_note(struct import *import, const struct gm_text_record *record, const char *path,
                        uint64_t line)
 {
@@ -154,7 +160,7 @@ static void first_add(struct import *import)
         gm_sample_tokens_add(&import->lesson, first, false);
 }
 
-/* A text that ends with the mark already has it once. */
+/* Appends the end-of-text token, unless the text already ends with it. */
 static void end_add(struct import *import)
 {
     const struct gm_buf *ids = &import->lesson.ids;
@@ -185,7 +191,8 @@ static enum gm_status part_take(struct import *import, const struct gm_text_item
     return gm_documents_end(import->documents, true, err);
 }
 
-/* Queues the next part that does not depend on what follows, or all when the file has ended. */
+/* Queues for tokenizing as much of the buffered text as later text cannot affect, or all of it at
+   the end of the file. */
 static enum gm_status part_import(struct import *import, bool begins, bool ends,
                                   struct gm_error *err)
 {
@@ -221,7 +228,9 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
                                    struct gm_error *err)
 {
     bool begins = true;
-    size_t searched = 0; /* without finding where a part ends; not again until it has doubled */
+    /* The bytes searched without finding a place to split. The search is repeated only when the
+       text has doubled. */
+    size_t searched = 0;
     if (import->rules->pairs)
         return gm_error_set(err, GM_INVALID,
                             "%s: is plain text, and the objective \"dpo\" needs records with "
@@ -267,7 +276,9 @@ static enum gm_status item_take(void *ctx, const struct gm_text_item *item, stru
     const enum gm_status status = item->error.status;
     const uint32_t number = import->record_number;
     import->record_number += item->record != NULL;
-    if (status != GM_OK) /* Rows must not depend on how much memory there was. */
+    /* With `discreet`, a bad record is skipped silently, except on GM_NO_MEMORY: the rows must not
+       depend on the available memory. */
+    if (status != GM_OK)
         return import->rules->discreet && item->record != NULL && status != GM_NO_MEMORY
                    ? GM_OK
                    : gm_error_set(err, status, "%s", item->error.text);

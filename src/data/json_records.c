@@ -25,7 +25,7 @@ static enum gm_status fault(const struct gm_json_records *records, uint64_t line
                         what);
 }
 
-/* More text behind what there is; `*more` is false at the end of the file. */
+/* Drops the consumed text and reads more into the buffer. *more is false at the end of the file. */
 static enum gm_status buffer_fill(struct gm_json_records *records, bool *more, struct gm_error *err)
 {
     struct gm_buf *buffer = &records->buffer;
@@ -42,7 +42,8 @@ static enum gm_status buffer_fill(struct gm_json_records *records, bool *more, s
     return status;
 }
 
-/* The next character that is no white space, which is passed; 0 at the end of the file. */
+/* Skips white space, and sets *mark to the next character without consuming it, or to 0 at the end
+   of the file. */
 static enum gm_status mark_find(struct gm_json_records *records, char *mark, struct gm_error *err)
 {
     bool more = true;
@@ -59,15 +60,16 @@ static enum gm_status mark_find(struct gm_json_records *records, char *mark, str
     return GM_OK;
 }
 
-/* Where an object that is read in parts stands. */
+/* The state of the search for an object's end, which is kept while more text is read. */
 struct scan {
-    size_t size; /* of it so far */
+    size_t size; /* the bytes of the object scanned so far */
     uint64_t line;
     unsigned depth;
     bool quoted, escaped;
 };
 
-/* Inside of a text. True: the line ends before it does, and what is here will not parse. */
+/* Scans one byte inside a string. Returns true at a line break, which ends the scan because the
+   object cannot be valid. */
 static bool quoted_scan(struct scan *scan, uint8_t c)
 {
     const bool escaped = scan->escaped;
@@ -76,7 +78,7 @@ static bool quoted_scan(struct scan *scan, uint8_t c)
     return c == '\n';
 }
 
-/* Outside of texts. True: the object ends. */
+/* Scans one byte outside strings. Returns true if it closes the object. */
 static bool mark_scan(struct scan *scan, uint8_t c)
 {
     scan->quoted = c == '"';
@@ -86,7 +88,7 @@ static bool mark_scan(struct scan *scan, uint8_t c)
     return --scan->depth == 0;
 }
 
-/* False: more text is needed. */
+/* Scans for the end of the current object. Returns false if more text is needed. */
 static bool object_scan(const struct gm_json_records *records, struct scan *scan)
 {
     const uint8_t *text = records->buffer.data + records->at;
@@ -111,7 +113,8 @@ static size_t nonfinite_size(const uint8_t *text, size_t size)
     return 0;
 }
 
-/* Whether a quoted name is one of a message or a tool whose value templates print as it is. */
+/* Returns whether `name` begins with the quoted key of a message's or tool's field whose value chat
+   templates print verbatim. */
 static bool is_printed(const uint8_t *name, size_t size)
 {
     static const char *const names[] = {"\"arguments\"", "\"parameters\"", "\"content\""};
@@ -122,12 +125,14 @@ static bool is_printed(const uint8_t *name, size_t size)
     return false;
 }
 
-/* Copies the text with null for each NaN and infinity. False: the null would be learned. */
+/* Copies the text with null in place of each NaN and Infinity. Returns false if such a null would
+   end up in the training text. */
 static bool nonfinite_replace(struct gm_bytes text, struct gm_buf *out)
 {
     enum { MESSAGE_DEPTH = 3 };
     struct scan scan = {0};
-    unsigned printed = 0; /* the depth of the name whose value we are in, if that is printed */
+    /* While inside a value that chat templates print, the depth of its key; otherwise 0. */
+    unsigned printed = 0;
     for (size_t at = 0; at < text.size_bytes;) {
         const uint8_t *here = text.data + at;
         const size_t size = scan.quoted ? 0 : nonfinite_size(here, text.size_bytes - at);

@@ -9,20 +9,22 @@
 enum { TOKEN_BYTES = 4 };
 #define NONE UINT32_MAX
 
-/* ---- choosing ---- */
+/* ---- assigning samples to rows ---- */
 
-/* A row is named by its first sample. All lists are linked through arrays by sample. */
+/* The state of best-fit packing. A row is identified by its first sample, and all linked lists use
+   arrays indexed by sample. */
 struct fit {
     uint32_t seq;
-    uint32_t *of_length; /* [seq + 1]: the first sample with that length */
-    uint32_t *with_room; /* [seq + 1]: the newest row with that many free places */
-    uint64_t *rooms;     /* bit r: with_room[r] has a row */
-    uint32_t *next;      /* in the list by length, and later in the sample's row */
-    uint32_t *next_row;  /* with the same room */
-    uint32_t *last;      /* of a row; NONE for a sample that begins none */
+    uint32_t *of_length; /* for each length from 0 to seq, the first sample of that length */
+    /* For each amount of free space from 0 to seq, the newest row with that much. */
+    uint32_t *with_room;
+    uint64_t *rooms;    /* Bit r is set if with_room[r] holds a row. */
+    uint32_t *next;     /* the next sample of the same length or, once placed, in the same row */
+    uint32_t *next_row; /* the next row with the same free space */
+    uint32_t *last;     /* each row's last sample, or NONE for a sample that begins no row */
 };
 
-/* The least room of any row that is at least `length`, or NONE. */
+/* Returns the smallest free space of any row that can take `length` tokens, or NONE. */
 static uint32_t room_find(const struct fit *fit, uint32_t length)
 {
     uint32_t word = length / 64;
@@ -106,7 +108,9 @@ static enum gm_status sample_copy(const struct gm_samples *samples, uint32_t sam
                                   err));
     gm_store_u32(x, gm_load_u32(x) | GM_TOKEN_BEGINS);
     rows->filled += length;
-    rows->targets_open++; /* every sample has one, and they were counted before */
+    /* This only marks the row as having a target. Every sample has one, and they were counted
+       earlier. */
+    rows->targets_open++;
     return GM_OK;
 }
 

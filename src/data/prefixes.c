@@ -1,5 +1,6 @@
-/* Each record notes how many tokens it has in common with one earlier record. These notes form a
-   trie in which a path belongs to the first record that took it, and other records branch off. */
+/* For each record, this stores how many leading tokens it shares with one earlier record. These
+   links form a trie, in which each path belongs to the first record that took it, and later records
+   branch off. */
 #include "data/prefixes.h"
 
 #include <assert.h>
@@ -10,18 +11,22 @@
 
 enum {
     TOKEN_BYTES = 4,
-    MATCH_PRIORITY = 16, /* a candidate that matches outlives so many generations of others */
+    /* A cached record that gets a match survives this many turnovers of the unmatched ones. */
+    MATCH_PRIORITY = 16,
 };
 _Static_assert(GM_PREFIXES_MAX <= 32, "a set of prefixes is one word");
 
-/* The first `length` tokens of the record that has the last of them first. */
+/* A path in the trie: the first `length` tokens of `record`, the earliest record that begins with
+   them. */
 struct path {
     uint32_t record, length;
 };
 
 struct record {
-    struct path branch; /* what it has in common with earlier records; the length may be 0 */
-    uint32_t weight;    /* it, and the records that branch off from it directly or through others */
+    /* The prefix that the record shares with earlier ones, which may be empty. */
+    struct path branch;
+    /* 1 + the number of records that branch off from this one, directly or indirectly */
+    uint32_t weight;
     const struct gm_prefix *longest;
 };
 
@@ -45,7 +50,8 @@ uint32_t gm_prefix_set_add(uint32_t *set, const struct gm_prefix *prefix)
 
 /* ---- comparing ---- */
 
-/* The tokens that both have in common, if these are more than `least`; otherwise at most that. */
+/* Returns the number of leading tokens that both share, if it exceeds `least`. Otherwise it returns
+   some number up to `least`. */
 static uint32_t common_length(const struct gm_buf *known, const uint8_t *tokens, size_t size_bytes,
                               uint32_t least)
 {
@@ -59,8 +65,8 @@ static uint32_t common_length(const struct gm_buf *known, const uint8_t *tokens,
     return (uint32_t)(at / TOKEN_BYTES);
 }
 
-/* The candidates are a cache with greedy-dual replacement. A prompt that recurs therefore stays in
-   it, and a new one gets in however long the others have been there. */
+/* The candidates are a cache with greedy-dual replacement, so a recurring prompt stays cached, and
+   a new one can always get in. */
 enum gm_status gm_prefixes_add(struct gm_prefixes *prefixes, const uint8_t *tokens, size_t count,
                                uint32_t *number, struct gm_error *err)
 {
@@ -107,7 +113,7 @@ struct fork {
     uint64_t weight;
 };
 
-/* Orders by record, and then by length, so a path comes after those that it begins with. */
+/* Orders forks by record and then by length, so that each path comes after its prefixes. */
 static int forks_compare(const void *one, const void *other)
 {
     const struct path *a = &((const struct fork *)one)->path,
@@ -117,7 +123,8 @@ static int forks_compare(const void *one, const void *other)
     return a->length < b->length ? -1 : a->length > b->length;
 }
 
-/* Lists in order where records branch off, with their weights. Returns how many do. */
+/* Fills `forks` with the sorted points where records branch off in the trie, each weighted by its
+   number of records. Returns their count. */
 static uint32_t forks_list(const struct gm_prefixes *prefixes, struct fork *forks)
 {
     uint32_t count = 0;
@@ -141,12 +148,12 @@ static void best_keep(struct fork best[static GM_PREFIXES_MAX], struct fork fork
         *worst = fork;
 }
 
-/* Weighs each fork by the repeats of the tokens since the fork before it. Those of `best` that stay
-   unused have no length. */
+/* Keeps in `best` the forks that save the most: the tokens since the previous fork, times the
+   records that repeat them. Unused entries have length 0. */
 static void forks_choose(const struct gm_prefixes *prefixes, const struct fork *forks,
                          uint32_t count, struct fork best[static GM_PREFIXES_MAX])
 {
-    uint64_t followers = 0; /* the other records that take the path up to this fork */
+    uint64_t followers = 0; /* the number of later records that share the path up to this fork */
     for (uint32_t i = count; i-- > 0;) {
         const struct path path = forks[i].path;
         const bool first = i == 0 || forks[i - 1].path.record != path.record;

@@ -9,8 +9,10 @@
 #include "text/chat_json.h"
 
 enum {
-    RECORDS_TRIED = 32,    /* the first ones may be empty, or be refused for their own sake */
-    RECORDS_SEARCHED = 256 /* for columns that are left out */
+    /* Several records are tried, since the first ones may be empty or individually invalid. */
+    RECORDS_TRIED = 32,
+    /* This many records are searched for columns that training would ignore. */
+    RECORDS_SEARCHED = 256
 };
 
 struct surveying {
@@ -20,7 +22,8 @@ struct surveying {
     enum gm_text_format format;
 };
 
-/* The file's first records, as far as they can be read. The job will explain any error. */
+/* Returns up to `count` of the file's first records. It stops silently at an error, which the job
+   reports later. */
 static json_t *records_read(const struct surveying *s, const json_t *columns, size_t count)
 {
     struct gm_text_file file;
@@ -40,8 +43,9 @@ static json_t *records_read(const struct surveying *s, const json_t *columns, si
     return list;
 }
 
-/* A text beside an unknown column may be a sample whose answer has an unusual name. Messages beside
-   one are how prompts for GRPO are published. */
+/* Returns whether the record is a prompt without an answer. A text prompt beside an unknown column
+   is not, since that column may be the answer. Messages beside one are, since GRPO prompts are
+   published that way. */
 static bool only_asks(const json_t *record)
 {
     static const char *const beside[] = {"system", "solution", "ground_truth", "id"};
@@ -75,7 +79,7 @@ static enum gm_status reader_open(const struct surveying *s, enum gm_survey_kind
     return gm_record_reader_new(&options, out, err);
 }
 
-/* *out becomes the first of the records that gives something of this kind, if one does. */
+/* Reads the first records as `kind`, and sets *out to the first that is usable that way, if any. */
 static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind kind,
                                   const json_t *columns, json_t **out, struct gm_error *err)
 {
@@ -98,9 +102,10 @@ static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind
     return GM_OK;
 }
 
-/* ---- what the samples lack ---- */
+/* ---- finding the columns that training would ignore ---- */
 
-/* In a table, numbers are strings too. */
+/* Returns whether the value contains text. Numeric strings do not count, since all CSV cells are
+   strings. */
 static bool has_text(const json_t *value)
 {
     const char *key, *text = json_string_value(value);
@@ -171,7 +176,8 @@ bool gm_templates_mention(const struct gm_model_files *model, const char *name)
     return false;
 }
 
-/* A block of reasoning that is not empty, or the switch of SmolLM3 and Qwen3. */
+/* Returns whether the text has a non-empty <think> block, or the /think switch of SmolLM3 and
+   Qwen3. */
 static bool text_reasons(const char *text)
 {
     for (const char *end = text; (end = strstr(end, "</think>")) != NULL; end++) {
@@ -236,7 +242,8 @@ bool gm_records_have_reasoning(const char *pattern, const json_t *columns, const
 
 /* ---- the survey ---- */
 
-/* Only a template that writes reasoning can take a column of it. */
+/* Proposes a "columns" mapping. A column of reasoning is included only if the model's chat template
+   can render it. */
 static json_t *columns_propose(const struct surveying *s, const json_t *first, bool answered)
 {
     const char *thought = gm_record_reasoning_column(first);
@@ -253,7 +260,9 @@ static bool is_document(const json_t *record)
            gm_json_field(record, "messages") == NULL && gm_json_field(record, "prompt") == NULL;
 }
 
-/* `first` has the file's own names. Pairs come first, since they often have samples in them. */
+/* Tries each interpretation of the file until one works. `first` is its first record, with the
+   original field names. Preference pairs are tried first, since they can often be read as plain
+   samples too. */
 static enum gm_status file_survey(const struct surveying *s, const json_t *first,
                                   struct gm_survey *out, struct gm_error *err)
 {
@@ -299,7 +308,8 @@ enum gm_status gm_records_survey(const char *pattern, const struct gm_text_rules
     struct gm_files files;
     *out = (struct gm_survey){.kind = wanted != GM_SURVEY_ANY ? wanted : GM_SURVEY_SAMPLES};
     GM_TRY(gm_files_find(pattern, &files, err));
-    json_t *none = json_object(), *first = NULL; /* with no columns, a table may have any header */
+    /* With an empty "columns" mapping, the CSV reader accepts any header. */
+    json_t *none = json_object(), *first = NULL;
     for (size_t i = 0; i < files.count && json_array_size(first) == 0; i++) {
         s.path = files.paths[i];
         s.format = gm_text_format_of(s.path, rules->columns, NULL);

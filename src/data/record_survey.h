@@ -1,5 +1,5 @@
-/* What a dataset is for, and which of its columns are what. The job's own reader tries the first
-   records in each way that their fields suggest. */
+/* Guesses what kind of training a dataset is for, and what its columns mean. It runs the job's own
+   reader on the first records, under each interpretation that their field names suggest. */
 #ifndef GM_DATA_RECORD_SURVEY_H
 #define GM_DATA_RECORD_SURVEY_H
 
@@ -9,24 +9,30 @@ enum gm_survey_kind { GM_SURVEY_ANY, GM_SURVEY_SAMPLES, GM_SURVEY_PAIRS, GM_SURV
 
 struct gm_survey {
     enum gm_survey_kind kind;
-    bool unreadable;  /* in every way; the kind is then the one whose reader explains that best */
-    json_t *columns;  /* NULL, or the "columns" that the records need */
-    json_t *labels;   /* NULL, or "columns" that would make a label the answer to its text */
-    json_t *left_out; /* NULL, or an object with a key for each column of text that no sample has */
-    bool chats;       /* the samples go through the chat template */
+    /* No interpretation worked. `kind` is then the one whose reader gives the most helpful
+       error. */
+    bool unreadable;
+    json_t *columns; /* the "columns" mapping that the job needs for these records, or NULL */
+    /* A "columns" mapping that would train on each text's label as its answer, or NULL. */
+    json_t *labels;
+    /* An object whose keys are the text columns that training would ignore, or NULL. */
+    json_t *left_out;
+    bool chats; /* the samples go through the chat template */
 };
 
-/* Only the `wanted` kind is tried, and no other columns than those of the rules, if they have any.
-   Call gm_survey_fini in every case. */
+/* Surveys the files that match `pattern`. Unless `wanted` is GM_SURVEY_ANY, only that kind is
+   tried, and if `rules` has a "columns" mapping, no other is. Call gm_survey_fini even on
+   failure. */
 enum gm_status gm_records_survey(const char *pattern, const struct gm_text_rules *rules,
                                  enum gm_survey_kind wanted, struct gm_survey *out,
                                  struct gm_error *err) GM_MUST_USE;
 void gm_survey_fini(struct gm_survey *survey);
 
-/* Whether some record, with these `columns`, has reasoning or says itself whether to think. It
-   reads all files unless it finds one. The job will explain any error. `stop` may be NULL. */
+/* Returns whether any record, read with `columns`, contains chain-of-thought reasoning or switches
+   thinking on. It reads until it finds one, and ignores errors, which the job reports later. `stop`
+   may be NULL. */
 bool gm_records_have_reasoning(const char *pattern, const json_t *columns, const atomic_bool *stop);
-/* Whether one of the model's chat templates has this name. */
+/* Returns whether `name` occurs in the source of any of the model's chat templates. */
 bool gm_templates_mention(const struct gm_model_files *model, const char *name);
 
 #endif

@@ -96,7 +96,8 @@ bool gm_plain_is_table(const char *path, const atomic_bool *stop)
     if (gm_text_file_open(&file, path, NULL) != GM_OK)
         return false;
     file.stop = stop;
-    json_t *none = json_object(), *row; /* with no columns, a table may have any header */
+    /* With an empty "columns" mapping, the CSV reader accepts any header. */
+    json_t *none = json_object(), *row;
     gm_csv_records_init(&table, &file, none, '\t');
     const bool has_row =
         gm_csv_records_next(&table, &row, &line, NULL) == GM_OK && json_object_size(row) > 1;
@@ -131,7 +132,8 @@ void gm_records_fini(struct gm_records *records)
     gm_csv_records_fini(&records->table);
 }
 
-/* All at once, so that two fields can change places. */
+/* Renames the record's fields as "columns" says. All are renamed at once, so that two can be
+   swapped. */
 static bool fields_rename(struct gm_records *records, json_t *record)
 {
     json_t *renamed = json_object(), *column;
@@ -155,7 +157,8 @@ static bool fields_rename(struct gm_records *records, json_t *record)
     return done;
 }
 
-/* *row becomes what templates read, if there are any. */
+/* Reads the next record, with its fields renamed. If "columns" has templates, *row gets the
+   original fields for them to read. */
 static enum gm_status renamed_next(struct gm_records *records, json_t **out, json_t **row,
                                    uint64_t *line, struct gm_error *err)
 {
@@ -197,7 +200,8 @@ enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_
     }
 }
 
-/* `draw` wants no record, so one call passes over the whole file. */
+/* Counts the file's records by decrementing draw->left. The draw selects none, so a single read
+   passes over the whole file. */
 static enum gm_status file_count(const char *path, const json_t *columns, const atomic_bool *stop,
                                  struct gm_subset_draw *draw, struct gm_error *err)
 {

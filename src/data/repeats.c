@@ -60,7 +60,8 @@ static int entry_compare(const void *a, const void *b)
     return (one->sample > other->sample) - (one->sample < other->sample);
 }
 
-/* Equal samples stand together, the earliest first. Returns NULL without memory. */
+/* Returns the samples sorted by digest and then by number, so that duplicates are adjacent. Returns
+   NULL if out of memory. */
 static struct entry *entries_sort(const uint64_t *digests, uint64_t count)
 {
     struct entry *entries = gm_mem_new(count, sizeof *entries);
@@ -99,10 +100,10 @@ enum gm_status gm_repeats_count(const uint64_t *digests, const bool *held, uint6
     return GM_OK;
 }
 
-/* ---- drawing ---- */
+/* ---- choosing the validation set ---- */
 
-/* `sizes` has the size of each group at its earliest sample, and 0 elsewhere, so every group has
-   the same chance. Marks these earliest samples. */
+/* Draws groups of equal samples, and marks each one's earliest sample in `held`. `sizes` has a
+   group's size at that sample and 0 elsewhere, so that every group has the same chance. */
 static void groups_draw(const struct gm_repeats_draw *draw, const uint64_t *sizes, bool *held)
 {
     const struct gm_feistel order = gm_held_out_order(draw->count, draw->seed);

@@ -1,15 +1,14 @@
-/* Equal samples. A validation sample that is also trained on hides overfitting, so jobs count such
-   samples, and version 3 keeps equal ones on one side of the split.
+/* Finds duplicate samples. A validation sample that is also trained on hides overfitting, so jobs
+   count such samples, and version 3 of the job file keeps duplicates on one side of the split.
 
-   Samples are compared by digests of 64 bits. Time grows as n log n, and memory by 24 bytes a
-   sample. */
+   Samples are compared by 64-bit digests. This takes O(n log n) time, and 24 bytes per sample. */
 #ifndef GM_DATA_REPEATS_H
 #define GM_DATA_REPEATS_H
 
 #include "data/dataset.h"
 
-/* Fills a digest for each sample, which is `sides` sequences in a row. Without sequences, it reads
-   all rows of both fields. */
+/* Writes a digest of each sample, which consists of `sides` consecutive sequences. If `samples` has
+   no list of sequences, it hashes every row of both fields. */
 enum gm_status gm_samples_digest(const struct gm_samples *samples, uint32_t sides, uint64_t *out,
                                  struct gm_error *err) GM_MUST_USE;
 
@@ -24,12 +23,12 @@ struct gm_repeats_draw {
     const uint64_t *digests;
     uint64_t count;
     uint64_t wanted; /* samples to hold out */
-    uint64_t spared; /* a sample that is not held out; `count` or more: none */
+    uint64_t spared; /* a sample that must stay in the training set; `count` or more means none */
     uint64_t seed;
 };
-/* Marks whole groups of equal samples in `held`, in an order that the seed draws, and passes over
-   those that would exceed `wanted`. If no group fits, it marks the smallest, unless that is more
-   than half of all samples. The result enters the hash of a job of version 3. */
+/* Chooses the validation set by marking whole groups of equal samples in `held`, in a seeded random
+   order, and skips groups that would exceed `wanted`. If no group fits, it marks the smallest,
+   unless that is more than half of all samples. The result is part of a version 3 job's hash. */
 enum gm_status gm_repeats_hold_out(const struct gm_repeats_draw *draw, bool *held,
                                    struct gm_error *err) GM_MUST_USE;
 

@@ -10,9 +10,11 @@
 #include "data/files.h"
 #include "data/survey/listing.h"
 
-enum { LISTED_MAX = 16 }; /* more patterns than these give way to wider ones */
+/* If a split needs more file patterns than this, wider patterns are used instead. */
+enum { LISTED_MAX = 16 };
 
-/* In a folder that has equally many files of two kinds, the later kind is the data. */
+/* The kinds of file in a dataset. If a folder has equally many of two kinds, the later one is taken
+   as the data. */
 enum kind { OTHER, DOCUMENTS, TABLES, RECORDS, KIND_COUNT };
 
 /* Of files that differ only in their extensions, the one that comes first here is read. */
@@ -31,9 +33,9 @@ static enum kind kind_of(const struct file *file)
     return formats[file->format].kind;
 }
 
-/* ---- names ---- */
+/* ---- finding splits in file names ---- */
 
-/* Returns the size of the word without an ending such as that of "testset". */
+/* Returns the word's length without a suffix such as "set" in "testset". */
 static size_t stem_size(const char *word, size_t size)
 {
     static const char *const endings[] = {"dataset", "data", "set", "split"};
@@ -76,8 +78,8 @@ static bool is_letter(char c)
     return isalpha((unsigned char)c) != 0 || (unsigned char)c >= 0x80;
 }
 
-/* A word ends with the letters. Unless they name a split together, it also ends before a capital
-   that begins another one, as in "myTestChats" or "SFTTest". */
+/* Returns the length of the word at `at`, which ends at the first non-letter. Unless all those
+   letters name a split, it also ends at a camel-case boundary, as in "myTestChats" or "SFTTest". */
 static size_t word_size(const char *at)
 {
     size_t size = 0;
@@ -93,7 +95,9 @@ static size_t word_size(const char *at)
     return size;
 }
 
-/* The innermost part of the path that names a split counts, and in it the split that is safest. */
+/* Finds the split that the file's path names. The innermost component that names one wins. Within
+   it, test beats validation and validation beats training, so that held-out data is not trained
+   on. */
 static void split_find(struct file *file)
 {
     enum gm_file_use here = GM_USE_NONE;
@@ -132,7 +136,7 @@ static void format_find(struct file *file)
     }
 }
 
-/* ---- what in a folder is data ---- */
+/* ---- telling a folder's data from its other files ---- */
 
 static bool describes_data(const char *name)
 {
@@ -155,8 +159,8 @@ static bool is_below(const char *name, const json_t *folders)
     return false;
 }
 
-/* Leaves out cards, licences, hidden files, and the folders of models. A .json file without a split
-   is data only where nothing else is. False: no memory. */
+/* Excludes dataset cards, licences, hidden files and model folders. A .json file that names no
+   split counts as data only if nothing else does. Returns false if out of memory. */
 static bool extras_drop(struct listing *list)
 {
     json_t *models = json_object();
@@ -180,7 +184,8 @@ static bool extras_drop(struct listing *list)
     return done;
 }
 
-/* Leaves out the same data in another format. False: no memory. */
+/* Excludes files that repeat another file's data in a different format. Returns false if out of
+   memory. */
 static bool copies_drop(struct listing *list)
 {
     json_t *stems = json_object();
@@ -199,7 +204,7 @@ static bool copies_drop(struct listing *list)
     return done;
 }
 
-/* ---- uses ---- */
+/* ---- assigning files to training, validation and test ---- */
 
 /* The split that is the whole name of the file's outermost folder, if any. */
 static enum gm_file_use folder_split(const struct file *file)
@@ -230,8 +235,8 @@ static void folders_prefer(struct listing *list)
     }
 }
 
-/* The titles of documents may have any word. Unless most of them name a split, only a plain "test"
-   counts. */
+/* Text documents may have any word in their titles. So unless most of them name a split, such words
+   are ignored, except for a "test" that stands alone. */
 static void titles_discount(struct listing *list)
 {
     size_t count = 0, named = 0;
@@ -274,8 +279,9 @@ static void uses_assign(struct listing *list)
 
 /* ---- patterns ---- */
 
-/* Adds the pattern of the file's extension in the first `size` bytes of its name, or of the file
-   itself if `stars` is NULL, unless it is `barred`. Returns whether it did. */
+/* Adds a pattern to `set` unless it is in `barred`, and returns whether it did. The pattern is the
+   first `size` bytes of the file's name, followed by `stars` and the extension unless `stars` is
+   NULL. */
 static bool pattern_add(json_t *set, const json_t *barred, const struct file *file, size_t size,
                         const char *stars)
 {
@@ -301,7 +307,8 @@ static bool pattern_add(json_t *set, const json_t *barred, const struct file *fi
 
 enum width { FILES, FOLDERS, TREES };
 
-/* Adds the widest pattern of the file that is not barred, or with `all` every one. */
+/* Adds to `set` the widest pattern that matches the file and is not in `barred`. With `all`, it
+   adds every wildcard pattern that matches the file. */
 static bool patterns_add(json_t *set, const json_t *barred, const struct file *file,
                          enum width width, bool all)
 {
@@ -320,8 +327,9 @@ static bool patterns_add(json_t *set, const json_t *barred, const struct file *f
     return !all && pattern_add(set, NULL, file, strlen(file->name), NULL);
 }
 
-/* A pattern that the user gave may have left out files that are not listed here, so only a folder's
-   files get wider ones. The job file may come to lie among the data. */
+/* Builds patterns that match exactly the files of one use. Wildcards are used only if the user gave
+   a folder, since a pattern may have excluded files that are not listed here. They never match
+   job.json, which may later be written among the data. */
 static enum gm_status patterns_make(const struct listing *list, enum gm_file_use use, json_t **out,
                                     struct gm_error *err)
 {
@@ -351,7 +359,7 @@ static enum gm_status patterns_make(const struct listing *list, enum gm_file_use
 
 /* ---- the survey ---- */
 
-/* The length of the folders that all paths begin with. */
+/* Returns the length of the leading folders that all the sorted paths share. */
 static size_t shared_size(const struct gm_files *found)
 {
     const char *first = found->paths[0], *last = found->paths[found->count - 1];
@@ -390,7 +398,7 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
     return GM_OK;
 }
 
-/* `root` is a folder, or NULL if a pattern has found the files. */
+/* `root` is the folder that the user gave, or NULL if the files come from a pattern. */
 static enum gm_status files_survey(struct listing list, const struct gm_files *found,
                                    const char *root, struct gm_split_survey *out,
                                    struct gm_error *err)
@@ -427,7 +435,8 @@ static enum gm_status pattern_survey(struct listing list, const char *pattern, c
     return status;
 }
 
-/* A path such as "set/main/train.jsonl" has chosen the config "main" already. */
+/* Returns whether the path passes through `folder`. A path such as "set/main/train.jsonl" already
+   selects the config "main". */
 static bool leads_through(const char *path, const char *folder)
 {
     for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {

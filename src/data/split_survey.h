@@ -14,31 +14,36 @@ enum gm_file_use { GM_USE_NONE, GM_USE_TRAINING, GM_USE_VALIDATION, GM_USE_TEST,
 enum { GM_SPLIT_NAME_CHARS = 128 };
 
 struct gm_split_files {
-    char name[GM_SPLIT_NAME_CHARS]; /* "", or the split that was taken instead of others like it */
+    /* The split's name if it was chosen among several for this use, or "". */
+    char name[GM_SPLIT_NAME_CHARS];
     size_t count;
-    json_t *patterns; /* a list that matches just these files, from `root` on */
+    /* A JSON list of patterns, relative to the survey's `root`, that match exactly these files. */
+    json_t *patterns;
 };
 
 struct gm_split_survey {
-    char *root; /* a folder */
+    char *root; /* the folder to which the splits' patterns are relative */
     struct gm_split_files of[GM_USE_COUNT];
-    bool as_given; /* the pattern needs no narrowing: all of its files are for training */
-    bool tables;   /* the data is in Parquet or Arrow files, which have to be converted */
+    /* All files of the user's pattern are training data, so it can be used unchanged. */
+    bool as_given;
+    bool tables; /* the data is in Parquet or Arrow files, which have to be converted */
 };
 
-/* A dataset may have several configs, in folders of their own, and several splits for one use, such
-   as "train_sft" and "train_prefs". Those exclude each other, while the shards of a split do not.
- */
+/* Selects among a dataset's configs, which have separate folders, and among several splits for one
+   use, such as "train_sft" and "train_prefs". Only one of those is taken, but with all its
+   shards. */
 struct gm_split_choice {
-    enum gm_file_use use; /* the caller's; for GM_USE_TEST, validation files may stand in */
-    const char *config;   /* NULL, or the only one that is looked at */
-    const char *split;    /* NULL, or the split for `use`, whatever its name suggests */
+    /* What the caller needs the files for. Validation files may stand in for GM_USE_TEST. */
+    enum gm_file_use use;
+    const char *config; /* the only config to consider, or NULL for all */
+    const char *split;  /* the split to take for `use` whatever its name suggests, or NULL */
 };
 
-/* `data` is a folder or a pattern. A folder that has only a test split has no training files.
-   GM_USAGE lists what there is if the choice leaves several splits for its use, or names none.
-   Every other use gets the split that goes best with that one. GM_USAGE also refuses to train on a
-   file that the dataset's card holds out. Call gm_split_survey_fini in every case. */
+/* Sorts the files of `data`, a folder or a pattern, into training, validation and test splits. A
+   folder with only a test split has no training files. If `choice` matches several splits or none,
+   GM_USAGE lists the options. Each other use gets the split that best matches the chosen one.
+   Training on a file that the dataset's card holds out is also GM_USAGE. Call gm_split_survey_fini
+   even on failure. */
 enum gm_status gm_splits_survey(const char *data, const struct gm_split_choice *choice,
                                 struct gm_split_survey *out, struct gm_error *err) GM_MUST_USE;
 void gm_split_survey_fini(struct gm_split_survey *survey);

@@ -8,18 +8,19 @@
 #include "base/draw.h"
 
 struct gm_subset {
-    uint64_t count; /* 0: all records */
+    uint64_t count; /* the records to draw, or 0 for all */
     uint64_t seed;
 };
 
-/* A zeroed draw takes every record. */
+/* The state of drawing a subset. If it is all zeros, every record is taken. */
 struct gm_subset_draw {
-    uint64_t left, wanted; /* So many records remain, and so many of them will be drawn. */
+    uint64_t left, wanted; /* how many records remain, and how many of them are still to be drawn */
     uint64_t state;
 };
 
-/* Whether the next record is in the subset. This is Knuth's selection sampling, under which all
-   subsets are equally likely. Jobs are known by their samples, so it must never change. */
+/* Returns whether the next record is in the subset. This is Knuth's selection sampling, under which
+   all subsets are equally likely. A job's hash depends on its samples, so this must never
+   change. */
 static inline bool gm_subset_draw_takes(struct gm_subset_draw *draw)
 {
     if (draw->left == 0)

@@ -1,5 +1,6 @@
-/* A piece is what has to lie in one row: a sample, or one side of a pair that may be split. The two
-   pieces of such a pair are mates, and always lie in one task. */
+/* Balances the rows of an epoch by swapping ("trading") pieces. A piece is what must fit in one
+   row: a sample, or one side of a preference pair that may be split. The two pieces of such a pair
+   are called mates, and always stay in the same task. */
 #include "data/trading.h"
 
 #include <assert.h>
@@ -9,10 +10,11 @@
 #include "kernels/num/feistel.h"
 
 enum {
-    /* A piece tries so many others in one sweep: the more, the fewer pieces are searching. */
+    /* In one sweep, a piece in an overfull row tries to swap with this many others. The fewer such
+       pieces remain, the more partners each tries. */
     PARTNERS_MIN = 16,
     PARTNERS_MAX = 512,
-    MOVES = 4, /* rows that it tries after those */
+    MOVES = 4, /* If no swap helps, the piece tries moving to this many rows. */
     DRAWS_AHEAD = 16,
 };
 #define NONE UINT32_MAX
@@ -83,9 +85,9 @@ static uint32_t state_draw(uint64_t *state, uint64_t limit)
     return (uint32_t)((*state >> 32) * limit >> 32);
 }
 
-/* Most draws choose a partner, and in a large dataset each is a miss in the cache, on which the
-   next branch waits. The coming draws are known, so their pieces are fetched first, and then the
-   loads of their rows. That changes no choice. */
+/* Returns a random number below `limit`. Most draws pick a swap partner, which in a large dataset
+   is a cache miss that stalls the next branch. Future draws are known, so this prefetches their
+   pieces, and then their rows' loads. The results are not affected. */
 static uint32_t random_below(struct gm_trading *e, uint64_t limit)
 {
     const uint32_t sooner = state_draw(&e->ahead[0], piece_count(e));
@@ -96,7 +98,8 @@ static uint32_t random_below(struct gm_trading *e, uint64_t limit)
     return state_draw(&e->random, limit);
 }
 
-/* A pair's first piece carries what counts for the task. */
+/* Adds a piece to its row's and task's loads, or removes it if `sign` is -1. A pair counts towards
+   the task only through its first piece. */
 static void load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
 {
     const uint32_t row = e->rows[piece];
@@ -107,7 +110,7 @@ static void load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
     }
 }
 
-/* Each epoch has its own random numbers, so that it does not depend on how many follow. */
+/* Each epoch is seeded separately, so that its packing does not depend on the number of epochs. */
 void gm_trading_resume(struct gm_trading *e, uint32_t number)
 {
     e->random = e->request->seed ^ (uint64_t)number << 32;
@@ -120,8 +123,8 @@ void gm_trading_resume(struct gm_trading *e, uint32_t number)
         load_add(e, i, 1);
 }
 
-/* Every step gets a sample before any gets another, and so does every task and row. A pair's longer
-   side comes first in every other turn, or it would meet only longer sides. */
+/* Shuffled samples go round-robin to steps, tasks and rows. A pair's two sides swap order in every
+   other pass over the rows, since longer sides would otherwise share rows only with each other. */
 void gm_trading_deal(struct gm_trading *e, uint32_t number)
 {
     const struct gm_batching *plan = &e->plan;
@@ -137,9 +140,9 @@ void gm_trading_deal(struct gm_trading *e, uint32_t number)
     gm_trading_resume(e, number);
 }
 
-/* ---- trades ---- */
+/* ---- swapping pieces between rows ---- */
 
-/* A piece goes to another row, and `other` takes its place unless that is NONE. */
+/* A move of `piece` to row `to`. Unless `other` is NONE, that piece moves the opposite way. */
 struct trade {
     uint32_t piece, other;
     uint32_t to;
@@ -159,7 +162,8 @@ static void trade_make(struct gm_trading *e, struct trade trade)
     piece_move(e, trade.piece, trade.to);
 }
 
-/* The mates have to follow into another task. One without a partner takes the next row. */
+/* When one side of a pair moves to another task, the other side must follow, and this returns that
+   second move. If there is no piece to swap with, it goes to the row after `trade.to`. */
 static struct trade trade_of_mates(const struct gm_trading *e, struct trade trade)
 {
     const uint32_t rows = e->plan.shape.rows, other = mate_of(trade.other);
@@ -167,14 +171,15 @@ static struct trade trade_of_mates(const struct gm_trading *e, struct trade trad
     return (struct trade){mate_of(trade.piece), other, other != NONE ? e->rows[other] : next};
 }
 
-/* It is squared, so that a large excess spreads over full rows until it finds room. */
+/* Returns the square of the load above the limit. Squaring makes a large excess spread over full
+   rows until it reaches free space. */
 static wide excess(int64_t load, uint32_t limit)
 {
     const int64_t over = limit > 0 && load > limit ? load - limit : 0;
     return (wide)over * over;
 }
 
-/* By how much the excess grows. */
+/* Returns how much the total squared excess grows if `amount` moves from one load to the other. */
 static inline wide shift_harm(const int64_t *from, const int64_t *to, int64_t amount,
                               uint32_t limit)
 {
@@ -195,7 +200,8 @@ static inline wide rows_harm(const struct gm_trading *e, struct trade trade)
                       tokens_shifted(e, trade), e->plan.shape.length);
 }
 
-/* The mates may use the same rows, so their trade is judged by the loads after the first. */
+/* Returns the growth in the rows' excess when both sides of a pair move. They may involve the same
+   rows, so the second move is judged by the loads after the first. */
 static wide rows_harm_with_mates(struct gm_trading *e, struct trade trade)
 {
     const int64_t amount = tokens_shifted(e, trade);
@@ -220,7 +226,8 @@ static int64_t own_shifted(const struct gm_trading *e, struct trade trade)
            gm_sample_size_own(size_of(e, trade.other));
 }
 
-/* Whether the piece's row or task gets less of the load whose limit was set last. */
+/* Returns whether the swap lowers the load that is currently being balanced (targets, unshared
+   tokens or all tokens) in the piece's row or task. */
 static inline bool trade_relieves(const struct gm_trading *e, struct trade trade)
 {
     if (e->plan.shape.head > 0)
@@ -236,7 +243,8 @@ static bool trade_harms_tasks(const struct gm_trading *e, struct trade trade)
            shift_harm(&e->own[from], &e->own[to], own_shifted(e, trade), e->own_max) > 0;
 }
 
-/* Makes the trade if it relieves, and adds to no excess. Most of a plan's time is spent here. */
+/* Makes the swap if it lowers the piece's load and increases no excess, and returns whether it did.
+   Planning spends most of its time here. */
 static inline bool trade_try(struct gm_trading *e, struct trade trade)
 {
     const uint32_t row = e->rows[trade.piece];
@@ -252,8 +260,9 @@ static inline bool trade_try(struct gm_trading *e, struct trade trade)
     return true;
 }
 
-/* Swaps come first, because they keep the number of samples in each step. So does a side's move
-   within its task, which chance would rarely propose. */
+/* Tries to move a piece out of an overfull row. Swaps come first, because they keep each step's
+   sample count. So do moves of a pair's side within its task, which come next since a random row
+   would rarely be in that task. */
 static void piece_trade(struct gm_trading *e, uint32_t piece, uint64_t partners)
 {
     const uint32_t rows = e->plan.shape.rows, first_row = task_of(e, e->rows[piece]) * rows;
@@ -281,7 +290,8 @@ static wide row_excess(const struct gm_trading *e, uint32_t row)
 
 bool gm_trading_settle(struct gm_trading *e, uint32_t patience)
 {
-    wide goal = 0; /* none before the first sweep */
+    /* Getting the total excess below this counts as progress. It is 0 before the first sweep. */
+    wide goal = 0;
     uint64_t partners = PARTNERS_MIN;
     for (uint32_t idle = 0; idle < patience; idle++) {
         wide sum = 0;

@@ -34,7 +34,7 @@ static void line_log(uint64_t at_ms, size_t machine, const char *text)
         (void)fprintf(stderr, "%10.3f worker %zu: %s\n", (double)at_ms / 1000, machine, text);
 }
 
-/* An option that is not given stands for --line. */
+/* Reads the bandwidth option `name`, which defaults to the value of --line. */
 static enum gm_status bandwidth_read(const struct gm_args *args, const char *name, uint64_t *out,
                                      struct gm_error *err)
 {
@@ -84,7 +84,8 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     return GM_OK;
 }
 
-/* Simulated losses never fall, so early stopping gets all the patience that there is. */
+/* Reads and composes a job. Simulated losses never fall, so early stopping would end the job too
+   soon, and its patience is raised to the maximum. */
 static enum gm_status job_read(struct gm_job_source source, struct gm_blob_store *store,
                                struct gm_composed *out, struct gm_error *err)
 {
@@ -139,9 +140,9 @@ static void jobs_fini(struct jobs *jobs)
     gm_blob_store_close(jobs->store);
 }
 
-/* ---- what came of it ---- */
+/* ---- printing the results ---- */
 
-/* With a decimal, since these times are compared with each other. */
+/* Formats a duration with one decimal place, since users compare these times with each other. */
 static const char *time_text(char out[static GM_TEXT_SIZE_CHARS], double seconds)
 {
     const double unit_s = seconds < 120 ? 1 : seconds < 7200 ? 60 : 3600;
@@ -184,7 +185,7 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
     explanation_print(gm_buf_view(&out->explanation));
 }
 
-/* Before the simulation, which may take minutes. */
+/* Prints each job's estimate ahead of the simulation, which may take minutes. */
 static void advice_print(const struct jobs *jobs)
 {
     char text[GM_ADVICE_TEXT_SIZE];

@@ -25,8 +25,9 @@ struct up {
     struct gm_cli_call *call;
     struct gm_pool pool;
     struct gm_pool_processes processes;
-    char key_option[GM_PATH_MAX + sizeof "key="]; /* with which the library acts as the operator */
-    char address[GM_ADDRESSES_CHARS];             /* at which other machines reach the broker */
+    /* This "key=PATH" option makes library calls act as the broker's operator. */
+    char key_option[GM_PATH_MAX + sizeof "key="];
+    char address[GM_ADDRESSES_CHARS]; /* Other machines reach the broker at this address. */
     char page[GM_ADDRESS_CHARS + GM_HTTP_TOKEN_SIZE + sizeof "?token="];
     bool joined;
     gradmill_broker *broker;
@@ -48,7 +49,8 @@ static enum gm_status address_choose(struct up *up, struct gm_error *err)
     else
         gm_text_append(up->address, sizeof up->address, "%s",
                        given != NULL ? given : up->processes.listening);
-    if (strpbrk(up->address, "' \t\n") != NULL) /* it goes between quotes in a command */
+    /* The address will be printed between single quotes in a shell command. */
+    if (strpbrk(up->address, "' \t\n") != NULL)
         return gm_error_set(err, GM_USAGE, "--address: expected tcp://HOST:PORT");
     const enum gm_status status = gm_address_list_check(up->address, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "--address");
@@ -73,7 +75,8 @@ static void address_warn(const struct up *up)
                        up->address, up->processes.listening);
 }
 
-/* A token of the user's own is not printed. */
+/* Builds the status page's URL. If the user gave --http-token, the URL shows "..." for the
+   token. */
 static enum gm_status page_find(struct up *up, struct gm_error *err)
 {
     char path[GM_PATH_MAX], token[GM_HTTP_TOKEN_SIZE] = "...";
@@ -104,7 +107,8 @@ static const char *invitation_expiry(const struct up *up, const char *role,
     return gm_text_from_time(out, gm_field_count(&kept, "expires"));
 }
 
-/* An invitation's secret holds at any address, so the line is written anew with today's. */
+/* Stores the invitation for `role`. Its secret is valid at any address, so its join line is rebuilt
+   with the broker's current address. */
 static enum gm_status invitation_keep(struct up *up, const char *role, const gradmill_record *row,
                                       const char *line)
 {
@@ -121,7 +125,8 @@ static enum gm_status invitation_keep(struct up *up, const char *role, const gra
     return GM_OK;
 }
 
-/* The last run's invitation is used for as long as it is open, so that restarts add none. */
+/* Reuses the last run's invitation for `role` while it is valid, or else creates one, so that
+   restarts do not pile up invitations. */
 static enum gm_status invitation_ensure(struct up *up, const char *role, const char *uses,
                                         const char *expires)
 {
@@ -142,7 +147,8 @@ static enum gm_status invitation_ensure(struct up *up, const char *role, const c
     return invitation_keep(up, role, &made, gradmill_record_text(&made, "line"));
 }
 
-/* A cloud starts each replacement with the line of the first card, so that must outlast a job. */
+/* Makes sure that workers and buyers have an invitation. A cloud starts each replacement machine
+   with the original join line, so the workers' invitation must outlast a job. */
 static enum gm_status invitations_ensure(struct up *up)
 {
     const char *options[] = {up->key_option, "proxy=none", NULL};
@@ -152,7 +158,8 @@ static enum gm_status invitations_ensure(struct up *up)
     return invitation_ensure(up, "buyer", "uses=1", "expires=1d");
 }
 
-/* An earlier `join` stays, unless it is this pool's own. The pool also runs without a home. */
+/* Makes this pool the user's default broker, unless `gradmill join` has set another one. Returns
+   false if it did not, which is no error: the pool also runs without a home directory. */
 static bool operator_join(struct up *up)
 {
     struct gm_config config;
@@ -166,7 +173,7 @@ static bool operator_join(struct up *up)
            gradmill_join(up->call->context, up->processes.line, options) == GRADMILL_OK;
 }
 
-/* ---- arrivals and departures ---- */
+/* ---- reporting workers that arrive and leave ---- */
 
 static void change_print(void *ctx, const struct gm_roster_change *change)
 {
@@ -179,14 +186,16 @@ static void change_print(void *ctx, const struct gm_roster_change *change)
             change->arrived ? "arrived" : "left", change->why[0] != '\0' ? ": " : "", change->why);
 }
 
-/* Workers that have not yet found a restarted broker have not left. */
+/* Returns true shortly after the broker was down. Workers that are missing then are probably still
+   reconnecting, and must not be reported as gone. */
 static bool workers_reconnect(const struct up *up)
 {
     const uint64_t down_ms = atomic_load(&up->processes.broker_down_ms);
     return down_ms != 0 && gm_clock_monotonic_ns() / 1000000 < down_ms + RECONNECT_MS;
 }
 
-/* A list takes a request for each worker, so a large pool is asked less often. */
+/* This thread polls the broker's list of workers and prints the changes. A listing takes one
+   request per worker, so a large pool is polled less often. */
 static void *roster_main(void *arg)
 {
     struct up *up = arg;
@@ -209,7 +218,8 @@ static void *roster_main(void *arg)
     return NULL;
 }
 
-/* The roster has a thread of its own, since asking a dead broker must not delay its restart. */
+/* Supervises the pool's processes until it is stopped. The workers are polled on a separate thread,
+   since a request to a dead broker must not delay the broker's restart. */
 static enum gm_status pool_attend(struct up *up, struct gm_error *err)
 {
     pthread_t roster;
@@ -223,7 +233,7 @@ static enum gm_status pool_attend(struct up *up, struct gm_error *err)
     return status;
 }
 
-/* ---- the verb ---- */
+/* ---- the command ---- */
 
 static enum gm_status pool_open(struct up *up, struct gm_error *err)
 {
@@ -245,7 +255,8 @@ static enum gm_status pool_open(struct up *up, struct gm_error *err)
     return GM_OK;
 }
 
-/* Other users can read a command's arguments, so invitations go by a variable or a pipe. */
+/* Prints the commands that join this pool. They pass the invitation in an environment variable or a
+   pipe, since other users can read a command's arguments. */
 static void ready_print(const struct up *up)
 {
     char expiry[GM_TEXT_TIME_CHARS];

@@ -51,7 +51,7 @@ static uint64_t number_of(const json_t *object, const char *name)
     return number > 0 ? (uint64_t)number : 0;
 }
 
-/* "slot 0  text", in as many lines as it takes. */
+/* Prints a labelled row such as "slot 0  text", and wraps the text if it is long. */
 GM_PRINTF(2, 3) static void row_print(const char *name, const char *format, ...)
 {
     char text[ROW_SIZE];
@@ -167,7 +167,7 @@ void gm_owner_view_print(const json_t *view)
     }
     if (json_object_get(view, "earnings") != NULL)
         gm_earnings_rows(json_object_get(view, "earnings"), earnings_row, NULL);
-    else /* an older worker */
+    else /* Older workers do not report "earnings". */
         row_print("earned", "%s credits since the start, before the fee", text_of(view, "credits"));
     gm_tally_rows(view, earnings_row, NULL);
     row_print("work", "%llu task%s accepted in %s, %s operations", (unsigned long long)accepted,

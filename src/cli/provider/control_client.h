@@ -14,14 +14,17 @@
     {"--json", NULL, "print one JSON object", NULL}
 /* clang-format on */
 
-/* The worker's answer (docs/reference/cli.md); json_decref. */
+/* Sends the command `ask` to the local worker and returns its JSON reply (docs/reference/cli.md),
+   which the caller releases with json_decref. */
 enum gm_status gm_control_request(const struct gm_args *args, const char *ask, json_t **out,
                                   struct gm_error *err) GM_MUST_USE;
-/* The state, and why it is so: a line, or more where it does not fit. */
+/* Prints the worker's state and the reason for it, wrapped if it does not fit on one line. */
 void gm_owner_state_print(const json_t *view);
-/* The whole, likewise. */
+/* Prints the worker's whole status (state, earnings, traffic and devices), with long lines
+   wrapped. */
 void gm_owner_view_print(const json_t *view);
-/* Asks, and prints what comes: one object, or the whole. For `status --worker`. */
+/* Requests the worker's status and prints it as text, or as one object with --json. This implements
+   `status --worker`. */
 enum gm_status gm_owner_show(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -17,9 +17,10 @@ enum { DAY_S = 24 * 3600 };
 
 struct listing {
     const char *dir, *private_dir;
-    const char *only; /* NULL: all */
+    const char *only; /* the name of the only dataset to list, or NULL for all */
     bool json;
-    bool whole; /* with what it means, for those who have to answer for it */
+    /* Also print the policy and what it guarantees, for those responsible for the data. */
+    bool whole;
     size_t count;
 };
 
@@ -32,7 +33,8 @@ static enum gm_status budget_read(const struct listing *listing, const char *nam
     *out = (struct gm_budget_log){.count = 0};
     const enum gm_status status = gm_budget_log_open(out, folder, false, err);
     gm_mem_free(folder);
-    return status == GM_NOT_FOUND ? GM_OK : status; /* nothing was ever spent */
+    /* A missing log means that no privacy budget was ever spent. */
+    return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
 static const char *witness_text(const struct gm_site_policy *policy,
@@ -134,7 +136,8 @@ static enum gm_status show(const struct gm_args *args, const char *private_dir,
     return GM_OK;
 }
 
-/* Others name it in their policies. */
+/* Prints this site's public key, which other sites list in their policies for secure
+   aggregation. */
 static enum gm_status key_show(const struct gm_args *args, const char *private_dir,
                                struct gm_error *err)
 {
@@ -155,7 +158,7 @@ static void follow_tell(void *ctx, const char *text)
     gm_plain_print(stderr, "%s\n", text);
 }
 
-/* Beside a worker that runs. */
+/* Keeps appending a table's new rows to a dataset. This works while a worker is running. */
 static enum gm_status follow(const struct gm_args *args, const char *private_dir,
                              struct gm_error *err)
 {
@@ -174,7 +177,8 @@ static enum gm_status follow(const struct gm_args *args, const char *private_dir
     return GM_OK;
 }
 
-/* Before the lock is taken, which would create files in a mistyped --dir. */
+/* Fails if the dataset does not exist. This is checked before the folder is locked, since locking
+   would create files in a mistyped --dir. */
 static enum gm_status set_expect(const char *private_dir, const char *name, struct gm_error *err)
 {
     struct gm_file_info info;
@@ -186,7 +190,8 @@ static enum gm_status set_expect(const char *private_dir, const char *name, stru
                    : GM_OK;
 }
 
-/* A worker that runs has them open. */
+/* Adds, upgrades or removes a dataset. It takes the folder's lock, since a running worker has the
+   datasets open. */
 static enum gm_status change(const struct gm_args *args, const char *dir, const char *private_dir,
                              struct gm_error *err)
 {
@@ -213,7 +218,7 @@ static enum gm_status change(const struct gm_args *args, const char *dir, const 
     gm_dir_lock_release(&lock);
     if (status == GM_OK && (adds || upgrades))
         status = show(args, private_dir, err);
-    (void)fflush(stdout); /* somebody may wait for the line */
+    (void)fflush(stdout); /* A script may be waiting for the printed line. */
     return status == GM_OK && adds && gm_args_has(args, "--follow") ? follow(args, private_dir, err)
                                                                     : status;
 }

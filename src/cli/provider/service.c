@@ -1,4 +1,4 @@
-/* gradmill service: lends this machine through a worker that outlasts logout and reboot. */
+/* gradmill service: installs a worker as a service, so that it survives logout and reboot. */
 #include <stdio.h>
 #include <string.h>
 
@@ -44,8 +44,8 @@ static enum gm_status worker_open(struct gm_cli_call *call)
     return gm_cli_status(call, status);
 }
 
-/* A worker that is opened in a scratch folder, and never run, refuses what the service's would. A
-   running service may hold the address of --http. */
+/* Validates the options by opening a worker in a scratch folder, without running it. A taken --http
+   address is no error if the service is running, since the service may hold it. */
 static enum gm_status options_try(const struct gm_service *service, struct gm_error *err)
 {
     struct gm_args args = service->args;
@@ -60,7 +60,8 @@ static enum gm_status options_try(const struct gm_service *service, struct gm_er
     return taken && gm_service_runs(service) ? GM_OK : status;
 }
 
-/* A card that a running service has filled cannot be measured, which is no reason to refuse. */
+/* Prints the expected pay. A GPU whose memory the running service has filled cannot be benchmarked,
+   but that must not stop the installation. */
 static enum gm_status pay_show(const struct gm_service *service, struct gm_error *err)
 {
     struct gm_option_list options;
@@ -108,7 +109,7 @@ static enum gm_status install(struct gm_service *service, const struct gm_args *
     return GM_OK;
 }
 
-/* ---- the other forms ---- */
+/* ---- the other subcommands ---- */
 
 static enum gm_status uninstall(struct gm_service *service, const struct gm_args *args,
                                 struct gm_error *err)
@@ -127,7 +128,8 @@ static enum gm_status uninstall(struct gm_service *service, const struct gm_args
     return GM_OK;
 }
 
-/* The line is left out, because it may hold an invitation and sudo logs its commands. */
+/* Prints the sudo command to run instead. It shows a placeholder for the join line, because that
+   line may hold an invitation and sudo logs its commands. */
 static void sudo_print(const struct gm_service *service, const struct gm_args *args)
 {
     struct gm_buf text;

@@ -9,7 +9,7 @@
 
 enum { DRAW_MS = 1000, NAP_MS = 50 };
 
-/* A terminal shows it anew every second, until Ctrl-C; anything else gets it once. */
+/* On a terminal, the status is redrawn every second until Ctrl-C. Otherwise it is printed once. */
 static enum gm_status top_run(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_stop stop;
@@ -22,7 +22,7 @@ static enum gm_status top_run(const struct gm_args *args, struct gm_error *err)
         status = gm_control_request(args, "top", &view, err);
         if (status != GM_OK)
             break;
-        (void)fputs("\033[H\033[J", stdout); /* from the top left, on an empty screen */
+        (void)fputs("\033[H\033[J", stdout); /* Move the cursor home and clear the screen. */
         gm_owner_view_print(view);
         (void)fflush(stdout);
         json_decref(view);

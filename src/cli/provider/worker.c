@@ -9,11 +9,12 @@
 #include "cli/call.h"
 #include "cli/verb.h"
 
-/* What signals have asked for. Those that come before the worker runs count from then on. */
+/* The requests that signals have made. Signals that arrive before the worker runs are remembered,
+   and take effect when it starts. */
 struct signals {
     pthread_mutex_t lock;
     bool leave, pause;
-    gradmill_context *context; /* NULL: it does not run yet */
+    gradmill_context *context; /* NULL until the worker runs */
     gradmill_worker *worker;
 };
 
@@ -54,10 +55,11 @@ static void started(struct gm_cli_call *call)
     signals->context = call->context;
     signals_pass_on(signals);
     (void)pthread_mutex_unlock(&signals->lock);
-    gm_process_notify("READY=1"); /* the devices may have to wait for the owner to leave */
+    /* Tell systemd now, since opening the devices may wait until the machine's owner is idle. */
+    gm_process_notify("READY=1");
 }
 
-/* ---- what it says ---- */
+/* ---- printing the worker's events ---- */
 
 static void slot_print(const gradmill_record *slot)
 {
@@ -120,7 +122,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     return true;
 }
 
-/* ---- the verb ---- */
+/* ---- the command ---- */
 
 static enum gm_status open_and_run(struct gm_cli_call *call, gradmill_worker **worker)
 {

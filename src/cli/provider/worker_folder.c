@@ -56,7 +56,8 @@ static void service_name(const struct gm_args *args, const char *folder, bool re
     gm_buf_fini(&word);
 }
 
-/* The key of `gradmill join` comes first, so that installing a service changes no other command. */
+/* Decides whether to use the installed service's folder and key. The key from `gradmill join` takes
+   precedence, so that installing a service does not change what other commands do. */
 static enum gm_status service_choose(const struct gm_args *args, char folder[static GM_PATH_MAX],
                                      bool *chosen, struct gm_error *err)
 {
@@ -96,5 +97,6 @@ enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *text
     GM_TRY(gm_args_default(args, "--key", texts->key, err));
     if (texts->proxy[0] == '\0' && !gm_args_has(args, "--proxy"))
         return GM_OK;
-    return gm_args_default(args, "--proxy", texts->proxy, err); /* "" overrides a variable too */
+    /* An empty proxy is set too, so that it overrides one from the environment. */
+    return gm_args_default(args, "--proxy", texts->proxy, err);
 }

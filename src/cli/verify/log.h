@@ -6,11 +6,11 @@
 #include "tlog/note.h"
 
 enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
-/* Without a log it prints its key. */
+/* Runs `gradmill log witness`. If no log is named, it prints the witness's public key instead. */
 enum gm_status gm_log_witness(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 
-/* The key of --vkey, on the command line alone, or the one that lies in DIR: *vouched is then
-   false. */
+/* Gets the log's verifier key from --vkey, which counts only on the command line. Otherwise it
+   reads the unauthenticated key that is stored in the log's folder, and sets *vouched to false. */
 enum gm_status gm_log_vkey_choose(const struct gm_args *args, struct gm_vkey *out, bool *vouched,
                                   struct gm_error *err) GM_MUST_USE;
 

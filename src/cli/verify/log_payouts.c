@@ -54,7 +54,8 @@ json_t *gm_log_totals_json(const struct gm_payout_history *payouts)
             gm_chain_address_text(contract, by.chain, by.address), "decimals",
             (json_int_t)by.decimals, "address", gm_chain_address_text(text, by.chain, address),
             "total_nano", (json_int_t)one->total_nano, "before_nano", (json_int_t)one->before_nano);
-        if (json_array_append_new(list, row) != 0) { /* payments must not follow a partial list */
+        /* Fail as a whole, since nobody must make payments from a partial list. */
+        if (json_array_append_new(list, row) != 0) {
             json_decref(list);
             return NULL;
         }

@@ -6,10 +6,11 @@
 
 #include "settlement/history.h"
 
-/* A line for each; an array of objects. */
+/* These list the settlements, as one printed line each or as a JSON array of objects. */
 void gm_log_payouts_print(const struct gm_payout_history *payouts);
 json_t *gm_log_payouts_json(const struct gm_payout_history *payouts);
-/* An array with an object for each address on a chain. It is empty without --since. */
+/* Returns a JSON array with the total paid to each blockchain address. It is empty without
+   --since. */
 json_t *gm_log_totals_json(const struct gm_payout_history *payouts);
 
 #endif

@@ -18,7 +18,7 @@ struct verify {
     struct gm_payout_history payouts;
 };
 
-/* ---- showing ---- */
+/* ---- printing ---- */
 
 static void row_print(const char *name, const int64_t *nano, size_t count)
 {
@@ -36,7 +36,7 @@ static bool has_rows(const struct gm_tlog_replay *replay)
     return any;
 }
 
-/* What the table does not show, and why. */
+/* Prints notes below the table of balances: its currency, and what it leaves out and why. */
 static void gaps_print(const struct gm_tlog_replay *replay)
 {
     const uint64_t open = replay->books.entries;
@@ -82,7 +82,8 @@ static void days_print(const struct gm_tlog_replay *replay)
     }
 }
 
-/* Which days the tokens make whole. */
+/* Prints for each day how many ledger entries were given with --entries, and whether they are all
+   of an account's entries for that day. */
 static void entries_print(const struct gm_tlog_replay *replay)
 {
     char name[GM_TEXT_SIZE_CHARS], account[GM_ACCOUNT_CHARS];
@@ -108,7 +109,7 @@ static void entries_print(const struct gm_tlog_replay *replay)
 static void summary_print(const struct verify *verify)
 {
     const struct gm_tlog_replay *replay = &verify->replay;
-    /* Most brokers have none of them. */
+    /* Most brokers have no accounts of these kinds, so their totals are printed only if nonzero. */
     static const struct {
         const char *name;
         enum gm_account_kind kind;
@@ -206,7 +207,7 @@ static enum gm_status json_show(const struct verify *verify, struct gm_error *er
         err);
 }
 
-/* ---- all of it ---- */
+/* ---- the command ---- */
 
 static enum gm_status options_read(const struct gm_args *args, struct verify *verify,
                                    struct gm_error *err)

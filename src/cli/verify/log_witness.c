@@ -22,7 +22,8 @@ static enum gm_status note_print(struct gm_bytes note, bool json, struct gm_erro
     return GM_OK;
 }
 
-/* `anew`: also what it has signed before. */
+/* Checks the log once, and cosigns and prints its checkpoint if it has grown. With `anew`, a
+   checkpoint that was signed before is signed again. */
 static enum gm_status look(struct gm_witness *witness, const struct gm_args *args, bool anew,
                            struct gm_error *err)
 {
@@ -37,8 +38,9 @@ static enum gm_status look(struct gm_witness *witness, const struct gm_args *arg
     return note_print(note, gm_args_has(args, "--json"), err);
 }
 
-/* A site sends nothing before each of its steps is signed. Its log may not have begun yet, or be on
-   its way here. */
+/* Keeps polling the log and cosigning it, since a federated site sends nothing until its step is
+   cosigned. A log that is missing or unreachable is retried: it may not exist yet, or be in
+   transit. */
 static enum gm_status follow(struct gm_witness *witness, const struct gm_args *args,
                              struct gm_error *err)
 {

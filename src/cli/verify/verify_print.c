@@ -73,7 +73,8 @@ void gm_verify_print(const gradmill_record *result, bool asked)
 {
     const char *kind = gradmill_record_text(result, "kind");
     if (strcmp(kind, "fraud proof") == 0) {
-        /* The text names a tensor of a program that anybody may have written. */
+        /* The text names a tensor of a program that anybody may have written, so its control
+           characters are replaced. */
         const char *says = gradmill_record_text(result, "says");
         (void)printf("fraud   proven\n");
         gm_plain_print_lines(stdout, (struct gm_bytes){(const uint8_t *)says, strlen(says)});

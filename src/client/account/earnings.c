@@ -16,7 +16,8 @@ static void currency_copy(char out[static GM_CURRENCY_CHARS], struct gm_bytes na
 
 typedef enum gm_status partition_ask(struct gm_market *market, void *ctx, struct gm_error *err);
 
-/* Pinned, or a partition that is down would be counted as another one. */
+/* Calls `ask` once at each partition. The client is pinned to it, since a failover would otherwise
+   count another partition twice. */
 static enum gm_status partitions_ask(struct gm_market *market, partition_ask *ask, void *ctx,
                                      struct gm_error *err)
 {
@@ -73,7 +74,8 @@ static enum gm_status account_add(struct gm_market *market, const struct earning
     return GM_OK;
 }
 
-/* Partitions answer at different times; the first one's periods are the sum's. */
+/* Adds one partition's earnings per period to the sum. Partitions answer at different times, so the
+   periods are aligned to those of the first answer. */
 static void periods_add(struct gm_earned *sum, const struct gm_msg_earnings *said)
 {
     if (said->periods.size_bytes != sizeof sum->periods)
@@ -142,11 +144,12 @@ uint64_t gm_earned_net(const struct gm_earned *earned)
     return due_nano < (double)kept_nano ? kept_nano - (uint64_t)due_nano : 0;
 }
 
-/* ---- prospects ---- */
+/* ---- estimating a provider's pay ---- */
 
 struct loads {
     struct gm_msg_load sum;
-    double yield_ms, measured_ms; /* the yield, weighted by busy time */
+    /* The sum of yield_ppm times busy time, and the sum of that time, for a weighted mean. */
+    double yield_ms, measured_ms;
 };
 
 static enum gm_status load_add(struct gm_market *market, void *ctx, struct gm_error *err)

@@ -6,33 +6,37 @@
 #include "client/market.h"
 
 struct gm_earned {
-    bool detailed;   /* false: an older broker, which knows neither fees nor periods */
-    uint64_t unix_s; /* 0: an older broker does not say it */
-    uint64_t total_nano, held_nano, fee_nano, fee_ppm; /* as in GM_MESSAGE_EARNINGS */
-    uint64_t disputes, disputed_nano, deadline_unix_s; /* the same */
+    bool detailed;   /* false for an older broker, which reports neither fees nor periods */
+    uint64_t unix_s; /* the broker's time of this report, or 0 from an older broker */
+    /* These are the fields of GM_MESSAGE_EARNINGS. */
+    uint64_t total_nano, held_nano, fee_nano, fee_ppm;
+    /* These also come from GM_MESSAGE_EARNINGS. */
+    uint64_t disputes, disputed_nano, deadline_unix_s;
     uint64_t periods[GM_INCOME_PERIODS];
     char currency[GM_CURRENCY_CHARS];
 };
 
-/* Fails unless every partition answers. The client may be at another one afterwards. */
+/* Sums the key's earnings over all partitions, and fails unless each one answers. The client may be
+   connected to another partition afterwards. */
 enum gm_status gm_market_earned(struct gm_market *market, const struct gm_key_public *key,
                                 struct gm_earned *out, struct gm_error *err) GM_MUST_USE;
-/* The sum of one of gm_income_series. */
+/* Returns the earnings in one time span, where `series` is an index into gm_income_series. */
 uint64_t gm_earned_in(const struct gm_earned *earned, size_t series);
-/* What is left after the fee, that on held pay included. */
+/* Returns the earnings after the operator's fee, including the fee still due on pay in escrow. */
 uint64_t gm_earned_net(const struct gm_earned *earned);
 
-/* What a provider can expect at a broker. */
+/* A broker's price, fee and load, from which a provider's likely pay is estimated. */
 struct gm_prospect {
     uint64_t price, fee_ppm;
     char currency[GM_CURRENCY_CHARS];
-    bool has_load; /* false: an older broker */
+    bool has_load; /* false if the broker is too old to report its load */
     struct gm_msg_load load;
 };
 enum gm_status gm_market_prospect(struct gm_market *market, struct gm_prospect *out,
                                   struct gm_error *err) GM_MUST_USE;
-/* The pay for an hour at full load after the fee, for a device with this benchmark. Without a
-   measured yield it is an upper bound. */
+/* Returns the pay after the fee for an hour at full load, for a device that benchmarks at
+   `flops_per_s`. It is an upper bound unless the broker has measured what share of their benchmarks
+   devices achieve. */
 double gm_prospect_hour_nano(const struct gm_prospect *prospect, uint64_t flops_per_s);
 
 #endif

@@ -7,13 +7,14 @@
 #include "base/mem.h"
 #include "base/warnings.h"
 
-/* Mail programs turn quotation marks and spaces into others, which are not ASCII. */
+/* Returns whether `c` separates words. Non-ASCII bytes do, since mail programs replace quotation
+   marks and spaces with typographic ones. */
 static bool separates(char c)
 {
     return (unsigned char)c <= ' ' || (unsigned char)c > '~' || strchr("'\"`<>", c) != NULL;
 }
 
-/* Copies the next word, cut off if it is too long for an address; false: there is none. */
+/* Copies the next word, truncated to the size of an address. Returns false if there is none. */
 static bool word_take(const char **at, char word[static GM_ADDRESSES_CHARS])
 {
     while (**at != '\0' && separates(**at))
@@ -64,7 +65,8 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
     return gm_key_public_load(&out->broker, hex, err);
 }
 
-/* Machines with one home folder share a key, and so cannot become two members. */
+/* Redeems the invitation, and warns if the member keeps another name than `name`. That happens when
+   machines share a home folder, and therefore a key. */
 static enum gm_status invitation_redeem(struct gm_market *market, const struct gm_join_line *line,
                                         const char *name, struct gm_joined *out,
                                         struct gm_error *err)
@@ -122,6 +124,6 @@ enum gm_status gm_join_key_ensure(const char *path, struct gm_key *out, struct g
     enum gm_status status = gm_key_load(out, path, err);
     if (status == GM_NOT_FOUND)
         status = key_create(path, out, err);
-    /* Another process was faster. */
+    /* GM_EXISTS means that another process has just created the key. */
     return status == GM_EXISTS ? gm_key_load(out, path, err) : status;
 }

@@ -1,5 +1,5 @@
-/* The line by which people name a broker: "broker KEY at tcp://HOST:7700", which it prints when it
-   is ready, followed in an invitation by "invitation CODE". */
+/* Parses the join line by which users name a broker: "broker KEY at tcp://HOST:7700". The broker
+   prints it when it is ready, and an invitation adds "invitation CODE". */
 #ifndef GM_CLIENT_ACCOUNT_JOIN_H
 #define GM_CLIENT_ACCOUNT_JOIN_H
 
@@ -9,17 +9,19 @@
 struct gm_join_line {
     char address[GM_ADDRESSES_CHARS];
     struct gm_key_public broker;
-    char invitation[2 * GM_ID_BYTES + 1]; /* "": none */
+    /* The invitation's code in hex, or "" if the line has none. */
+    char invitation[2 * GM_ID_BYTES + 1];
 };
 
-/* Other words and quotation marks are ignored, so that a whole command or sentence can be pasted.
-   GM_USAGE says what is missing. */
+/* Parses a join line. Other words and quotation marks are ignored, so that a whole command or
+   sentence can be pasted. On GM_USAGE, the error says what is missing. */
 enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out,
                                   struct gm_error *err) GM_MUST_USE;
 
 struct gm_joined {
-    struct gm_member_view member;     /* without an invitation, only the key is set */
-    char refusal[GM_ERROR_TEXT_SIZE]; /* why the broker takes no jobs of this key; "": it does */
+    struct gm_member_view member; /* Without an invitation, only member.key is set. */
+    /* Why the broker refuses jobs from this key, or "" if it accepts them. */
+    char refusal[GM_ERROR_TEXT_SIZE];
 };
 
 /* Redeems the line's invitation. Without one, checks that the broker answers. */

@@ -36,7 +36,8 @@ enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_m
     return too_old(status, "members and invitations", err);
 }
 
-/* A change that sets nothing is answered with the member's row. */
+/* Looks up a member's key by sending an update that changes nothing, which the broker answers with
+   the member's record. */
 static enum gm_status member_find(struct gm_market *market, const char *text,
                                   struct gm_key_public *out, struct gm_error *err)
 {
@@ -135,7 +136,8 @@ enum gm_status gm_market_workers_save(struct gm_market *market,
     memcpy(request.admitted_ask.job, id, GM_ID_BYTES);
     enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err);
     if (status != GM_OK)
-        return status == GM_UNSUPPORTED ? GM_OK : status; /* such a broker restricts no job */
+        /* A broker that is too old for this request has no restricted jobs. */
+        return status == GM_UNSUPPORTED ? GM_OK : status;
     char *path = gm_path_join(dir, WORKERS_FILE);
     if (path == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");

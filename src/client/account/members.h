@@ -7,7 +7,7 @@
 
 struct gm_member_view {
     struct gm_key_public key;
-    char name[GM_MEMBER_NAME_SIZE];     /* "": none */
+    char name[GM_MEMBER_NAME_SIZE];     /* empty if the member has no name */
     char groups[GM_MEMBER_GROUPS_SIZE]; /* separated by commas */
     uint64_t roles;                     /* a set of enum gm_member_role */
 };
@@ -19,28 +19,32 @@ struct gm_member_view {
 enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, const char *name,
                                 struct gm_member_view *out, struct gm_error *err) GM_MUST_USE;
 
-/* Asks a request about members of the partition that keeps them. */
+/* Sends a request about members, and retries it at the partition that stores them if the current
+   one does not. */
 enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_message *request,
                                      enum gm_message_type expected, struct gm_reply *reply,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* A key as a file or 64 hex digits; for the operator also a member's name or the start of its key.
- */
+/* Resolves `text` to a public key. It may be a key file or 64 hex digits; the operator may also
+   give a member's name or a prefix of its key. */
 enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
                                   struct gm_key_public *out, struct gm_error *err) GM_MUST_USE;
 
-/* Appends a word that names a member or a group to a list with commas; a public key file becomes
-   its key. */
+/* Appends the name of a member or group to a comma-separated list. If `word` is a public key file,
+   the key is appended in hex instead. */
 enum gm_status gm_member_word_add(struct gm_buf *list, const char *word,
                                   struct gm_error *err) GM_MUST_USE;
-/* Whether the broker can restrict a job to these workers; an empty list is not asked about. */
+/* Checks that the broker can restrict a job to these workers. An empty list passes without a
+   request. */
 enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes workers,
                                        struct gm_error *err) GM_MUST_USE;
-/* Notes in the folder of a job that is being moved to whom it is restricted, if it is. */
+/* If the job is restricted to certain workers, writes their list into `dir`, where the job is being
+   saved. */
 enum gm_status gm_market_workers_save(struct gm_market *market,
                                       const uint8_t id[static GM_ID_BYTES], const char *dir,
                                       struct gm_error *err) GM_MUST_USE;
-/* GM_USAGE if there is such a note: names and groups mean other keys at another broker. */
+/* Returns GM_USAGE if the job saved in `dir` was restricted to certain workers. The user must name
+   them again, since names and groups mean other keys at another broker. */
 enum gm_status gm_moved_job_is_unrestricted(const char *dir, struct gm_error *err) GM_MUST_USE;
 
 #endif

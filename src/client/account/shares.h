@@ -8,8 +8,8 @@ enum gm_status gm_market_priority_set(struct gm_market *market,
                                       const uint8_t id[static GM_ID_BYTES], uint64_t priority,
                                       struct gm_error *err) GM_MUST_USE;
 
-/* Visits the key's own share, or every buyer's if it is the operator's, once for each partition.
-   `partition` is 0 where there is only one. The share lives for the call. */
+/* Calls `visit` with the caller's fair share at each partition, or with every buyer's if the caller
+   is the operator. `partition` is 0 if there is only one. `share` is valid only during the call. */
 typedef enum gm_status (*gm_share_visit)(void *ctx, const struct gm_msg_share *share,
                                          uint32_t partition, struct gm_error *err);
 enum gm_status gm_market_shares(struct gm_market *market, gm_share_visit visit, void *ctx,

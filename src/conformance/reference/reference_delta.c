@@ -21,7 +21,8 @@ static void clear(const struct gm_case *c, double *const *out, uint32_t output)
 
 /* ---- the convolution ---- */
 
-/* Element `at` of the input, `lag` tokens earlier: of x, of the past, or nothing. */
+/* Returns the input element `lag` tokens before element `at`. Before the sequence's start, it comes
+   from the optional `past` input, or else is 0. */
 static double earlier(const struct gm_case *c, double *const *in, uint64_t at, uint64_t lag)
 {
     const uint64_t t_count = c->inputs[0].desc.dims[1], n = c->inputs[0].desc.dims[2];
@@ -105,7 +106,7 @@ static void each_column(const struct gm_case *c, double *const *in, double *cons
     }
 }
 
-/* Where a token's numbers are. */
+/* The indices of one token's elements in the input tensors. */
 struct place {
     uint64_t row, key, value, decay, beta;
 };
@@ -119,7 +120,8 @@ static struct place place_of(const struct column *x, uint64_t t)
                           2 * row * x->heads + x->head, (2 * row + 1) * x->heads + x->head};
 }
 
-/* Row i of the column in state `number` of a sequence that has `count`. */
+/* Returns the index of row `i` of this column in state `number`, where each sequence has `count`
+   states. */
 static uint64_t state_at(const struct column *x, uint64_t count, uint64_t number, uint64_t i)
 {
     return (((x->batch * count + number) * x->heads + x->head) * x->key_dim + i) * x->value_dim +
@@ -197,7 +199,8 @@ static void grad_qk(const struct gm_case *c, const struct column *x, double *con
     }
 }
 
-/* By the definition: the decayed state before each token, times its gradient. */
+/* Computes the gates' gradient from its definition: the decayed state before each token, times that
+   state's gradient. */
 static void grad_gates(const struct gm_case *c, const struct column *x, double *const *in,
                        double *const *out)
 {

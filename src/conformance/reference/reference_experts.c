@@ -1,10 +1,12 @@
-/* Mixtures of experts from their definition. */
+/* Reference implementations of the mixture-of-experts operations, written from their
+   definitions. */
 #include <math.h>
 
 #include "conformance/case.h"
 #include "conformance/reference/reference.h"
 
-/* How many of a row's logits come before logit e. */
+/* Returns the rank of logit `e` in its row: 0 for the largest, with ties going to the lower
+   index. */
 static uint64_t place_of(const double *x, uint64_t experts, uint64_t e)
 {
     uint64_t place = 0;

@@ -1,4 +1,5 @@
-/* pack_int4 and unpack_int4 from their definition, without the kernels' arithmetic on bits. */
+/* Reference implementations of pack_int4 and unpack_int4, written from their definitions without
+   the kernels' bit tricks. */
 #include <math.h>
 
 #include "conformance/case.h"
@@ -13,14 +14,15 @@ static double element(const double *x, uint64_t count, uint64_t i)
     return i >= count || isnan(x[i]) ? 0 : fmax(-7 * SCALE_MAX, fmin(7 * SCALE_MAX, x[i]));
 }
 
-/* The scale that a 16-bit field stands for. */
+/* Decodes a block's scale from its bf16 bits. A scale outside the valid range counts as 0. */
 static double scale_of(uint32_t field)
 {
     const double scale = ldexp(1 + field % 128 / 128.0, (int)(field / 128) - 127);
     return scale >= SCALE_MIN && scale <= SCALE_MAX ? scale : 0;
 }
 
-/* The field of the smallest scale whose code 7 reaches `top`. */
+/* Returns the bf16 bits of the smallest scale at which the largest 4-bit value, 7, reaches
+   `top`. */
 static uint32_t field_for(double top)
 {
     if (top < 7 * SCALE_MIN)

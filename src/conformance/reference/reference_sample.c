@@ -51,7 +51,8 @@ void gm_reference_answer_rows(const struct gm_case *c, double *const *in, double
     for (uint64_t at = 0; at < gm_tensor_count(&c->inputs[1].desc); at++) {
         const uint64_t t = at % seq;
         const double *head = in[0] + at / seq * width, *prompt = head + GM_PROMPT_HEAD;
-        const double made = (double)t + 1 - head[GM_PROMPT_COUNT]; /* tokens of the answer */
+        /* How many of the answer's tokens exist up to position t. */
+        const double made = (double)t + 1 - head[GM_PROMPT_COUNT];
         const double token = made <= 0 ? prompt[t] : t > 0 ? in[1][at - 1] : NONE;
         const bool samples = head[GM_PROMPT_COUNT] > 0 && made >= 0 &&
                              made < fmin(head[GM_PROMPT_TOKENS_MAX], (double)c->attrs[1]) &&

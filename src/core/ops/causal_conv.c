@@ -1,4 +1,5 @@
-/* A short causal convolution along the tokens, each channel by itself. */
+/* A short causal convolution along the token axis, applied to each channel separately
+   (depthwise). */
 #include "core/ops/rules.h"
 
 #include <inttypes.h>
@@ -6,7 +7,8 @@
 enum { X, W, OFFSETS, PAST };
 enum { TAPS_MAX = 16 };
 
-/* All three operations have a tensor like x first, and the offsets third. */
+/* Checks what the convolution and its two gradients share: input 0 is (batch, tokens, channels),
+   and input 2 holds the tokens' offsets. */
 static enum gm_status want_tokens(const struct gm_op_desc *desc, const struct gm_op_call *call,
                                   struct gm_error *err)
 {

@@ -7,11 +7,12 @@
 
 enum { HEADS, KEY_HEADS };
 enum { Q, K, V, GATES, OFFSETS, STATE };        /* inputs of delta_rule */
-enum { O, LAST, STATES, E };                    /* its outputs */
+enum { O, LAST, STATES, E };                    /* outputs of delta_rule */
 enum { GRAD_DO = 4, GRAD_STATES = 6 };          /* inputs of grad_qk and grad_gates */
 enum { CHUNK_TOKENS = 64, HEAD_DIM_MAX = 256 }; /* as in kernels/num/delta.h */
 
-/* Input `input` is (B, T, heads * D), with the B and T of the first. */
+/* Checks that input `input` has the shape (batch, tokens, heads * D), with the first input's batch
+   and tokens. */
 static enum gm_status want_heads(const struct gm_op_desc *desc, const struct gm_op_call *call,
                                  uint32_t input, uint64_t heads, struct gm_error *err)
 {
@@ -25,7 +26,8 @@ static enum gm_status want_heads(const struct gm_op_desc *desc, const struct gm_
     return gm_rule_want_desc(desc, call, input, &expected, err);
 }
 
-/* All four operations begin with q, k, a tensor like v, and one like the gates. */
+/* Checks the first four inputs, which the delta rule and its gradients share: q, k, a tensor shaped
+   like v, and one shaped like the gates. */
 static enum gm_status want_start(const struct gm_op_desc *desc, const struct gm_op_call *call,
                                  struct gm_error *err)
 {
@@ -77,7 +79,7 @@ static enum gm_status infer_grad_v(const struct gm_op_call *call, struct gm_tens
     return GM_OK;
 }
 
-/* do, dv, states, dstates */
+/* Checks the shapes of a gradient operation's last four inputs: do, dv, states and dstates. */
 static enum gm_status want_end(const struct gm_op_desc *desc, const struct gm_op_call *call,
                                struct gm_error *err)
 {
@@ -101,27 +103,28 @@ static enum gm_status infer_grad_gates(const struct gm_op_call *call,
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule_grad_gates;
     GM_TRY(want_start(desc, call, err));
-    /* A column, so that an audit can take a single element: 16 heads would open 4 MB. */
+    /* The output is a single column, so that an audit can check one element at a time. A tile of 16
+       heads would need 4 MB of evidence. */
     outputs[0] = call->inputs[GATES];
     outputs[0].dims[outputs[0].rank++] = 1;
     return want_end(desc, call, err);
 }
 
-/* For each token and element of the state: the decay, and three multiply-adds. */
+/* Each token costs 7 FLOPs per element of the state: the decay, and three multiply-adds. */
 static uint64_t flops_scan(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)
 {
     (void)outputs;
     return gm_rule_cost(7, gm_tensor_count(&call->inputs[V]), key_dim_of(call), 1);
 }
 
-/* One scan of the state, and one of its gradient. */
+/* This gradient costs two scans: one of the state, and one of the state's gradient. */
 static uint64_t flops_grad_qk(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)
 {
     return gm_rule_cost(2, flops_scan(call, outputs), 1, 1);
 }
 
-/* Each token has three products with a checkpoint, and four dot products with each earlier token
-   of its chunk. */
+/* Each token costs three products with its chunk's saved state, and four dot products with each
+   earlier token of the chunk. */
 static uint64_t flops_grad_gates(const struct gm_op_call *call,
                                  const struct gm_tensor_desc *outputs)
 {
@@ -133,7 +136,8 @@ static uint64_t flops_grad_gates(const struct gm_op_call *call,
                         6 * v[1] * key_dim * value_dim + 4 * pairs * (key_dim + value_dim), 1);
 }
 
-/* The decays and betas themselves, with a decay of +0 where a sample begins. */
+/* Converts the gates from logarithms to decays and betas. The decay is +0 at a sample's first
+   token. */
 static gm_value factors_of(const struct gm_grad *grad)
 {
     const gm_value *in = grad->node->inputs;
@@ -156,7 +160,7 @@ static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
     gm_value dv = gm_builder_node(grad->builder, GM_OP_DELTA_RULE_GRAD_V, 4,
                                   (gm_value[]){in[Q], in[K], d_o, factors}, attrs, 0, NULL);
     if (dv == GM_VALUE_NONE)
-        return GM_OK; /* the builder has the fault */
+        return GM_OK; /* The builder has recorded the error, and reports it later. */
     gm_value e = gm_rule_output(grad, E), states = gm_rule_output(grad, STATES);
     gm_value inputs[] = {in[Q], in[K], e, factors, d_o, dv, states, dv + 1};
     grad->input_gradients[V] = dv;

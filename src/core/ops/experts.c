@@ -1,4 +1,5 @@
-/* Mixtures of experts. Shapes are fixed: every row takes k experts, and none is dropped. */
+/* The operations of a mixture of experts. All shapes are static: every row is routed to exactly k
+   experts, and no row is dropped. */
 #include "core/ops/rules.h"
 
 #include <inttypes.h>
@@ -36,7 +37,7 @@ static enum gm_status infer_route_grad(const struct gm_op_call *call,
     return gm_rule_want_desc(&gm_op_desc_route_grad, call, 1, &weights, err);
 }
 
-/* Each choice looks at all logits. */
+/* Each of the k choices scans all of a row's logits. */
 static uint64_t flops_route(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)
 {
     (void)outputs;
@@ -78,15 +79,17 @@ const struct gm_op_desc gm_op_desc_route_grad = {
     .flops = flops_route,
 };
 
-/* ---- products ---- */
+/* ---- the experts' matmul ---- */
 
 enum { A, W, INDEX };
 enum { EXPERTS, TRANS_W };
 
-/* Kernels count in 32 bits, and under int8/1 the terms are one segment of blocks. */
+/* These limits exist because kernels use 32-bit indices, and because the int8/1 profile must sum a
+   whole dot product as one segment of blocks. */
 enum { ROWS_MAX = 1 << 30, SIDE_MAX = 1 << 17 };
 
-/* Of at most GM_EXPERTS_CHOSEN_MAX columns, with room for one more dimension. */
+/* Checks a tensor that has one element per chosen expert: it has at most GM_EXPERTS_CHOSEN_MAX
+   columns, and a rank that allows one more dimension. */
 static enum gm_status want_choices(const struct gm_op_desc *desc, const struct gm_op_call *call,
                                    uint32_t input, struct gm_error *err)
 {
@@ -98,7 +101,7 @@ static enum gm_status want_choices(const struct gm_op_desc *desc, const struct g
                         GM_EXPERTS_CHOSEN_MAX);
 }
 
-/* A row of `cols` for each element. */
+/* Returns the f32 shape that has a row of `cols` elements for each element of `choices`. */
 static struct gm_tensor_desc row_for_each(const struct gm_tensor_desc *choices, uint64_t cols)
 {
     struct gm_tensor_desc out = gm_tensor_desc_make(GM_DTYPE_F32, choices->rank, choices->dims);
@@ -139,7 +142,8 @@ static uint64_t flops_matmul(const struct gm_op_call *call, const struct gm_tens
     return gm_rule_cost(2, gm_tensor_count(&outputs[0]), gm_tensor_cols(&call->inputs[A]), 1);
 }
 
-/* The same matmul with the transposes, summed over the choices that share a row. */
+/* The gradient of `a` is the same matmul with transposed weights, summed over the chosen experts
+   that share an input row. */
 static enum gm_status grad_matmul(struct gm_grad *grad, struct gm_error *err)
 {
     const struct gm_node *node = grad->node;
@@ -171,7 +175,7 @@ const struct gm_op_desc gm_op_desc_expert_matmul = {
     .grad = grad_matmul,
 };
 
-/* ---- the sum ---- */
+/* ---- the weighted sum of the experts' outputs ---- */
 
 static enum gm_status infer_sum(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                 struct gm_error *err)
@@ -221,7 +225,7 @@ static enum gm_status grad_sum(struct gm_grad *grad, struct gm_error *err)
     (void)err;
     const gm_value *in = grad->node->inputs, dy = grad->output_gradients[0];
     const struct gm_tensor_desc x = gm_rule_input_desc(grad, 0);
-    /* This one first, as x is not needed after it, and dx is as large. */
+    /* Compute dw first, so that x can be freed before the equally large dx is allocated. */
     if (grad->wanted[1])
         grad->input_gradients[1] = gm_rule_node2(grad, GM_OP_WEIGHTED_SUM_GRAD_W, in[0], dy, NULL);
     if (grad->wanted[0])

@@ -1,4 +1,4 @@
-/* Quantization to 4 bits, in which DiLoCo's updates travel. */
+/* Operations that quantize to 4 bits and back. DiLoCo sends its updates in this form. */
 #include "core/ops/rules.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
-/* Where samples begin in a packed row, and which keys attention may see there. */
+/* Operations for rows that pack several samples: finding where each sample begins, and which keys
+   attention may see. */
 #include "core/ops/rules.h"
 
 static enum gm_status want_rows(const struct gm_op_desc *desc, const struct gm_op_call *call,

@@ -1,4 +1,5 @@
-/* Sampling tokens, and the rows in which a model reads prompts with their answers. */
+/* Operations for sampling tokens, and for joining prompts with their generated answers into a
+   model's input rows. */
 #include "core/ops/rules.h"
 #include "kernels/num/prompt_row.h"
 #include "trust/merkle/tile.h"

@@ -1,15 +1,15 @@
-/* Released brokers and workers give a task two fields of data, so the lists have to share "y". The
-   only operation that cuts a tensor of u32 is answer_rows. Of a row that begins with a large enough
-   count, it drops the first SKIPPED words and returns the rest as targets. So the lists take turns
-   in blocks, and each block is followed by the count for the next block of its list:
+/* Released brokers and workers give a task only two data fields, so three lists have to share "y".
+   Their only operation that can slice a u32 tensor is answer_rows: if a row begins with a large
+   enough count, it drops the first SKIPPED words and returns the rest as targets. So the lists are
+   interleaved in blocks, and each block is followed by the count for its list's next block:
 
        16 sequences, count, 16 positions, count, 16 targets, count, 0, 16 sequences, ...
 
-   A program shifts "y" until the blocks of one list end its rows. One operation then leads from the
-   data to the list, which keeps the list on the trail of an audit.
+   A program shifts "y" until one list's blocks lie at the ends of the rows. A single operation then
+   extracts the list from the data, so that audits still cover it.
 
-   A task that shares prefixes is only for peers whose slice_cols cuts words, so its lists simply
-   follow each other. */
+   Tasks that share prefixes only go to newer peers, whose slice_cols accepts u32, so their lists
+   are simply stored one after another. */
 #include "core/packed/packed.h"
 
 #include <assert.h>
@@ -19,8 +19,8 @@
 #include "base/mem.h"
 #include "kernels/num/prompt_row.h"
 
-/* Three lists have an entry for each target, three for each distinct token, and the last for each
-   position in "x". */
+/* The lists in "y". The first three have an entry per target, the next three one per distinct
+   token, and REACHES one per position in "x". */
 enum list { TARGETS, POSITIONS, SEQUENCES, IDS, OFFSETS, ORIGINS, REACHES, HEAD_LISTS = IDS };
 
 #define BEGINS    UINT32_C(0x80000000)
@@ -35,13 +35,13 @@ enum {
 _Static_assert((BLOCK + 1) * HEAD_LISTS < PERIOD && GM_PROMPT_COUNT == 0,
                "the other lists lie in the words that are dropped");
 
-/* Where the list's block starts in each period. */
+/* Returns the offset of the list's block within each PERIOD words of the interleaved "y". */
 static uint64_t block_start(enum list list)
 {
     return (uint64_t)(HEAD_LISTS - 1 - list) * (BLOCK + 1);
 }
 
-/* Where the list starts in a task that shares prefixes. */
+/* Returns the list's offset in "y", in words, for a task that shares prefixes. */
 static uint64_t list_start(const struct gm_packed_shape *shape, enum list list)
 {
     const uint64_t of_head = gm_u64_min(list, HEAD_LISTS);
@@ -65,7 +65,7 @@ uint64_t gm_packed_computed_tokens(const struct gm_packed_shape *shape)
     return shape->distinct > 0 ? shape->distinct : gm_packed_x_words(shape);
 }
 
-/* Shifting "y" adds a block of unused entries. */
+/* Extracting an interleaved list from "y" adds one block of unused entries. */
 uint64_t gm_packed_head_tokens(const struct gm_packed_shape *shape)
 {
     if (shape->head == 0)
@@ -92,15 +92,16 @@ static void counts_write(const struct gm_packed_writer *writer)
 {
     for (uint32_t end = BLOCK; end <= writer->shape->head; end += BLOCK) {
         for (enum list list = 0; list < HEAD_LISTS; list++) {
-            /* Shifting adds a block of zeros, which a count of 0 turns into no targets. */
+            /* Extracting a list appends a block of zeros. A last count of 0 makes those read as "no
+               target". */
             const bool last = list == TARGETS && end == writer->shape->head;
             gm_store_u32(entry_at(writer, list, end - 1) + WORD_BYTES, last ? 0 : BLOCK + 1);
         }
     }
 }
 
-/* Padding adds only zeros to the gradient of what it points to. It points to many tokens, because
-   a GPU adds the terms of one token one after the other. */
+/* Points the padding at many different tokens. Padding only adds zeros to a token's gradient, but a
+   GPU does all additions for one token serially. */
 static void padding_scatter(const struct gm_packed_writer *writer)
 {
     const uint64_t words = gm_packed_x_words(writer->shape), distinct = writer->shape->distinct;
@@ -128,7 +129,8 @@ struct gm_packed_writer gm_packed_writer_begin(const struct gm_packed_shape *sha
     return writer;
 }
 
-/* Returns the number of the distinct token that stands at this offset of the sequence. */
+/* Returns the index of this token in the list of distinct tokens, and adds it there unless it is
+   part of a shared prefix. */
 static uint32_t token_share(struct gm_packed_writer *writer,
                             const struct gm_packed_sequence *sequence, uint32_t offset, uint32_t id)
 {
@@ -205,12 +207,14 @@ static gm_value column_find(struct gm_builder *builder, gm_value x, uint64_t row
     return gm_builder_node(builder, GM_OP_ARGMAX, 1, &x, NULL, 0, NULL);
 }
 
-/* Takes `count` blocks of `size` words, which lie SKIPPED words apart from `start` on. A word that
-   is not below `limit` becomes no target. */
+/* Extracts `count` blocks of `size` words, the first at `start` and each further one after a gap of
+   SKIPPED words. Words of `limit` or more become "no target". */
 static gm_value blocks_take(struct gm_builder *builder, gm_value words, uint64_t start,
                             uint64_t count, uint64_t size, uint64_t limit)
 {
-    gm_value front = column_find(builder, filled(builder, 0, 1, size + 1), 1); /* a count */
+    /* This builds the constant size + 1, the count that answer_rows needs before the first
+       block. */
+    gm_value front = column_find(builder, filled(builder, 0, 1, size + 1), 1);
     front = joined(builder, front, zeros(builder, SKIPPED - start - 1));
     gm_value inputs[2];
     inputs[0] = matrix(builder, joined(builder, front, words), count, SKIPPED + size);
@@ -294,7 +298,7 @@ bool gm_packed_shares_prefixes(const struct gm_program *program)
     return gm_op_set_holds(&used, &sharing);
 }
 
-/* A pair is absent if no entry names its second sequence. */
+/* A pair's slot is unused if no entry of `sequences` refers to its second sequence. */
 gm_value gm_packed_pair_targets(struct gm_builder *builder, const struct gm_packed_shape *shape,
                                 gm_value sequences)
 {

@@ -1,12 +1,14 @@
-/* The data of a task whose samples are packed, as its dataset stores it and its program reads it.
+/* The layout of a task's data when several samples are packed into each row. The dataset writes it,
+   and the task's program reads it.
 
-   A task is one row of each field. "x" holds `rows` rows of `length` tokens, marked as `unpack`
-   expects. If the head runs on every position, "y" holds the target of each token. Otherwise it
-   holds three lists with an entry for each position that the head runs on.
+   A task has two fields. "x" holds `rows` rows of `length` tokens, with each sample's start marked
+   as the `unpack` operation expects. If the model's head runs on every position, "y" holds each
+   token's target. Otherwise it holds three lists, with an entry for each position that the head
+   runs on.
 
    A task can also share prefixes: it then computes a token only once for all sequences that are
-   equal up to it. "y" lists these distinct tokens too, and "x" holds their numbers instead of ids.
-   Only attention and recurrent layers still work on the rows. */
+   equal up to it. "y" lists these distinct tokens too, and "x" holds indices into that list instead
+   of token ids. Only attention and recurrent layers still work on the rows. */
 #ifndef GM_CORE_PACKED_PACKED_H
 #define GM_CORE_PACKED_PACKED_H
 
@@ -16,15 +18,19 @@ enum { GM_PACKED_BLOCK = 16 };
 
 struct gm_packed_shape {
     uint32_t rows, length;
-    uint32_t head;     /* entries of each list, a multiple of GM_PACKED_BLOCK; 0: no lists */
-    uint32_t pairs;    /* the most preference pairs in a task; 0 for other samples */
-    uint32_t longest;  /* tokens of the longest sequence */
-    uint32_t distinct; /* tokens of a task that shares prefixes, which needs lists; otherwise 0 */
+    /* The positions that the model's head runs on, a multiple of GM_PACKED_BLOCK. If 0, it runs on
+       all of them and "y" has no lists. */
+    uint32_t head;
+    uint32_t pairs;   /* the most preference pairs in a task, or 0 if the samples are not pairs */
+    uint32_t longest; /* tokens of the longest sequence */
+    /* The distinct tokens of a task that shares prefixes, which requires head > 0. It is 0 if
+       nothing is shared. */
+    uint32_t distinct;
 };
 
 uint64_t gm_packed_x_words(const struct gm_packed_shape *shape);
 uint64_t gm_packed_y_words(const struct gm_packed_shape *shape);
-/* The tokens that pass through the layers, and those that the head runs on, with padding. */
+/* These return how many tokens pass through the layers, and through the head, including padding. */
 uint64_t gm_packed_computed_tokens(const struct gm_packed_shape *shape);
 uint64_t gm_packed_head_tokens(const struct gm_packed_shape *shape);
 
@@ -33,31 +39,34 @@ uint64_t gm_packed_head_tokens(const struct gm_packed_shape *shape);
 struct gm_packed_writer {
     const struct gm_packed_shape *shape;
     uint8_t *x, *y;
-    uint32_t entries, sequences, distinct; /* so far; pair p is the sequences 2p and 2p + 1 */
+    /* The counts written so far. Preference pair p consists of sequences 2p and 2p + 1. */
+    uint32_t entries, sequences, distinct;
 };
 
 struct gm_packed_sequence {
     const uint8_t *tokens, *targets; /* `length` little-endian words each */
     uint32_t length;
-    uint32_t position; /* in "x"; the sequence must end within that row */
-    /* Its first `common` tokens equal those of the earlier sequence at position `like`. A shape
-       that shares nothing ignores both. */
+    uint32_t position; /* where the sequence starts in "x"; it must end in the same row */
+    /* The sequence's first `common` tokens equal those of the earlier sequence that starts at
+       position `like`. Both are ignored unless the shape shares prefixes. */
     uint32_t common, like;
 };
 
-/* Fills the fields with padding, from which nothing is learned. */
+/* Starts writing a task, by filling `x` and `y` with padding that adds nothing to the loss. */
 struct gm_packed_writer gm_packed_writer_begin(const struct gm_packed_shape *shape, uint8_t *x,
                                                uint8_t *y);
-/* The shape must have room for the sequence. */
+/* Adds a sequence to the task. The caller must have chosen a shape with room for it. */
 void gm_packed_writer_add(struct gm_packed_writer *writer,
                           const struct gm_packed_sequence *sequence);
 
 /* ---- reading ---- */
 
-/* A task's data in a program. What the shape does not need is GM_VALUE_NONE. */
+/* The program values that hold a task's data. Those that the shape does not need are
+   GM_VALUE_NONE. */
 struct gm_packed_inputs {
     gm_value x; /* u32 (rows, length) */
-    /* These are u32 (gm_packed_head_tokens). Positions count the computed tokens. */
+    /* Each is a u32 vector of gm_packed_head_tokens entries. `positions` indexes the tokens that
+       pass through the layers. */
     gm_value targets, positions, sequences;
     /* These are u32 (1, distinct): each distinct token's id, its position in its sequence, and its
        first position in "x". */
@@ -65,19 +74,21 @@ struct gm_packed_inputs {
     /* u32 (rows, length): how far back a position attends. That is 0 for a repeated token, which is
        needed only as a key, so that kernels skip its query. */
     gm_value reaches;
-    uint32_t longest; /* as in the shape */
+    uint32_t longest; /* the tokens of the longest sequence, copied from the shape */
 };
 
-/* Adds the inputs "x" and "y". Faults stick to the builder. */
+/* Adds the inputs "x" and "y" to the program, and unpacks them. The builder records any error. */
 struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
                                              const struct gm_packed_shape *shape);
-/* Adds the same inputs of a task that shares prefixes, but in rows of GM_PACKED_BLOCK words, so
-   that fields of different sizes can be slices of one blob. All sizes must be multiples of that. */
+/* Like gm_packed_inputs_add for a task that shares prefixes, but the inputs have rows of
+   GM_PACKED_BLOCK words, so that fields of different sizes can be slices of one blob. All sizes
+   must be multiples of GM_PACKED_BLOCK. */
 struct gm_packed_inputs gm_packed_blocks_add(struct gm_builder *builder,
                                              const struct gm_packed_shape *shape);
 /* Whether the program reads a task that shares prefixes. */
 bool gm_packed_shares_prefixes(const struct gm_program *program);
-/* u32 (pairs): the target 0 for each pair that the task has, and no target for the rest. */
+/* Returns a u32 vector of shape->pairs targets: 0 for each preference pair that the task contains,
+   and "no target" for the unused slots. */
 gm_value gm_packed_pair_targets(struct gm_builder *builder, const struct gm_packed_shape *shape,
                                 gm_value sequences);
 

@@ -1,5 +1,6 @@
-/* Files that somebody else puts into the folder. Unlike the store's own they may be half written,
-   so each counts only once its bytes have the hash that names it. */
+/* Adds files to the blob store that another process has put into its folder. Unlike the store's own
+   files they may be half written, so each is accepted only once its contents match the hash in its
+   name. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,11 +14,11 @@ enum { READ_BYTES = 1 << 20 };
 struct scan {
     struct gm_blob_store *store;
     const atomic_bool *stop;
-    uint8_t *room; /* READ_BYTES */
+    uint8_t *room; /* a read buffer of READ_BYTES */
     struct gm_error *err;
 };
 
-/* ---- sparing ---- */
+/* ---- references that the store itself holds, to protect blobs from being swept ---- */
 
 void gm_blob_entry_spare(struct gm_blob_store *store, struct gm_blob_entry *entry)
 {
@@ -100,7 +101,8 @@ static bool is_known(struct gm_blob_store *store, const struct gm_hash *name, bo
     return known;
 }
 
-/* `naming` is held, and the blob is not known. */
+/* Adds a verified file to the table as a complete blob. The caller holds store->naming, and has
+   checked that the blob is new. */
 static void whole_enter(struct gm_blob_store *store, const struct gm_hash *root,
                         uint64_t size_bytes)
 {
@@ -122,7 +124,8 @@ static void whole_enter(struct gm_blob_store *store, const struct gm_hash *root,
         gm_blob_pieces_unlink(store, root);
 }
 
-/* `naming` is held, and the pack is not known. A blob that is being uploaded is left to that. */
+/* Adds a verified pack file and its blobs to the table, except blobs that are being uploaded. The
+   caller holds store->naming, and has checked that the pack is new. */
 static void pack_enter(struct gm_blob_store *store, const struct gm_hash *name, uint64_t size_bytes,
                        struct gm_bytes list)
 {
@@ -151,7 +154,8 @@ static void pack_enter(struct gm_blob_store *store, const struct gm_hash *name, 
     gm_blob_pack_settle(store, pack);
 }
 
-/* Differs once the file has been written to or replaced. */
+/* Returns a fingerprint of the file's metadata, which changes when the file is written or
+   replaced. */
 static uint64_t stamp_of(const struct gm_file_info *info)
 {
     const uint64_t facts[] = {info->id.number, info->size_bytes, info->changed_ns};
@@ -190,7 +194,8 @@ static void file_adopt(const struct scan *scan, struct gm_file *opened, const ch
     gm_buf_fini(&list);
 }
 
-/* What cannot be read now is tried again by the next scan. */
+/* Adopts the file if it is a blob or pack that the store does not know. An unreadable one is tried
+   again by the next scan. */
 static enum gm_status file_look(const struct scan *scan, const char *file)
 {
     char hex[GM_HASH_HEX_SIZE];
@@ -249,7 +254,8 @@ static enum gm_status file_copy(const struct scan *scan, struct gm_file *opened,
     return gm_file_writer_commit(&writer, scan->err);
 }
 
-/* Copies a file of the former folder to the one that has its path now, unless it is there. */
+/* Copies a file from the store's old folder into the new one at the same path, unless it is already
+   there. */
 static enum gm_status file_carry(const struct scan *scan, const char *file)
 {
     struct gm_file_info info, there;
@@ -283,8 +289,9 @@ static bool is_receiving(struct gm_blob_store *store)
     return open;
 }
 
-/* The open folder is still the old one after another was mounted or moved to its path. An
-   open partial writes to the old one, so the change waits until there is none. */
+/* Switches the store to a new folder that has been mounted or moved to its path, since the open
+   handle still refers to the old one. Uploads in progress write to the old folder, so the switch is
+   left for a scan that finds none. */
 static enum gm_status folder_follow(const struct scan *scan)
 {
     struct gm_blob_store *store = scan->store;

@@ -1,4 +1,4 @@
-/* How much a store can hold, and the part of it that other files take for a while. */
+/* Computes a blob store's capacity, and reserves part of it for other, temporary files. */
 #include "base/file.h"
 #include "base/mem.h"
 #include "data/blob/blob_store_impl.h"
@@ -19,7 +19,8 @@ enum gm_status gm_blob_store_room(struct gm_blob_store *store, uint64_t *size_by
     return GM_OK;
 }
 
-/* The folder is redirected and not opened anew, because other threads may be using it. */
+/* The existing folder handle is pointed at the new folder instead of being reopened, because other
+   threads may be using it. */
 enum gm_status gm_blob_store_recreate(struct gm_blob_store *store, bool *deleted,
                                       struct gm_error *err)
 {

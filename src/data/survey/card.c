@@ -1,5 +1,5 @@
-/* The survey tells splits by their names, but a dataset's card may assign files to them otherwise.
-   This file reads as much of the card's YAML as is needed to notice that. */
+/* Splits are normally recognized by their file names, but a Hugging Face dataset card (README.md)
+   may assign the files differently. This parses just enough of the card's YAML to notice that. */
 #include <stdio.h>
 
 #include "base/file.h"
@@ -14,9 +14,9 @@ static const char card_name[] = "README.md";
 
 struct scanner {
     const char *at;
-    const char *line; /* the start of the current one */
-    size_t indent;    /* of the dashes that begin a config, or SIZE_MAX before the first */
-    unsigned depth;   /* of brackets and braces */
+    const char *line; /* the start of the current line */
+    size_t indent;  /* the column of the dashes that begin a config, or SIZE_MAX before the first */
+    unsigned depth; /* the nesting depth of brackets and braces */
     char word[GM_PATH_MAX];
 };
 
@@ -53,7 +53,8 @@ static enum token word_read(struct scanner *in)
     return is_key ? KEY : VALUE;
 }
 
-/* The configs end with the next key of the top level, or with the front matter. */
+/* Returns the next token of the "configs" list, or END at the next top-level key or the end of the
+   front matter. */
 static enum token token_read(struct scanner *in)
 {
     for (; *in->at != '\0'; in->at++) {
@@ -91,8 +92,9 @@ static const char *configs_find(const char *card)
     return found != NULL && found < end ? found + strlen(key) : NULL;
 }
 
-/* Appends an object for each split of each config. It has the "split", the patterns as "path", and
-   the "config" with any "data_dir". Returns false without memory. */
+/* Parses the card's "configs", and appends an object for each split of each config. It holds the
+   "split" name, its file patterns as "path", and a "config" object with any "data_dir". Returns
+   false if out of memory. */
 static bool entries_read(const char *text, json_t *entries)
 {
     struct scanner in = {.at = text, .line = text - strlen("configs:"), .indent = SIZE_MAX};
@@ -145,7 +147,8 @@ static size_t slash_count(const char *path)
     return count;
 }
 
-/* Only two stars match across folders. */
+/* Returns whether `name` matches the card's pattern `path` under `folder`. Only "**" matches across
+   folders. */
 static bool path_matches(const char *folder, const char *path, const char *name)
 {
     char whole[GM_PATH_MAX] = "", pattern[GM_PATH_MAX];
@@ -162,7 +165,8 @@ static bool path_matches(const char *folder, const char *path, const char *name)
            gm_pattern_matches(pattern, name);
 }
 
-/* Returns the name of a split that has the file and is `held` out or else for training, or NULL. */
+/* Returns the card's split that contains the file `name`, or NULL. It searches the held-out splits
+   if `held`, and otherwise the rest. */
 static const char *split_of(const json_t *entries, const char *name, bool held)
 {
     for (size_t i = 0; i < json_array_size(entries); i++) {
@@ -180,8 +184,9 @@ static const char *split_of(const json_t *entries, const char *name, bool held)
     return NULL;
 }
 
-/* `folder` has the card and ends with a slash. Who names nothing but held-out files, or chooses a
-   split that is called so, wants to train on them. */
+/* Fails if a training file belongs to a held-out split of the card in `folder`, which ends with a
+   slash. A user who names only held-out files, or chooses such a split by name, means to train on
+   them, so that passes. */
 static enum gm_status entries_check(const struct listing *list, const char *root,
                                     const char *folder, const json_t *entries, struct gm_error *err)
 {
@@ -211,7 +216,8 @@ static enum gm_status entries_check(const struct listing *list, const char *root
                         list->data, card_name, held, split);
 }
 
-/* The card is in the first `size` bytes of `path`. One that cannot be read says nothing. */
+/* Checks the dataset card in the folder that the first `size` bytes of `path` name. A missing or
+   unreadable card passes. */
 static enum gm_status card_check(const struct listing *list, const char *root, const char *path,
                                  size_t size, struct gm_error *err)
 {

@@ -1,4 +1,5 @@
-/* The files of a dataset while their splits are found. Private to the survey of splits. */
+/* The list of a dataset's files while they are sorted into splits. Private to data/split_survey.c
+   and this folder. */
 #ifndef GM_DATA_SURVEY_LISTING_H
 #define GM_DATA_SURVEY_LISTING_H
 
@@ -8,13 +9,14 @@
 #include "data/split_survey.h"
 
 struct file {
-    const char *name;      /* from the root on */
-    const char *extension; /* the end of the name, with any ".gz" */
+    const char *name;      /* the path relative to the dataset's root */
+    const char *extension; /* points to the extension in `name`, including any ".gz" */
     unsigned format;
-    enum gm_file_use split; /* that the name has; GM_USE_NONE: none */
-    bool plainly;           /* the split is no part of a longer title, as in "test-plan.md" */
-    bool has_records;       /* it is data, and no document */
-    size_t word, word_end;  /* where the name has that split */
+    enum gm_file_use split; /* the split that the file's path names, or GM_USE_NONE */
+    /* The split's word stands alone, and is not part of a longer title as in "test-plan.md". */
+    bool plainly;
+    bool has_records;      /* The file holds records or a table, and is not a text document. */
+    size_t word, word_end; /* the range of `name` that names the split */
     enum gm_file_use use;
 };
 
@@ -23,7 +25,8 @@ struct listing {
     size_t count;
     const char *data;
     const struct gm_split_choice *choice;
-    bool folder; /* otherwise a pattern has named the files, so all of them are data */
+    /* The user gave a folder. Otherwise the files come from a pattern, and all count as data. */
+    bool folder;
 };
 
 static inline bool word_is(const char *word, size_t size, const char *wanted)
@@ -31,15 +34,15 @@ static inline bool word_is(const char *word, size_t size, const char *wanted)
     return strlen(wanted) == size && strncasecmp(word, wanted, size) == 0;
 }
 
-/* Applies the listing's choice to the uses that the files have by their names. */
+/* Applies list->choice, the user's config and split, to the uses that the files' names suggest. */
 enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *out,
                                  struct gm_error *err) GM_MUST_USE;
 
-/* Returns the use that a split of this name has, or GM_USE_NONE. */
+/* Returns the use (training, validation or test) that a split's name implies, or GM_USE_NONE. */
 enum gm_file_use gm_listing_split_named(const char *name);
 
-/* Returns GM_USAGE if a file would be trained on that a dataset's card holds out. The cards are
-   those among the files, in the folder `root`, and in the nearest folders above it. */
+/* Returns GM_USAGE if a training file is one that a dataset card (README.md) assigns to a held-out
+   split. It reads the cards among the files, in `root`, and in the nearest folders above it. */
 enum gm_status gm_listing_cards_check(const struct listing *list, const char *root,
                                       struct gm_error *err) GM_MUST_USE;
 

@@ -5,20 +5,23 @@
 #include "base/text.h"
 #include "data/survey/listing.h"
 
-/* What the shards of a split have in common. */
+/* Identifies a split within a config. All its shard files have the same one. */
 struct variant {
     char config[GM_SPLIT_NAME_CHARS], split[GM_SPLIT_NAME_CHARS];
-    char rest[GM_SPLIT_NAME_CHARS]; /* of the split without its word, such as "_sft" */
+    /* The split's name without the word "train", "test" or the like, such as "_sft". */
+    char rest[GM_SPLIT_NAME_CHARS];
 };
 
-/* As in "-00001-of-00004", "_b" and ".part3". */
+/* Returns whether a word of a file name just numbers a shard, as in "-00001-of-00004", "_b" and
+   ".part3". */
 static bool numbers_shard(const char *word, size_t size)
 {
     return size == 1 || strcspn(word, "0123456789") < size || word_is(word, size, "part") ||
            word_is(word, size, "shard") || word_is(word, size, "chunk");
 }
 
-/* Partitions such as "label=1" and "2024" are no configs. */
+/* Builds the config's name from a file's folders. It skips "data", and partition folders such as
+   "label=1" and "2024". */
 static void config_write(const char *name, const char *end, char out[static GM_SPLIT_NAME_CHARS])
 {
     for (size_t size; name < end; name += size + 1) {
@@ -30,7 +33,8 @@ static void config_write(const char *name, const char *end, char out[static GM_S
     }
 }
 
-/* A file without a split's word is named by its stem. */
+/* Returns the file's config and split. If its path names no split, its stem serves as the split's
+   name. */
 static struct variant variant_of(const struct file *file)
 {
     struct variant out = {{0}, {0}, {0}};
@@ -56,7 +60,8 @@ static struct variant variant_of(const struct file *file)
     return out;
 }
 
-/* Folders of documents have any names, and neither configs nor rival splits. */
+/* Returns whether the file belongs to a named split that is a candidate for `use`. Text documents
+   never do, since their folders may have any names. */
 static bool competes(const struct file *file, enum gm_file_use use)
 {
     return file->has_records && file->use == use && file->split != GM_USE_NONE;
@@ -98,7 +103,8 @@ static bool is_named(const struct file *file, bool config, const char *name)
     return file->has_records && (stem || strcmp(own, name) == 0);
 }
 
-/* Hides the other configs, or makes the named split the only one of the caller's use. */
+/* Applies the config that the user named, by excluding all others, or if `config` is false, makes
+   the named split the only one for the caller's use. */
 static enum gm_status named_take(struct listing *list, bool config, struct gm_error *err)
 {
     const char *name = config ? list->choice->config : list->choice->split;
@@ -172,7 +178,8 @@ static void follower_keep(struct listing *list, enum gm_file_use use, const stru
     }
 }
 
-/* A pattern that matches files of one use only has said itself which of them belong together. */
+/* If the user's pattern matches files of only one use, they are all taken, without choosing among
+   splits. */
 enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *out,
                                  struct gm_error *err)
 {

@@ -8,7 +8,7 @@
 
 enum { PIECE_BYTES = GM_GZIP_HEAD_BYTES_MAX, MARKS_BYTES = 8, TAR_MARK_AT = 257 };
 
-/* What begins so is another kind of file. */
+/* The magic bytes of file types that are not text, with advice for the error message. */
 static const struct {
     const char *begins;
     size_t size;
@@ -184,9 +184,9 @@ static enum gm_status wide_take(struct gm_text_file *text, struct gm_buf *out, s
     return GM_OK;
 }
 
-/* ---- both ---- */
+/* ---- line endings, in either encoding ---- */
 
-/* "\r\n" becomes "\n"; a "\r" at the end waits for what comes next. */
+/* Turns "\r\n" into "\n". A final "\r" is held back until the next piece is read. */
 static void line_ends_mend(struct gm_text_file *text, struct gm_buf *out, size_t from)
 {
     size_t to = from;

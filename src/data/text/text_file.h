@@ -1,6 +1,5 @@
-/* A file of text as people save it, read as UTF-8 with "\n" at the ends of lines: with or without a
-   byte order mark, UTF-16 too, line ends of Windows, compressed with gzip. What is no text is
-   refused by its kind. */
+/* Reads a text file as UTF-8 with "\n" line endings. It accepts byte order marks, UTF-16, Windows
+   line endings and gzip. Other file types are rejected with an error that names the type. */
 #ifndef GM_DATA_TEXT_FILE_H
 #define GM_DATA_TEXT_FILE_H
 
@@ -11,13 +10,15 @@
 
 struct gm_text_file {
     struct gm_source_file file;
-    const atomic_bool *stop; /* once it is set, reading fails with GM_CANCELLED; NULL at first */
-    struct gm_gzip *gzip;    /* NULL: it is not compressed */
-    struct gm_buf raw;       /* read, not yet given */
-    uint64_t read_bytes;     /* so far, after decompression */
-    bool wide, big;          /* UTF-16, big-endian */
-    bool begun, ended;       /* `raw` has had the first piece, and the last */
-    bool carriage;           /* a "\r" was held back */
+    /* Once this is set, reading fails with GM_CANCELLED. The pointer is NULL by default. */
+    const atomic_bool *stop;
+    struct gm_gzip *gzip; /* NULL if the file is not compressed */
+    struct gm_buf raw;    /* bytes that were read but not yet returned */
+    uint64_t read_bytes;  /* the bytes read so far, after decompression */
+    bool wide, big;       /* whether the file is UTF-16, and whether big-endian */
+    /* Whether the first piece has been returned, and whether the last has been read. */
+    bool begun, ended;
+    bool carriage; /* A trailing "\r" was held back, since a "\n" may follow in the next piece. */
 };
 
 /* `path` is not copied. On success call gm_text_file_close. */
@@ -25,7 +26,8 @@ enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path,
                                  struct gm_error *err) GM_MUST_USE;
 void gm_text_file_close(struct gm_text_file *text);
 
-/* Appends the next whole characters, about 256 KiB; none at the end of the file. */
+/* Appends about 256 KiB of text to `out`, in whole characters. At the end of the file it appends
+   nothing. */
 enum gm_status gm_text_file_read(struct gm_text_file *text, struct gm_buf *out,
                                  struct gm_error *err) GM_MUST_USE;
 

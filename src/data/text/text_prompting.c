@@ -4,7 +4,8 @@
 #include "base/text.h"
 #include "text/chat_json.h"
 
-/* Some templates take a message only as a list of parts, and rendering has then made it one. */
+/* Returns a message's text. For templates that need it, rendering has wrapped the text in a list of
+   one part. */
 static json_t *content_text(json_t *content)
 {
     return json_array_size(content) == 1 ? json_object_get(json_array_get(content, 0), "text")

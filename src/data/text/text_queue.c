@@ -8,14 +8,18 @@
 #include "base/os/thread.h"
 
 enum {
-    SLOTS_PER_THREAD = 8,  /* so that one long record does not leave the other threads idle */
-    STACK_BYTES = 8 << 20, /* templates and JSON nest as deeply as on a main thread */
+    /* Several slots per thread keep the others busy while one tokenizes a long record. */
+    SLOTS_PER_THREAD = 8,
+    /* A main thread's stack size lets templates and JSON nest equally deep on all threads. */
+    STACK_BYTES = 8 << 20,
 };
 
-/* A reader owns its result, so each slot has one. */
+/* One item in the queue. Each slot has a separate record reader, since a reader owns the tokens
+   that it returns. */
 struct slot {
     struct gm_text_item item;
-    struct gm_model_files model; /* with its own copy of the JSON that templates refer to */
+    /* A copy of the model's files, with private special_tokens JSON for this slot's templates. */
+    struct gm_model_files model;
     struct gm_record_reader *reader;
     struct gm_buf text, ids;
     bool done;
@@ -25,19 +29,20 @@ struct gm_text_queue {
     struct gm_record_reader *reader;
     gm_text_take *take;
     void *ctx;
-    struct gm_locale *locale; /* the caller's, since templates print numbers */
+    struct gm_locale *locale; /* Threads use the caller's locale, since templates print numbers. */
     bool failed;
     struct slot *slots;
     pthread_t *helpers;
     uint32_t slot_count, helper_count, helpers_max;
-    pthread_mutex_t lock; /* guards the rest, and `done` */
+    pthread_mutex_t lock; /* guards the fields below, and each slot's `done` */
     pthread_cond_t was_put, was_done;
-    uint64_t taken, begun, put; /* counts of items, in ascending order */
+    /* The items handed back, started and queued so far; taken <= begun <= put. */
+    uint64_t taken, begun, put;
     uint32_t idle_count;
     bool closing;
 };
 
-/* The caller holds the lock. */
+/* Tokenizes the next queued item. The caller holds the lock, which is released meanwhile. */
 static void next_encode(struct gm_text_queue *queue)
 {
     struct slot *slot = &queue->slots[queue->begun++ % queue->slot_count];
@@ -73,7 +78,7 @@ static void *helper_main(void *ctx)
     return NULL;
 }
 
-/* Where no thread can be started, those that there are do the work. */
+/* Starts another thread. If that fails, no more are tried, and the existing ones do the work. */
 static void helper_start(struct gm_text_queue *queue)
 {
     pthread_attr_t attributes;
@@ -166,7 +171,7 @@ enum gm_status gm_text_queue_read(struct gm_text_queue *queue, struct gm_records
             status = gm_text_queue_put(queue, &item, (struct gm_bytes){0}, err);
     } while (status == GM_OK && item.record != NULL);
     status = gm_text_queue_drain(queue, status, err);
-    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
+    /* Report a misspelt name in "columns" first, since it probably caused a record's error. */
     if (status == GM_OK || queue->failed)
         GM_TRY(gm_records_check(records, err));
     return status;

@@ -22,7 +22,7 @@ struct gm_record_reader {
     struct gm_buf prompt_ids;
     struct gm_text_record record;
     struct gm_record_notes notes;
-    /* Of the record at hand: */
+    /* These describe the current record. */
     bool noted[GM_NOTE_COUNT];
     json_t *unread;
 };
@@ -55,7 +55,7 @@ static bool begins_with(const struct gm_tokenizer *tokenizer, struct gm_bytes te
            memcmp(text.data, name.data, name.size_bytes) == 0;
 }
 
-/* Templates write a line feed after their end token, so white space may follow it. */
+/* Returns whether the last token is `id`; `before_blanks` skips trailing white space first. */
 static bool ends_with(const struct gm_tokenizer *tokenizer, const struct gm_buf *ids, uint32_t id,
                       bool before_blanks)
 {
@@ -72,7 +72,7 @@ static enum gm_status text_encode(struct gm_record_reader *reader, bool ends,
 {
     const struct gm_model_files *model = reader->options.model;
     const uint32_t first = gm_tokenizer_first(model->tokenizer);
-    const bool site = reader->options.site; /* where stored datasets keep their rows */
+    const bool site = reader->options.site; /* stored datasets must keep their tokens */
     if (first != GM_TOKEN_NONE &&
         (site || !begins_with(model->tokenizer, gm_buf_view(&reader->sample.text), first)))
         gm_sample_tokens_add(out, first, false);
@@ -110,7 +110,7 @@ static enum gm_status site_encode(struct gm_record_reader *reader, const json_t 
 
 /* ---- prompts ---- */
 
-/* As in TRL, an answer begins where its tokens and those of the prompt alone part. */
+/* Returns how many leading tokens match the prompt alone. As in TRL, the answer starts there. */
 static size_t prompt_shared(struct gm_record_reader *reader, const struct gm_sample_tokens *tokens)
 {
     const struct gm_buf *prompt = &reader->prompt_ids;
@@ -235,7 +235,7 @@ static bool has_blank_answer(const struct gm_record_messages *messages)
     return false;
 }
 
-/* A template that writes reasoning would teach an empty one in place of the record's. */
+/* Rejects an unused reasoning field, since the chat template would teach an empty reasoning. */
 static enum gm_status reasoning_refuse(const struct gm_record_reader *reader, const json_t *record,
                                        struct gm_error *err)
 {
@@ -260,7 +260,7 @@ static enum gm_status reasoning_refuse(const struct gm_record_reader *reader, co
     return GM_OK;
 }
 
-/* `index` says which of the answers. */
+/* Tokenizes the conversation with answer `index`: 0, or 1 for a pair's rejected answer. */
 static enum gm_status conversation_encode(struct gm_record_reader *reader,
                                           const struct gm_record_format *format, json_t *variables,
                                           int index, struct gm_error *err)
@@ -279,8 +279,8 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
                                 reader->noted, err));
     GM_TRY(reasoning_refuse(reader, format->source, err));
     reader->noted[GM_NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
-    /* A completion of one answer is all that follows the prompt; a longer one may hold the turns
-       of users and tools, which are not learned. */
+    /* If the completion is a single message, all tokens after the prompt count in the loss. A
+       longer one may contain turns of users and tools, which must not count. */
     const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
                                   messages->learned.data[size - 1] != 0);
     struct gm_conversation conversation = {.messages = messages->list,
@@ -303,7 +303,7 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
     return GM_OK;
 }
 
-/* The conversation is rendered whole first, which shows what the template leaves out. */
+/* Tokenizes a chat prompt. It is first rendered whole, to find fields that the template omits. */
 static enum gm_status question_encode(struct gm_record_reader *reader,
                                       const struct gm_record_format *format, json_t *variables,
                                       struct gm_error *err)
@@ -345,7 +345,7 @@ static enum gm_status variables_note(struct gm_record_reader *reader, json_t *va
     return GM_OK;
 }
 
-/* For retrieval-augmented chats. To a template without them it is a field like any other. */
+/* Passes a retrieval-augmented chat's "documents" to the template, or notes them as unused. */
 static enum gm_status documents_add(struct gm_record_reader *reader, const json_t *record,
                                     json_t *variables, struct gm_error *err)
 {
@@ -385,7 +385,8 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
 
 /* ---- notes ---- */
 
-/* Llama 2 and Mistral 7B have no token for their marks. */
+/* Returns whether a string prompt lacks the chat template's markers. Llama 2 and Mistral 7B have no
+   special tokens for theirs, so the text is also searched for "[INST]". */
 static bool bypasses_template(const struct gm_record_reader *reader,
                               const struct gm_record_format *format)
 {
@@ -406,7 +407,7 @@ static bool bypasses_template(const struct gm_record_reader *reader,
     return true;
 }
 
-/* A string may have been through the chat template before it got into the file. */
+/* Warns if a string prompt has already been through the chat template. */
 static void marks_note(struct gm_record_reader *reader, const struct gm_record_format *format)
 {
     if (!json_is_string(format->prompt) || reader->noted[GM_NOTE_PROMPT_BYPASS] ||
@@ -430,7 +431,7 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
 {
     const char *key;
     json_t *value;
-    const bool asks = reader->options.prompts; /* then other fields are for the reward functions */
+    const bool asks = reader->options.prompts; /* other fields are then for reward functions */
     reader->record.bypasses = bypasses_template(reader, format);
     reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] = reader->record.bypasses;
     marks_note(reader, format);

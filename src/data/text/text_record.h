@@ -11,40 +11,51 @@ enum gm_record_kind {
     GM_RECORD_TEXT,   /* a document, which may be packed with others */
     GM_RECORD_ANSWER, /* a prompt and its completion */
     GM_RECORD_CHAT,   /* a conversation */
-    GM_RECORD_TOKENS, /* input_ids, taken as they are; a sample by itself */
+    GM_RECORD_TOKENS, /* ready input_ids, which are used unchanged as a separate sample */
     GM_RECORD_PAIR,   /* a prompt with a chosen and a rejected answer */
 };
 
 /* A record's tokens with BOS and EOS, not truncated. An empty record has no tokens. */
 struct gm_text_record {
     enum gm_record_kind kind;
-    struct gm_sample_tokens tokens;   /* of a pair: the prompt and the chosen answer */
-    struct gm_sample_tokens rejected; /* of a pair: the prompt and the rejected answer */
-    /* It has an answer and "label": 0, which marks it as bad unless the labels are classes; it has
-       a label that is neither 0 nor 1, so they are. */
+    struct gm_sample_tokens tokens;   /* the tokens; for a pair, the prompt and the chosen answer */
+    struct gm_sample_tokens rejected; /* for a pair, the prompt and the rejected answer */
+    /* label_zero: the record has an answer and "label": 0, which marks it as bad unless the
+       dataset's labels are classes. label_class: its label is neither 0 nor 1, which shows that
+       they are. */
     bool label_zero, label_class;
-    json_t *prompt;   /* of a reader of prompts: the text, messages or ids that the tokens are of */
-    json_t *settings; /* of a conversation, as in data/text/text_prompting.h; otherwise NULL */
-    bool bypasses;    /* its prompt is a string without the marks of the model's chat template */
+    /* If only prompts are read, the text, messages or ids from which `tokens` was made. */
+    json_t *prompt;
+    /* A conversation's settings (data/text/text_prompting.h), or NULL for other records. */
+    json_t *settings;
+    /* The prompt is a plain string, without the markers of the model's chat template. */
+    bool bypasses;
 };
 
-/* What a job says of all its records. */
+/* The job's settings that apply to all its records. */
 struct gm_record_defaults {
-    bool chat;               /* a prompt that is a string is the user's message */
-    const char *system;      /* begins the conversations that have no such message; may be NULL */
-    const json_t *variables; /* for the template, unless a record has its own value; may be NULL */
+    bool chat;          /* Treat a string prompt as a user's message in a conversation. */
+    const char *system; /* the system message for conversations that have none, or NULL */
+    /* The chat template's variables, which a record may override, or NULL. */
+    const json_t *variables;
 };
 
 struct gm_record_options {
-    const struct gm_model_files *model; /* outlives the reader */
-    uint32_t vocab;                     /* input_ids are below it; 0: the tokenizer's size */
-    const json_t *columns; /* NULL, or the job's, by which the fields have been renamed */
-    bool preference;       /* the objective is DPO: all records are pairs */
-    bool prompts; /* only what comes before the last answer is read, and no answer is needed */
+    const struct gm_model_files *model; /* must outlive the reader */
+    uint32_t vocab; /* All input_ids must be below this; 0 means the tokenizer's size. */
+    /* The job's "columns", by which the fields have already been renamed, or NULL. */
+    const json_t *columns;
+    bool preference; /* the objective is DPO: all records are pairs */
+    /* Read only the prompt, which is all before the last answer. Records need no answer. */
+    bool prompts;
     struct gm_record_defaults defaults;
-    bool site;        /* read as a federated site does: only built-in templates, and no notes */
-    bool stored;      /* with `site`: it has taken the records in, so they are not checked again */
-    bool as_released; /* as in model/job/job_source.h */
+    /* Read as a federated site does, with only built-in chat templates and no warnings. */
+    bool site;
+    /* With `site`, the records were checked when the site stored them, and are not checked
+       again. */
+    bool stored;
+    /* Read as earlier releases did, to resume their runs (model/job/job_source.h). */
+    bool as_released;
 };
 
 struct gm_record_reader;
@@ -54,14 +65,14 @@ enum gm_status gm_record_reader_new(const struct gm_record_options *options,
                                     struct gm_error *err) GM_MUST_USE;
 void gm_record_reader_free(struct gm_record_reader *reader); /* NULL is allowed */
 
-/* *out is the reader's, and valid until the next call. The message has no file and line. After a
-   failure the reader can go on with the next record. */
+/* Tokenizes one record. *out belongs to the reader, and is valid until the next call. Errors name
+   no file or line, and the reader can continue with the next record after one. */
 enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
                                        const struct gm_text_record **out,
                                        struct gm_error *err) GM_MUST_USE;
 
 const struct gm_record_options *gm_record_reader_options(const struct gm_record_reader *reader);
-/* Notes the record that `other` has just read, as if this reader had. */
+/* Adds the warnings of the record that `other` has just read to those of `reader`. */
 enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
                                       const struct gm_record_reader *other,
                                       struct gm_error *err) GM_MUST_USE;
@@ -71,17 +82,19 @@ enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
  */
 void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines);
 
-/* An object with a key for each column of the last record that has a value and was not read. */
+/* Returns an object whose keys are the last record's non-empty columns that were ignored. */
 const json_t *gm_record_reader_unread(const struct gm_record_reader *reader);
 
 /* The token that ends the assistant's turns if some record was a conversation, or GM_TOKEN_NONE. A
    model that is trained on these records stops there. */
 uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader);
 
-/* Whether a federated site can take the record in: the built-in templates lose nothing of it. */
+/* Checks that a federated site can accept the record: the built-in chat templates must lose nothing
+   of it. */
 enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *err) GM_MUST_USE;
 
-/* Whether the object is a record of a text dataset at all. */
+/* Returns whether the object has a field, such as "text" or "messages", that makes it a record of a
+   text dataset. */
 bool gm_text_record_known(const json_t *record);
 
 /* Whether the field always holds a list. */

@@ -9,7 +9,8 @@ static bool is_null(const json_t *value)
     return json_is_null(value);
 }
 
-/* Beyond 2^53 the integer that it was is lost. */
+/* Returns whether the value may be an integer that Arrow turned into a float. Above 2^53 the
+   original cannot be recovered. */
 static bool is_widened(const json_t *value)
 {
     const double number = json_real_value(value);
@@ -27,8 +28,8 @@ static bool has_any(json_t *value, bool (*is)(const json_t *value))
     return found;
 }
 
-/* Pydantic writes a nested model as {"$ref": "#/$defs/Name"}. `root` is the schema of all
-   parameters; NULL: references are not followed. */
+/* Resolves a reference such as {"$ref": "#/$defs/Name"}, which Pydantic writes for nested models.
+   `root` is the schema of all parameters; if it is NULL, `schema` is returned unchanged. */
 static const json_t *reference_follow(const json_t *root, const json_t *schema)
 {
     const char *path = json_string_value(json_object_get(schema, "$ref"));
@@ -42,14 +43,15 @@ static const json_t *reference_follow(const json_t *root, const json_t *schema)
 
 /* ---- nulls ---- */
 
-/* These keywords hold values, which may be null, and not schemas. */
+/* These JSON Schema keywords hold values instead of schemas, so a null in them is legitimate. */
 static bool holds_values(const char *keyword)
 {
     return strcmp(keyword, "default") == 0 || strcmp(keyword, "const") == 0 ||
            strcmp(keyword, "enum") == 0 || strcmp(keyword, "examples") == 0;
 }
 
-/* With `names`, the keys are those of parameters. Returns whether anything was removed. */
+/* Removes null members from a tool's schema, and returns whether there were any. `names` means that
+   the keys are parameter names, and not schema keywords. */
 static bool schema_prune(json_t *schema, bool names)
 {
     const char *key;
@@ -85,7 +87,8 @@ static bool allows_null(const json_t *schema)
     return schema != NULL && allows;
 }
 
-/* An object without `properties` may hold anything. Returns whether anything was removed. */
+/* Removes the nulls that the schema forbids from a tool call's arguments, and returns whether there
+   were any. An object without `properties` may hold anything. */
 static bool value_prune(const json_t *root, json_t *value, const json_t *schema,
                         const json_t *properties)
 {
@@ -115,8 +118,8 @@ static bool value_prune(const json_t *root, json_t *value, const json_t *schema,
 
 enum { INTEGER = 1, FRACTION = 2 };
 
-/* The numbers that a type's name, a list of them or a schema allows. Some datasets have Python's
-   names, as in "int, optional". */
+/* Returns which of INTEGER and FRACTION a type name, a list of them or a schema allows. Some
+   datasets use Python's type names, as in "int, optional". */
 static int numbers_allowed(const json_t *schema)
 {
     const char *name = json_string_value(schema);
@@ -153,7 +156,8 @@ static const json_t *keyword_find(const struct narrowing *n, const json_t *schem
     return reference_follow(n->root, found);
 }
 
-/* Returns a new reference to the value with its integers; arrays and objects change in place. */
+/* Turns floats such as 2.0 back into integers where the schema asks for them. Returns a new
+   reference; arrays and objects are changed in place. */
 static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_t *schema,
                             const json_t *properties)
 {
@@ -182,7 +186,8 @@ static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_
     return json_integer((json_int_t)json_real_value(node));
 }
 
-/* The bounds and the default of an integer are widened like its values. */
+/* Restores the integers in a schema itself, since Arrow also turns an integer's bounds and default
+   into floats. */
 static void schema_narrow(const struct narrowing *n, json_t *schema)
 {
     const bool integer = json_is_object(schema) && numbers_allowed(schema) == INTEGER;
@@ -201,7 +206,8 @@ static void schema_narrow(const struct narrowing *n, json_t *schema)
 
 /* ---- tools and calls ---- */
 
-/* The parameters by name of the function that is called, or NULL if `tools` lacks it. */
+/* Returns the called function's parameter schemas, keyed by name, or NULL if `tools` lacks the
+   function. */
 static const json_t *parameters_find(const json_t *tools, const json_t *called, const json_t **root)
 {
     const json_t *tool;
@@ -217,12 +223,14 @@ static const json_t *parameters_find(const json_t *tools, const json_t *called, 
         *root = schema;
         if (json_object_get(schema, "properties") != NULL)
             return json_object_get(schema, "properties");
-        return schema != NULL ? schema : json_null(); /* some datasets list them directly */
+        /* Some datasets list the parameters directly, without "properties". */
+        return schema != NULL ? schema : json_null();
     }
     return NULL;
 }
 
-/* Makes the member a copy, since the record is not ours to change. NULL: no memory. */
+/* Replaces a member by a deep copy and returns that, since the original record must not change.
+   Returns NULL if out of memory. */
 static json_t *member_copy(json_t *object, const char *key)
 {
     json_t *copy = json_deep_copy(json_object_get(object, key));

@@ -6,9 +6,9 @@
 
 #include "data/text/text_record_notes.h"
 
-/* Replaces the "tools" of `variables` and the arguments of the calls in `messages`, which are as
-   gm_record_messages_add makes them, by copies without the nulls that the schemas do not allow,
-   and if `narrows`, with integers where they ask for those. */
+/* Undoes what Arrow did to the "tools" in `variables` and to the tool calls' arguments in
+   `messages` (from gm_record_messages_add). They are replaced by copies without the nulls that the
+   schemas forbid. With `narrows`, 2.0 also becomes 2 where a schema asks for an integer. */
 enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool narrows,
                                     bool noted[GM_NOTE_COUNT], struct gm_error *err) GM_MUST_USE;
 

@@ -7,7 +7,7 @@
 #include "data/text/text_record_templates.h"
 #include "text/chat_json.h"
 
-/* What published datasets call these things. */
+/* The column names that published datasets use for each part of a record. */
 static const char *const questions[] = {"instruction", "prompt", "question", "query",
                                         "problem",     "input",  NULL};
 static const char *const answers[] = {"output", "response", "completion",
@@ -26,12 +26,12 @@ static const char *const labels[] = {"label_text", "label_name", "category", "in
                                      "emotion",    "topic",      "class",    "label",  NULL};
 
 struct found {
-    const char *name; /* as the record spells it; NULL: it has none */
+    const char *name; /* the column's name as the record spells it, or NULL if none was found */
     const json_t *value;
-    unsigned count; /* of the names that it has */
+    unsigned count; /* how many of the record's columns matched */
 };
 
-/* The record's field with the first of these names, in any case. */
+/* Finds the record's field with the earliest of these names, ignoring case. */
 static struct found field_among(const json_t *record, const char *const *names)
 {
     struct found found = {0};
@@ -85,7 +85,8 @@ void gm_record_columns_guess(const json_t *record, bool answered, char *out, siz
                            : "");
 }
 
-/* A column that has its field's name needs no entry. Without memory, *columns becomes NULL. */
+/* Maps `field` to the column, unless that is missing or already has this name. If out of memory,
+ *columns becomes NULL. */
 static void column_set(json_t **columns, const char *field, struct found column)
 {
     if (column.name == NULL || strcmp(column.name, field) == 0 ||
@@ -99,14 +100,15 @@ static void column_set(json_t **columns, const char *field, struct found column)
 
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-/* A new reference to the value as a template will see it, also if it is a table's cell. */
+/* Returns a new reference to the value as a template will see it, with strings parsed like CSV
+   cells. */
 static json_t *value_seen(const json_t *value)
 {
     return json_is_string(value) ? gm_cell_value(gm_json_bytes(value))
                                  : json_incref((json_t *)value);
 }
 
-/* Takes the text, unless it is empty. */
+/* Maps `field` to the template in `text`, unless that is empty, and frees `text`. */
 static void template_set(json_t **columns, const char *field, struct gm_buf *text)
 {
     if (text->status != GM_OK ||
@@ -118,7 +120,8 @@ static void template_set(json_t **columns, const char *field, struct gm_buf *tex
     gm_buf_fini(text);
 }
 
-/* A line for each of the columns "opa", "opb" and so on. Returns their number. */
+/* Appends a template line for each multiple-choice column, such as "opa", "opb" and so on. Returns
+   their number. */
 static int option_columns_write(const json_t *record, const char *first, struct gm_buf *question)
 {
     char name[16];
@@ -131,8 +134,8 @@ static int option_columns_write(const json_t *record, const char *first, struct 
     return count;
 }
 
-/* Adds a line for each option to the question, and to `marks` an expression for the list of their
-   marks. False: the options have no known form. */
+/* Appends template lines for the multiple-choice options to `question`, and writes an expression
+   for their letters to `marks`. Returns false if the options have no known form. */
 static bool options_write(const json_t *record, struct found given, struct gm_buf *question,
                           char marks[static 80])
 {
@@ -144,11 +147,11 @@ static bool options_write(const json_t *record, struct found given, struct gm_bu
                      letters);
         (void)snprintf(marks, 80, "'%s'[:%s | length]", letters, name);
     } else if (json_is_array(json_object_get(value, "text")) &&
-               json_is_array(json_object_get(value, "label"))) { /* ARC */
+               json_is_array(json_object_get(value, "label"))) { /* the ARC dataset's format */
         gm_buf_print(question,
                      "{%% for c in %s.text %%}{{ '\\n' ~ %s.label[loop.index0] }}. {{ c }}", name,
                      name);
-    } else if (json_object_get(value, "A") != NULL) { /* MedQA */
+    } else if (json_object_get(value, "A") != NULL) { /* the MedQA dataset's format */
         gm_buf_print(question, "{%% for c in %s %%}{{ '\\n' ~ c }}. {{ %s[c] }}", name, name);
     } else {
         const bool lettered = strcasecmp(name + strlen(name) - 1, "a") == 0;
@@ -162,8 +165,9 @@ static bool options_write(const json_t *record, struct found given, struct gm_bu
     return known;
 }
 
-/* The answer to a multiple-choice question means nothing without the options. A number counts them
-   from 0. If it counts from 1, the first record whose last option is right is refused. */
+/* Maps a multiple-choice question, whose options must be in the prompt for the answer to make
+   sense. A numeric answer is taken as an index from 0. If the dataset counts from 1, the first
+   record whose last option is right fails. */
 static bool choice_map(const json_t *record, bool answered, struct gm_buf *question,
                        json_t **columns)
 {
@@ -186,7 +190,8 @@ static bool choice_map(const json_t *record, bool answered, struct gm_buf *quest
     return true;
 }
 
-/* SQuAD and its like have a list of right answers. */
+/* Maps the answer's column. Datasets such as SQuAD have a list of right answers, of which the first
+   is used. */
 static bool answer_map(const json_t *record, bool chats, json_t **columns)
 {
     const struct found answer = field_among(record, answers), all = field_among(record, several);
@@ -207,8 +212,9 @@ static bool answer_map(const json_t *record, bool chats, json_t **columns)
 
 /* ---- whole records ---- */
 
-/* Beside another question, "input" is its material, as in Alpaca. A passage comes before its
-   question. Options come after all else, so a "context" is then the passage. */
+/* Maps the question's columns. If there is another question column, "input" is additional material,
+   as in Alpaca. A passage is put before the question. Multiple-choice options must come last, so
+   with them a "context" is treated as the passage. */
 static bool question_map(const json_t *record, bool answered, json_t **columns)
 {
     const struct found question = field_among(record, questions);
@@ -227,7 +233,7 @@ static bool question_map(const json_t *record, bool answered, json_t **columns)
         gm_buf_print(&built, "{{ %s }}\n\n", passage.name);
     if (builds)
         gm_buf_print(&built, "{{ %s }}", question.name);
-    /* This also keeps the entry's place, before the answer's. */
+    /* Even if a template replaces this entry below, setting it now keeps it before the answer's. */
     column_set(columns, chats ? "prompt" : "instruction", question);
     column_set(columns, "input", has_material ? input : (struct found){0});
     column_set(columns, "context", passage.name != context.name ? context : (struct found){0});
@@ -264,7 +270,8 @@ const char *gm_record_reasoning_column(const json_t *record)
     return json_is_string(thought.value) ? thought.name : NULL;
 }
 
-/* A "label" of 0 that stayed in the record would mark it as bad. */
+/* The mapping also removes a separate "label" column, since a 0 there would mark the record as
+   bad. */
 json_t *gm_record_columns_labelled(const json_t *record)
 {
     const struct found text = field_among(record, texts), label = field_among(record, labels);

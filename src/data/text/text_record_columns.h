@@ -1,4 +1,4 @@
-/* Finds the job's "columns" for an object whose fields have other names than those of a record. */
+/* Suggests a "columns" mapping for a dataset whose fields do not have the standard names. */
 #ifndef GM_DATA_TEXT_RECORD_COLUMNS_H
 #define GM_DATA_TEXT_RECORD_COLUMNS_H
 
@@ -6,19 +6,20 @@
 
 #include <jansson.h>
 
-/* Writes those that would most likely make a record of the object, as an example for a message: a
-   prompt, unless it must be `answered`. */
+/* Writes the most likely "columns" mapping for the record, as an example for an error message. It
+   maps only a prompt, unless `answered` asks for an answer too. */
 void gm_record_columns_guess(const json_t *record, bool answered, char *out, size_t size);
 
-/* Returns them if the names leave no doubt, and otherwise NULL. Unless the record must be
-   `answered`, they make a prompt or a preference pair. */
+/* Returns a "columns" mapping if the field names leave no doubt, and otherwise NULL. With
+   `answered` it maps a prompt and its answer, and otherwise a prompt or a preference pair. */
 json_t *gm_record_columns_plain(const json_t *record, bool answered);
 
-/* The column with the reasoning before the answer, under a name that says so; NULL: none. */
+/* Returns the name of the record's chain-of-thought column, such as "cot", or NULL if it has
+   none. */
 const char *gm_record_reasoning_column(const json_t *record);
 
-/* Returns those that make a label the answer to the text beside it, or NULL if there are no such
-   fields. */
+/* Returns a "columns" mapping that trains on the record's label as the answer to its text, or NULL
+   if it has no such fields. */
 json_t *gm_record_columns_labelled(const json_t *record);
 
 #endif

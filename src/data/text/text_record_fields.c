@@ -12,13 +12,13 @@ static bool has(const json_t *record, const char *key)
     return gm_json_field(record, key) != NULL;
 }
 
-/* The formats that compete for a record. */
+/* The record formats. A record may have fields of several, and then one is chosen. */
 enum family { ANY, TEXT, MESSAGES, SHAREGPT, COMPLETION, ALPACA, IDS, FAMILY_COUNT };
 
 static const struct field {
     const char *name;
     enum family family;
-    bool leads; /* an object that has it is a record */
+    bool leads; /* An object with this field is recognized as a record. */
     bool list;
 } fields[] = {{"text", TEXT, true, false},
               {"messages", MESSAGES, true, true},

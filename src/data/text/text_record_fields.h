@@ -6,19 +6,20 @@
 
 #include "base/bytes.h"
 
-/* Whether the record has a conversation of ShareGPT, or an answered instruction. */
+/* Returns whether the record has a ShareGPT conversation, or an instruction with an answer. */
 bool gm_record_has_answer(const json_t *record);
 
-/* The name that the user's files have for a field. */
+/* Returns the name that `field` has in the user's files, before "columns" renamed it. */
 const char *gm_record_column_name(const json_t *columns, const char *field);
 
-/* A format that the job maps goes before the others, and one with a value before one that has only
-   empty cells. *out, NULL before, becomes the record without the fields of those that lose, if any
-   do. */
+/* Picks one format if the record has fields of several. A format that the job's "columns" maps
+   wins, and then one with non-empty values. If any fields lose, *out, which must be NULL before,
+   becomes a copy of the record without them. */
 enum gm_status gm_record_fields_choose(const json_t *record, const json_t *columns, json_t **out,
                                        struct gm_error *err) GM_MUST_USE;
 
-/* The refusal of an object that lacks the `expected` fields, with `columns` as an example. */
+/* Sets the error for a record that lacks the `expected` fields, and suggests `columns` as a
+   mapping. */
 enum gm_status gm_record_fields_refuse(const json_t *record, const char *expected,
                                        const char *columns, struct gm_error *err);
 

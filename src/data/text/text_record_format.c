@@ -50,9 +50,9 @@ static json_t *take(struct gm_record_format *format, const json_t *record, const
     return gm_json_field(record, key);
 }
 
-/* Whether the string stands for JSON. ShareGPT's pairs have one message as each answer. After a
-   plain prompt, a completion is what the model is asked to write, even if that is a conversation.
- */
+/* Returns whether a string field holds encoded JSON. In ShareGPT's pairs, each answer is one
+   encoded message. A completion after a plain prompt is literal text, even if it looks like a
+   conversation. */
 static bool is_encoded(const json_t *record, const char *key, const char *text)
 {
     const char *prompt = json_string_value(json_object_get(record, "prompt"));
@@ -65,7 +65,8 @@ static bool is_encoded(const json_t *record, const char *key, const char *text)
     return !asked && gm_record_holds_list(key, text);
 }
 
-/* A new reference to the field as a table's cell would give it; NULL if it is missing. */
+/* Sets *out to a new reference to the field, or NULL if it is missing. As for a CSV cell, encoded
+   lists are parsed and numbers become text. */
 static enum gm_status value_take(struct gm_record_format *format, const json_t *record,
                                  const char *key, json_t **out, struct gm_error *err)
 {
@@ -83,7 +84,7 @@ static enum gm_status value_take(struct gm_record_format *format, const json_t *
     return made(*out = gm_record_scalar_text(value), err);
 }
 
-/* A string, or with `or_messages` also a list or an object. */
+/* Reads a field that must be a string or, with `or_messages`, may also be a list or an object. */
 static enum gm_status text_take(struct gm_record_format *format, const json_t *record,
                                 const char *key, bool or_messages, json_t **out,
                                 struct gm_error *err)
@@ -128,7 +129,7 @@ static struct gm_bytes literal(const char *text)
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* Models that were tuned without a chat template expect the prompt of Stanford Alpaca. */
+/* Builds the prompt. A model without a chat template gets Stanford Alpaca's, which it expects. */
 static json_t *alpaca_question(struct gm_bytes instruction, struct gm_bytes input, bool chat)
 {
     const bool more = input.size_bytes > 0;
@@ -177,7 +178,7 @@ static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const 
     enum gm_status status = text_take(format, record, "instruction", false, &instruction, err);
     if (status == GM_OK && has(record, "input"))
         status = text_take(format, record, "input", false, &input, err);
-    else if (status == GM_OK && has(record, "context")) /* Dolly's name for it */
+    else if (status == GM_OK && has(record, "context")) /* the Dolly dataset's name for "input" */
         status = text_take(format, record, "context", false, &input, err);
     format->chat |= has_template;
     format->noted[GM_NOTE_ALPACA] = !format->chat;
@@ -281,8 +282,8 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
 
 /* ---- preference pairs ---- */
 
-/* Both functions take the prompt off the answers as TRL's extract_prompt does: it ends where they
-   differ, and each keeps at least its last item. */
+/* This and lists_split() extract the common prompt from a pair's answers, like TRL's
+   extract_prompt: it ends where they differ, and each answer keeps at least its last item. */
 static enum gm_status strings_split(struct gm_record_format *format, struct gm_error *err)
 {
     const struct gm_bytes a = gm_json_bytes(format->answers[0]);
@@ -372,7 +373,8 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
             "{\"chosen\": \"better\", \"rejected\": \"worse\"}", err);
     GM_TRY(text_take(format, record, "chosen", true, &format->answers[0], err));
     GM_TRY(text_take(format, record, "rejected", true, &format->answers[1], err));
-    /* UltraFeedback has whole conversations, and their prompt once more as a string. */
+    /* In the UltraFeedback dataset, both answers are whole conversations that include the
+       prompt. */
     if (begins_with_question(format->answers[0]))
         return implicit_prompt_find(format, record, has_template, err);
     if (has(record, "prompt"))
@@ -411,7 +413,7 @@ static enum gm_status prompt_take(struct gm_record_format *format, const json_t 
         "if that is the solution, call the field \"messages\"");
 }
 
-/* As in TRL, "prompt" goes first: it is often added to records that have a whole conversation. */
+/* Finds a record's prompt. As in TRL, "prompt" wins: it is often added beside a conversation. */
 static enum gm_status prompt_find(struct gm_record_format *format, const json_t *record,
                                   bool has_template, struct gm_error *err)
 {
@@ -439,7 +441,7 @@ static enum gm_status prompt_find(struct gm_record_format *format, const json_t 
 
 /* ---- all formats ---- */
 
-/* A conversation keeps a system message of its own. */
+/* Applies the job's default system message, unless the conversation has its own. */
 static enum gm_status defaults_apply(struct gm_record_format *format, struct gm_error *err)
 {
     const struct gm_record_defaults *all = &format->options->defaults;
@@ -487,7 +489,8 @@ static enum gm_status system_refuse(const struct gm_record_format *format, const
                         system, system, gm_record_column_name(columns, "prompt"), output);
 }
 
-/* A run that an earlier release began goes on learning what it did. */
+/* Rejects a record that is marked as bad. A run resumed from an earlier release only warns, so that
+   it keeps training on the same data. */
 static enum gm_status marks_check(const struct gm_record_format *format, const json_t *record,
                                   struct gm_error *err)
 {
@@ -499,13 +502,14 @@ static enum gm_status marks_check(const struct gm_record_format *format, const j
     return GM_OK;
 }
 
-/* Beside a finished text such fields only describe it. */
+/* Rejects unused fields such as images or tools, except beside plain text, which they only
+   describe. */
 static enum gm_status unread_refuse(const struct gm_record_format *format, const json_t *record,
                                     struct gm_error *err)
 {
     static const char *const media[] = {"images", "image", "videos", "video", "audios", "audio"};
     static const char *const chat[] = {"tools", "functions", "history"};
-    if (!format->options->prompts) /* beside a prompt, a label is for the reward function */
+    if (!format->options->prompts) /* a prompt's label is for the reward function */
         GM_TRY(marks_check(format, record, err));
     if (format->kind == GM_RECORD_TEXT || format->kind == GM_RECORD_TOKENS)
         return GM_OK;
@@ -533,7 +537,7 @@ static bool is_data_frame(const json_t *record)
     const char *name;
     json_t *column;
     if (has(record, "columns") && has(record, "data") && !gm_text_record_known(record))
-        return true; /* orient="split" */
+        return true; /* pandas' orient="split" */
     json_object_foreach((json_t *)record, name, column)
     {
         const char *row = json_object_iter_key(json_object_iter(column));

@@ -1,4 +1,5 @@
-/* Tells the formats of records apart, and says what each has in the same terms. */
+/* Detects a record's format (text, messages, Alpaca and so on), and extracts its parts into one
+   common form. */
 #ifndef GM_DATA_TEXT_RECORD_FORMAT_H
 #define GM_DATA_TEXT_RECORD_FORMAT_H
 
@@ -7,31 +8,35 @@
 
 enum { GM_RECORD_FIELDS_MAX = 18 };
 
-/* The values are references of their own. Prompts and answers are strings, or with `chat` whatever
-   gm_record_messages_add takes. The answer of token ids is an object with them and their masks. */
+/* The parts of a record. The struct owns a reference to each non-const JSON value. Prompts and
+   answers are strings or, with `chat`, anything that gm_record_messages_add accepts. For a
+   tokenized record, the answer is an object with the ids and their masks. */
 struct gm_record_format {
     enum gm_record_kind kind;
-    bool chat; /* it goes through the chat template */
+    bool chat; /* The record is rendered with the chat template. */
     const struct gm_record_options *options;
-    bool *noted;           /* by enum gm_record_note */
-    json_t *reasoning;     /* NULL, or the last answer's, from the column that the job names */
-    json_t *system;        /* NULL, or a string that is not empty */
-    json_t *prompt;        /* NULL: the text, or all the assistant's messages, are learned */
-    json_t *answers[2];    /* the second is a pair's rejected one */
-    json_t *chosen_fields; /* NULL, or the record without the fields of formats that lost */
-    const json_t *source;  /* the object that may have tools */
-    const char *read[GM_RECORD_FIELDS_MAX]; /* the fields of the record that this stands for */
+    bool *noted; /* the record's warnings, indexed by enum gm_record_note */
+    /* The last answer's reasoning, from the column that the job names, or NULL. */
+    json_t *reasoning;
+    json_t *system; /* the system message as a non-empty string, or NULL */
+    json_t *prompt; /* If NULL, the loss covers the whole text, or all the assistant's messages. */
+    json_t *answers[2]; /* the answer and, for a preference pair, the rejected answer */
+    /* A copy of the record without the fields of other formats, or NULL if it had none. */
+    json_t *chosen_fields;
+    const json_t *source;                   /* the object in which to look for "tools" */
+    const char *read[GM_RECORD_FIELDS_MAX]; /* the names of the record's fields that were used */
     size_t read_count;
 };
 
-/* GM_UNSUPPORTED names a field that is not read and would change what is learned. Call
-   gm_record_format_fini in every case. */
+/* Detects the record's format and fills in `out`. Returns GM_UNSUPPORTED if an unused field would
+   change what the model should learn. Call gm_record_format_fini even on failure. */
 enum gm_status gm_record_format_find(const json_t *record, const struct gm_record_options *options,
                                      bool noted[GM_NOTE_COUNT], struct gm_record_format *out,
                                      struct gm_error *err) GM_MUST_USE;
 void gm_record_format_fini(struct gm_record_format *format);
 
-/* Returns the `status` of gm_record_format_find, unless a field that was read has no text. */
+/* Fails if a field that was used holds something other than text, such as an image. Otherwise it
+   returns `status`, the result of gm_record_format_find. */
 enum gm_status gm_record_format_texts_check(const struct gm_record_format *format,
                                             const json_t *record, enum gm_status status,
                                             struct gm_error *err) GM_MUST_USE;

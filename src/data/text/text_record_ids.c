@@ -7,7 +7,8 @@
 
 enum { LABEL_IGNORED = -100 };
 
-/* Whether the list `key`, if the record has it, lets token `index` be learned. */
+/* Clears *set if the record's mask or label list `key` excludes token `index`. A missing list
+   excludes nothing. */
 static enum gm_status mask_read(const json_t *record, const char *key, size_t index, bool *set,
                                 struct gm_error *err)
 {
@@ -31,7 +32,8 @@ static enum gm_status mask_read(const json_t *record, const char *key, size_t in
     return GM_OK;
 }
 
-/* Versions of TRL differ in whether a mask applies to labels, so the two must agree. */
+/* Decides whether token `index` counts in the loss. Versions of TRL differ in whether masks
+   override "labels", so the two must agree. */
 static enum gm_status learned_read(const json_t *record, size_t index, bool *learned,
                                    struct gm_error *err)
 {
@@ -53,7 +55,7 @@ enum gm_status gm_record_ids_read(const json_t *record, uint32_t vocab,
                                   struct gm_sample_tokens *out, struct gm_error *err)
 {
     const json_t *ids = json_object_get(record, "input_ids"), *id;
-    size_t i, next = 0; /* after the last token that is not padding */
+    size_t i, next = 0; /* the index after the last token that is not padding */
     if (!json_is_array(ids))
         return gm_error_set(err, GM_INVALID, "\"input_ids\" is %s, expected a list of token ids",
                             gm_record_type_name(ids));

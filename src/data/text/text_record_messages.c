@@ -5,7 +5,7 @@
 #include "base/json/json_decode.h"
 #include "text/chat_json.h"
 
-/* For Jansson's results, and several of them joined by `|`. */
+/* Converts the result of a Jansson call, or of several joined by `|`, to GM_OK or GM_NO_MEMORY. */
 static enum gm_status stored(int failed, struct gm_error *err)
 {
     return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -93,8 +93,8 @@ enum gm_status gm_record_variables_get(const json_t *record, json_t *variables,
         status = gm_record_json_get(record, "chat_template_kwargs", JSON_OBJECT, &more, err);
     json_object_foreach(more, key, value)
     {
-        /* Arrow fills the keys of other records with nulls, which must not hide the job's values.
-         */
+        /* Arrow fills keys that only other records have with nulls, which must not override the
+           job's values. */
         const json_t *known = json_object_get(variables, key);
         if (status == GM_OK && (!json_is_null(value) || known == NULL || known == tools))
             status = stored(json_object_set(variables, key, value), err);
@@ -181,7 +181,7 @@ static bool role_is_mentioned(const struct gm_chat_template *template, const cha
            gm_chat_template_mentions(template, twice);
 }
 
-/* NULL: it is none of the usual ones. */
+/* Returns the standard name of a role, such as "user" for "human", or NULL if it is unknown. */
 static const char *role_name(const char *role)
 {
     static const char *const roles[][2] = {
@@ -232,7 +232,7 @@ static enum gm_status role_read(const struct gm_chat_template *template, json_t 
     const char *role = json_string_value(json_object_get(message, "role")), *name = role_name(role);
     if (role == NULL)
         return gm_error_set(err, GM_INVALID, "has no \"role\"");
-    if (strcmp(role, "function_call") == 0) /* ShareGPT: the text is the call */
+    if (strcmp(role, "function_call") == 0) /* In ShareGPT, this role's text is the tool call. */
         GM_TRY(key_rename(message, "content", "function_call", err));
     if (name == NULL && role_is_mentioned(template, role))
         return GM_OK;
@@ -313,7 +313,7 @@ static enum gm_status reasoning_read(json_t *message, struct gm_error *err)
                                       err);
 }
 
-/* 1 or 0 for these numbers and for true and false; otherwise -1. */
+/* Returns 1 for 1 or true, 0 for 0 or false, and -1 for any other value. */
 static int flag_of(const json_t *value)
 {
     const double number = json_is_number(value) ? json_number_value(value) : -1;
@@ -330,7 +330,7 @@ static enum gm_status weight_read(json_t *message, bool as_released, uint8_t *le
     if (flag < 0 && answers)
         return gm_error_set(err, GM_UNSUPPORTED, "\"weight\" must be 0, 1, false or true");
     *learned = *learned != 0 && answers && flag == 1;
-    if (answers || flag == 0) /* otherwise it is named as unread */
+    if (answers || flag == 0) /* Any other "weight" stays, and is reported as an unused field. */
         (void)json_object_del(message, "weight");
     if (*learned != 0 && !as_released && flag_of(json_object_get(message, "label")) == 0)
         return gm_error_set(

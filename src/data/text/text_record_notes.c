@@ -104,7 +104,8 @@ static void GM_PRINTF(2, 3) say(struct gm_buf *lines, const char *format, ...)
     gm_buf_append(lines, text, strlen(text));
 }
 
-/* Only the header of a table matches in any case. */
+/* Suggests a mapping for a field that is misspelt only in case. CSV headers ignore case, but JSON
+   keys do not. */
 static void spelling_advise(const char *key, struct gm_buf *lines)
 {
     char lower[32] = "";

@@ -1,4 +1,4 @@
-/* What the user is told of the records that were read: how many were not learned as they stand, or
+/* Counts warnings about a dataset's records for the user: how many were changed before training, or
    may not teach what they are meant to. */
 #ifndef GM_DATA_TEXT_RECORD_NOTES_H
 #define GM_DATA_TEXT_RECORD_NOTES_H
@@ -31,22 +31,24 @@ enum gm_record_note {
     GM_NOTE_PROMPT_SOLVED,
     GM_NOTE_PROMPT_ENDED,
     GM_NOTE_TEMPLATE_TWICE,
-    GM_NOTE_LABEL_ZERO, /* these two have no sentence: see struct gm_text_record */
+    /* This and the next print no warning; see label_zero in struct gm_text_record. */
+    GM_NOTE_LABEL_ZERO,
     GM_NOTE_LABEL_CLASS,
     GM_NOTE_COUNT
 };
 
 struct gm_record_notes {
     uint64_t counts[GM_NOTE_COUNT];
-    json_t *unread;   /* an object: how many records had each field that was not read */
-    bool unread_more; /* fields than are counted */
+    /* An object that maps each ignored field to the number of records that had it. */
+    json_t *unread;
+    bool unread_more; /* More fields were ignored than `unread` has room for. */
 };
 
-/* Counts a record. The keys of `unread` are its fields that were not read. */
+/* Adds one record's warnings to the counts. The keys of `unread` are its ignored fields. */
 enum gm_status gm_record_notes_add(struct gm_record_notes *notes, const bool noted[GM_NOTE_COUNT],
                                    json_t *unread, struct gm_error *err) GM_MUST_USE;
 
-/* Appends sentences that each end in a line feed. */
+/* Appends the warnings to `lines`, one per line. */
 void gm_record_notes_write(const struct gm_record_notes *notes,
                            const struct gm_record_options *options, struct gm_buf *lines);
 

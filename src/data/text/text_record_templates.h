@@ -17,25 +17,28 @@ bool gm_columns_have_template(const json_t *columns);
 
 /* The caller sets the first three fields, and zeroes the rest. */
 struct gm_record_templates {
-    const json_t *columns; /* not owned */
-    bool table;            /* the record's own names are those of the row in lower case */
+    const json_t *columns; /* the job's "columns" mapping; not owned */
+    /* The rows come from a CSV table, so a record's fields are the column names in lower case. */
+    bool table;
     bool keeps_sources;
-    struct gm_jinja *parsed[GM_COLUMNS_MAX]; /* by entry, once it is needed */
+    /* The parsed template of each entry of `columns`, filled on first use. */
+    struct gm_jinja *parsed[GM_COLUMNS_MAX];
 };
 
-/* Gives the record each templated field that it lacks, from the `row` as the file has it. The
-   columns that a template names leave the record, so that none is read twice. A value that is
-   missing or null is an error, and never an empty text. The message has no file and line. */
+/* Renders each templated field that the record lacks, from `row`, which has the file's original
+   columns. The columns that a template uses are removed from the record, so that none is read
+   twice. A missing or null value is an error, and never empty text. Errors name no file or line. */
 enum gm_status gm_record_templates_apply(struct gm_record_templates *templates, json_t *row,
                                          json_t *record, struct gm_error *err) GM_MUST_USE;
 void gm_record_templates_fini(struct gm_record_templates *templates);
 
-/* What a template sees of a table's cell: a list or an object if the cell has one as JSON, an
-   integer or a boolean if that prints as the cell does, and otherwise the text. NULL: no memory. */
+/* Converts a CSV cell to the value that templates see: a list or object if the cell holds one as
+   JSON, an integer or boolean if that prints exactly like the cell, and otherwise a string. Returns
+   NULL if out of memory. */
 json_t *gm_cell_value(struct gm_bytes cell) GM_MUST_USE;
 
-/* Gives back the columns that were renamed or kept as sources, under the file's own names, for
-   reward functions. False: no memory. */
+/* Restores the columns that were renamed or used by templates, under their original names, for
+   reward functions to read. Returns false if out of memory. */
 bool gm_record_columns_restore(json_t *record, const json_t *columns) GM_MUST_USE;
 
 #endif

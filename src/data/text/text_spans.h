@@ -1,4 +1,5 @@
-/* A row of a text dataset as text again, in spans that are learned or not. */
+/* Decodes a row of a text dataset back to text, split into spans that do and do not count in the
+   loss. */
 #ifndef GM_DATA_TEXT_SPANS_H
 #define GM_DATA_TEXT_SPANS_H
 
@@ -7,7 +8,8 @@
 struct gm_text_span {
     bool learned;
     uint64_t tokens;
-    size_t from, size_bytes; /* in `text`; a token may end in the middle of a character */
+    /* The span's bytes in gm_text_spans.text, which may end in the middle of a character. */
+    size_t from, size_bytes;
 };
 
 struct gm_text_spans {
@@ -17,8 +19,9 @@ struct gm_text_spans {
     struct gm_buf text;
 };
 
-/* Decodes the `seq` places from `place` on, counted through all rows, up to the last token that is
-   learned; of a packed row, only the first sample. On success call gm_text_spans_fini. */
+/* Decodes `seq` positions from `place` on, which counts through all rows. It stops after the last
+   token that counts in the loss, and after the first sample of a packed row. On success call
+   gm_text_spans_fini. */
 enum gm_status gm_text_spans_read(const struct gm_dataset *dataset,
                                   const struct gm_tokenizer *tokenizer, uint64_t place,
                                   uint64_t seq, struct gm_text_spans *out,
