@@ -14,9 +14,14 @@
 #include "trust/blake3/blake3.h"
 
 enum {
-    DOWNLOAD_TIMES_MAX = 8,          /* f32 is seven times as large as NF4 */
-    DOWNLOAD_SPARE_BYTES = 64 << 20, /* for headers, and for buffers that are no weights */
-    ROOM_SPARE_PART = 10,            /* a broker whose store is nearly full gives no leases */
+    /* A download may be this many times the size of the wanted weights, since f32 is seven times as
+       large as NF4. */
+    DOWNLOAD_TIMES_MAX = 8,
+    /* This allows for file headers and for tensors that are not weights. */
+    DOWNLOAD_SPARE_BYTES = 64 << 20,
+    /* A tenth of the store stays free, since a broker whose store is nearly full hands out no
+       tasks. */
+    ROOM_SPARE_PART = 10,
     UNFINISHED_KEPT_MS = 600000,
 };
 
@@ -26,14 +31,14 @@ struct derivation {
     const struct gm_hash *name;
     const struct gm_base_manifest *manifest;
     uint64_t useful_bytes;
-    uint64_t begun_bytes;     /* by an earlier derivation */
-    char folder[GM_PATH_MAX]; /* of this manifest's files */
-    struct gm_weight weight;  /* these two are of the tensor at hand */
+    uint64_t begun_bytes;     /* The bytes that an earlier attempt has downloaded. */
+    char folder[GM_PATH_MAX]; /* The download folder for this manifest. */
+    struct gm_weight weight;  /* `weight` and `writer` belong to the tensor being converted. */
     struct gm_blob_writer *writer;
     enum gm_dtype dtype;
 };
 
-/* ---- the files ---- */
+/* ---- the downloaded files ---- */
 
 static void folder_name(const struct gm_deriver *deriver, const struct gm_hash *name,
                         char out[static GM_PATH_MAX])
@@ -49,7 +54,7 @@ uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct g
     return gm_tree_bytes(folder);
 }
 
-/* For the files that are there, and so many more. */
+/* Reserves store quota for the files downloaded so far, plus `more_bytes`. */
 static enum gm_status files_reserve(struct gm_deriver *deriver, uint64_t more_bytes,
                                     struct gm_error *err)
 {
@@ -61,15 +66,15 @@ static enum gm_status files_reserve(struct gm_deriver *deriver, uint64_t more_by
     return GM_OK;
 }
 
-/* Files that the quota has no room for are not kept. */
+/* Counts the downloaded files against the store's quota, and deletes them if they do not fit. */
 static void files_count(struct gm_deriver *deriver)
 {
-    (void)gm_dir_remove(deriver->hub.folder, NULL); /* if it is empty */
+    (void)gm_dir_remove(deriver->hub.folder, NULL); /* This succeeds only if the folder is empty. */
     if (files_reserve(deriver, 0, NULL) != GM_OK)
         gm_tree_remove(deriver->hub.folder);
 }
 
-/* Those of other manifests. */
+/* Removes the partial downloads of all other manifests. */
 static void others_remove(const struct derivation *derivation)
 {
     char path[GM_PATH_MAX];
@@ -105,9 +110,10 @@ void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
     files_count(deriver);
 }
 
-/* ---- room ---- */
+/* ---- making room in the store ---- */
 
-/* It grows when one of the base's own tensors is evicted. */
+/* Returns the size of the tensors that are still needed. The result grows if one of this model's
+   own tensors is evicted. */
 static uint64_t wanted_bytes(const struct derivation *derivation)
 {
     const struct gm_base_manifest *manifest = derivation->manifest;
@@ -119,7 +125,8 @@ static uint64_t wanted_bytes(const struct derivation *derivation)
     return bytes;
 }
 
-/* Two bases that fit together, but not beside the files, would evict each other for ever. */
+/* Eviction is refused for a recently derived model if only the download lacks room. Otherwise two
+   models that fit in the store together would keep evicting each other. */
 static bool may_evict(const struct derivation *derivation, bool blobs_fit)
 {
     bool again = false;
@@ -175,8 +182,8 @@ static enum gm_status cache_admit(void *ctx, uint64_t size_bytes, struct gm_erro
     return derivation->calls->reuse(derivation->calls->ctx, size_bytes, err);
 }
 
-/* Nothing is evicted for a download that is refused, and nothing is charged for one that has no
-   room. */
+/* Approves a download and makes room for it. The order of the checks ensures that nothing is
+   evicted for a download that is refused, and nothing is charged for one that has no room. */
 static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
 {
     const struct derivation *derivation = ctx;
@@ -218,7 +225,8 @@ static void download_waits(void *ctx, const char *why, uint32_t wait_s)
         derivation->calls->waits(derivation->calls->ctx, text);
 }
 
-/* A lease may end before the patience does, so the next one must not begin to wait anew. */
+/* Downloads the model's files. A task's lease may expire before the retry timeout for the Hub does,
+   so the time that earlier attempts have waited is deducted from the timeout. */
 static enum gm_status files_pull(struct derivation *derivation, char **folder, struct gm_error *err)
 {
     const struct gm_base_manifest *manifest = derivation->manifest;
@@ -352,7 +360,7 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
     return status;
 }
 
-/* ---- from a buyer's own files ---- */
+/* ---- converting from a buyer's own model cache ---- */
 
 static bool own_is_stopped(void *ctx)
 {

@@ -1,4 +1,4 @@
-/* What GNOME and KDE say on the session's bus. */
+/* Queries GNOME and KDE over D-Bus for the user's idle time and for idle and sleep inhibitors. */
 #include <errno.h>
 #include <string.h>
 
@@ -48,7 +48,7 @@ bool gm_desktop_mutter_open(struct gm_desktop_source *out)
     return bus != NULL;
 }
 
-/* Drops what the bus has sent unasked, and connects again if the connection has ended. */
+/* Discards unsolicited D-Bus messages, and reconnects if the connection has ended. */
 static bool bus_is_ready(void **bus, void *(*open_with)(void))
 {
     int handled = 0;

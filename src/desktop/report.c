@@ -14,7 +14,7 @@ enum { LOOK_MS = 250, BUSES_EVERY_MS = 2000 };
 
 #define REPORT_PATH GM_IDLE_REPORT_FOLDER "/" GM_IDLE_REPORT_PREFIX
 
-/* The name is random, so that no other user can take it first. */
+/* The file that holds the idle report. Its name is random, so no other user can take it first. */
 struct posting {
     char path[sizeof REPORT_PATH "XXXXXX"];
     struct gm_file *file;
@@ -26,7 +26,7 @@ static const char *variable(const char *name)
     return value != NULL ? value : "";
 }
 
-/* Under Wayland, DISPLAY leads to XWayland, which misses most input. */
+/* Under Wayland, X11 is not tried, because DISPLAY leads to XWayland, which misses most input. */
 static bool source_open(struct gm_desktop_source *out)
 {
     if (variable("WAYLAND_DISPLAY")[0] != '\0' ||
@@ -35,8 +35,8 @@ static bool source_open(struct gm_desktop_source *out)
     return gm_desktop_x11_open(out) || gm_desktop_mutter_open(out);
 }
 
-/* The lock is in the user's private folder. A session without such a folder may get a second
-   reporter, which does no harm. */
+/* Returns whether another reporter holds this session's lock file in XDG_RUNTIME_DIR. A session
+   without that folder may get a second reporter, which does no harm. */
 static bool session_is_taken(struct gm_file **lock)
 {
     char path[GM_PATH_MAX];
@@ -49,7 +49,7 @@ static bool session_is_taken(struct gm_file **lock)
            gm_file_try_lock(*lock, NULL) == GM_BUSY;
 }
 
-/* Removes the reports of this user's reporters that were killed. */
+/* Removes stale report files that this user's killed reporter processes have left behind. */
 static void leftovers_remove(void)
 {
     struct gm_names paths = {0};
@@ -64,7 +64,7 @@ static void leftovers_remove(void)
     gm_names_fini(&paths);
 }
 
-/* The file is made again if it was removed, as logind and other reporters may do. */
+/* Writes the idle report, and recreates its file if logind or another reporter has removed it. */
 static enum gm_status report_post(struct posting *posting, uint64_t quiet_ms, struct gm_error *err)
 {
     const struct gm_idle_report report = {
@@ -80,7 +80,8 @@ static enum gm_status report_post(struct posting *posting, uint64_t quiet_ms, st
     return gm_file_write_at(posting->file, 0, &report, sizeof report, err);
 }
 
-/* A report that cannot be written is tried again, since a full /dev/shm may pass. */
+/* Keeps writing the idle report. A failed write is retried, since /dev/shm may be full only for a
+   while. */
 static void reports_post(const struct gm_desktop_source *source, const atomic_bool *stop,
                          const struct gm_log *log)
 {

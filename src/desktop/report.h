@@ -12,8 +12,8 @@
 #include "base/log.h"
 #include "base/status.h"
 
-/* Reports until *stop is set or the session ends. It returns GM_OK at once if this session has such
-   a process already, and GM_UNAVAILABLE if there is no desktop that can tell. */
+/* Reports the idle time until *stop is set or the desktop session ends. Returns GM_OK at once if
+   the session already has a reporter, and GM_UNAVAILABLE if no desktop provides an idle time. */
 enum gm_status gm_desktop_report(const atomic_bool *stop, const struct gm_log *log,
                                  struct gm_error *err) GM_MUST_USE;
 

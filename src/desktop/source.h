@@ -15,7 +15,7 @@ struct gm_desktop_source {
     void (*close)(void *state);
 };
 
-/* Each connects to the desktop that the environment names, or returns false. */
+/* Each of these connects to the desktop that the environment variables name, or returns false. */
 bool gm_desktop_x11_open(struct gm_desktop_source *out);
 bool gm_desktop_wayland_open(struct gm_desktop_source *out);
 bool gm_desktop_mutter_open(struct gm_desktop_source *out);
@@ -28,8 +28,9 @@ struct gm_desktop_buses {
 
 /* Whether GNOME or KDE says that a program keeps the screen on, as a video player does. */
 bool gm_desktop_is_watched(struct gm_desktop_buses *buses);
-/* Asks GNOME not to suspend an idle machine for as long as a worker blocks sleep. GNOME's timer
-   heeds only its own inhibitors, and before version 257 logind lets a user override their own. */
+/* Asks GNOME not to suspend an idle machine for as long as a worker holds a logind sleep lock.
+   GNOME's timer heeds only its own inhibitors, and before version 257 logind lets users override
+   their own locks. */
 void gm_desktop_block_relay(struct gm_desktop_buses *buses);
 void gm_desktop_buses_close(struct gm_desktop_buses *buses);
 

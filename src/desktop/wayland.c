@@ -1,6 +1,6 @@
-/* Wayland's protocol ext-idle-notify-v1, which KDE and wlroots speak. It gives no idle time, but
-   says when a seat has been idle for a while and when that ends. A seat is never idle while a
-   visible window inhibits that, as a video does. */
+/* Measures idle time with Wayland's protocol ext-idle-notify-v1, which KDE and wlroots support. The
+   protocol gives no idle time, but says when a seat has been idle for a while and when that ends. A
+   seat is never idle while a visible window, such as a video player's, inhibits it. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -100,7 +100,7 @@ static void seat_watch(struct wayland *wayland, struct seat *seat)
         (void)wl.listen(seat->notification, listener, seat);
 }
 
-/* The round trip brings the events, and proves that the compositor still runs. */
+/* The round trip delivers pending idle events, and proves that the compositor still runs. */
 static enum gm_status wayland_read(void *state, uint64_t *quiet_ms)
 {
     struct wayland *wayland = state;

@@ -1,5 +1,6 @@
-/* X11's extension MIT-SCREEN-SAVER. Its one request is sent through libxcb, which every X11 desktop
-   has. The extension's own library is often missing, and Xlib ends the process with the server. */
+/* Reads the idle time from X11's extension MIT-SCREEN-SAVER. The request is sent through libxcb,
+   which every X11 desktop has. The extension's own library is often missing, and Xlib would end
+   this process when the X server exits. */
 #include <stdlib.h>
 
 #include "base/os/library.h"
@@ -20,15 +21,16 @@ struct part {
     size_t size_bytes;
 };
 struct screens {
-    const uint32_t *root; /* A screen begins with its root window. */
+    const uint32_t *root; /* The first member of xcb_screen_t is the root window. */
     int left, index;
 };
 
 enum {
     REQUEST_CHECKED = 1,
     QUERY_INFO = 1,
-    PRESENT_BYTE = 8, /* This is an offset in the reply to QueryExtension. */
-    QUIET_WORD = 4,   /* The reply to QueryInfo has the milliseconds since the last input here. */
+    PRESENT_BYTE = 8, /* The offset of `present` in the reply to QueryExtension. */
+    /* This word of the reply to QueryInfo has the milliseconds since the last input. */
+    QUIET_WORD = 4,
 };
 
 static struct {
@@ -55,7 +57,7 @@ static enum gm_status x11_read(void *connection, uint64_t *quiet_ms)
     if (xcb.has_error(connection) != 0)
         return GM_UNAVAILABLE;
     const struct request request = {.part_count = 1, .extension = &saver, .opcode = QUERY_INFO};
-    /* libxcb fills in the first word, and needs two spare parts before ours. */
+    /* libxcb fills in the request's first word, and needs two spare iovecs before ours. */
     uint32_t words[2] = {0, *xcb.screens(xcb.setup(connection)).root};
     struct part parts[3] = {[2] = {words, sizeof words}};
     const unsigned sequence = xcb.send(connection, REQUEST_CHECKED, &parts[2], &request);

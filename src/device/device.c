@@ -13,23 +13,22 @@
 
 enum { THREADS_MAX = 4096, NAME_CHARS = 80, NOTE_CHARS = 2048 };
 
-/* The devices that are meant, before any of them is opened. */
+/* The devices that the options select, before any of them is opened. */
 struct choice {
     struct gm_device_notes notes;
-    struct gm_device_list list; /* all that were found */
+    struct gm_device_list list; /* Every device that the backends found. */
     uint32_t count;
     const struct gm_device_info *infos[GM_DEVICES_MAX];
-    bool
-        by_backend[GM_DEVICES_MAX]; /* that backend's is meant, and no other of the same hardware */
-    bool training; /* "all" leaves out the CPU, and what is not offered for `profile` */
+    bool by_backend[GM_DEVICES_MAX]; /* The user named a backend, so no other may be used. */
+    bool training; /* If set, "all" skips the CPU and any GPU that does not support `profile`. */
     enum gm_profile profile;
-    bool optional[GM_DEVICES_MAX]; /* It was not named, and is left out if it fails. */
-    bool patient;                  /* Such a device keeps its place, to be tried again. */
-    bool offered;                  /* as in struct gm_room_limits */
-    uint64_t ram_bytes;            /* available before any is opened, so that all get equal parts */
-    bool unnamed;                  /* The caller names the device that fails. */
-    bool all, gpus;                /* These words were among the names. */
-    bool fallback;                 /* "all" found no GPU to train on; a name takes its place */
+    bool optional[GM_DEVICES_MAX]; /* The device was not named, and is skipped if it fails. */
+    bool patient;                  /* A skipped device keeps its slot, to be retried. */
+    bool offered;                  /* The devices will run other people's jobs. */
+    uint64_t ram_bytes; /* Free RAM before any device opens, so that all get equal shares. */
+    bool unnamed;       /* Errors omit the device's label, since the caller adds it. */
+    bool all, gpus;     /* "all" or "gpus" was given to --device. */
+    bool fallback;      /* "all" found no GPU to train on, so a named device replaces its choice. */
 };
 
 static void note_log(void *call, const char *text)
@@ -75,7 +74,7 @@ void gm_device_missing_tell(struct gm_device_notes notes, const struct gm_device
         gm_device_note(notices_of(notes), "%s", why.text);
 }
 
-/* ---- which ---- */
+/* ---- selecting devices ---- */
 
 static enum gm_status choice_add(struct choice *choice, const struct gm_device_info *info,
                                  bool by_backend, struct gm_error *err)
@@ -100,7 +99,7 @@ static enum gm_status choice_add_optional(struct choice *choice, const struct gm
     return GM_OK;
 }
 
-/* "cuda", "cuda:1", "opencl:GPU-8f1f..." */
+/* Returns whether `name` begins with a backend, as in "cuda", "cuda:1" or "opencl:GPU-8f1f...". */
 static bool names_backend(const char *name)
 {
     char backend[NAME_CHARS];
@@ -108,7 +107,7 @@ static bool names_backend(const char *name)
     return gm_backend_find(backend) != NULL;
 }
 
-/* The name of a backend that has no device is answered with the reason why. */
+/* Selects a device by name. If the name is a backend without devices, the error says why. */
 static enum gm_status choice_add_name(struct choice *choice, const char *name, struct gm_error *err)
 {
     const struct gm_device_info *info;
@@ -163,7 +162,7 @@ static enum gm_status choice_add_gpus(struct choice *choice, struct gm_error *er
                                   : gm_error_at(err, gm_device_no_gpu(err), "--device gpus");
 }
 
-/* "cuda:0,cuda:1" */
+/* Selects the devices of a comma-separated list, such as "cuda:0,cuda:1". */
 static enum gm_status choice_add_names(struct choice *choice, const char *names,
                                        struct gm_error *err)
 {
@@ -186,7 +185,7 @@ static enum gm_status choice_add_names(struct choice *choice, const char *names,
     return GM_OK;
 }
 
-/* Flags in their order; without any, what the environment says. */
+/* Selects the devices of the --device flags, in order, or else those that the environment names. */
 static enum gm_status choice_read(const struct gm_args *args, struct choice *choice,
                                   struct gm_error *err)
 {
@@ -214,9 +213,10 @@ static enum gm_status choice_read(const struct gm_args *args, struct choice *cho
     return GM_OK;
 }
 
-/* ---- with what ---- */
+/* ---- memory and thread limits ---- */
 
-/* Scripts pass a large limit to mean none, so it is no error. But what is offered must exist. */
+/* Clamps a memory limit to what exists, so that a worker does not advertise more. A larger limit is
+   not an error, since scripts pass one to mean "unlimited". */
 static void excess_cut(const struct choice *choice, const char *option, const char *owner,
                        uint64_t has_bytes, uint64_t *limit_bytes)
 {
@@ -277,7 +277,8 @@ static enum gm_status no_room(const struct gm_devices *devices, uint32_t index,
                         ram && !devices->limits.host_memory_auto ? ", before --host-memory" : "");
 }
 
-/* What others take after this moment is what was left for them. */
+/* Computes a device's limits from the memory that is free now. Whatever other programs allocate
+   later must fit into what these limits leave. */
 static enum gm_status options_find(struct gm_devices *devices, uint32_t index, uint64_t ram_bytes,
                                    struct gm_error *err)
 {
@@ -290,7 +291,7 @@ static enum gm_status options_find(struct gm_devices *devices, uint32_t index, u
     const struct gm_room_free is_free = {ram_bytes,
                                          gm_room_own_free_bytes(infos[index], &devices->limits),
                                          gm_gpu_memory_is_paged()};
-    /* A card that did not answer shows no memory, and opening it gives the true reason. */
+    /* A GPU that did not respond reports no memory; opening it will give the real error. */
     if (!gm_room_share(infos, devices->count, index, &devices->limits, is_free, options) &&
         infos[index]->memory_bytes != 0)
         return no_room(devices, index, is_free, err);
@@ -303,7 +304,8 @@ static enum gm_status options_find(struct gm_devices *devices, uint32_t index, u
 
 /* ---- opening ---- */
 
-/* Which device it is, unless it is the usual one and whole, or a GPU that gpu_choice.c names. */
+/* Tells the user which device was opened, unless it is the default CPU and has no restrictions, or
+   is a GPU that gpu_choice.c announces. */
 static void device_tell(const struct gm_args *args, const struct choice *choice,
                         const struct gm_device *device, uint32_t index)
 {
@@ -318,8 +320,8 @@ static void device_tell(const struct gm_args *args, const struct choice *choice,
                    device->reason[0] != '\0' ? "; not for " : "", device->reason);
 }
 
-/* Through the backend that is preferred, or, unless it was named, through another that serves the
-   same GPU. */
+/* Opens a device through its preferred backend. If that fails and the user did not name the
+   backend, another backend that serves the same GPU is tried. */
 static enum gm_status device_open(struct choice *choice, uint32_t index,
                                   const struct gm_device_options *options, struct gm_device **out,
                                   struct gm_error *err)
@@ -336,7 +338,7 @@ static enum gm_status device_open(struct choice *choice, uint32_t index,
     return GM_OK;
 }
 
-/* Updates are exact under every profile. */
+/* A device must also support the exact profile, since optimizer updates always run under it. */
 static bool is_offered(const struct gm_device *device, enum gm_profile profile)
 {
     return device->profiles[GM_PROFILE_EXACT] && device->profiles[gm_profile_offer(profile)];
@@ -403,14 +405,15 @@ static void device_remove(struct gm_devices *devices, uint32_t index)
     }
 }
 
-/* Apart from a lack of memory, only a mistaken option keeps the CPU from opening. */
+/* Returns whether a device that failed to open may be skipped. The CPU is skipped only for lack of
+   memory, since any other failure there means a mistaken option. */
 static bool may_be_left_out(const struct choice *choice, uint32_t index, enum gm_status status)
 {
     return choice->optional[index] && (!gm_device_is_processor(choice->infos[index]) ||
                                        (status == GM_NO_MEMORY && choice->count > 1));
 }
 
-/* `out` may be empty after success, and is so after a failure. */
+/* Opens the selected devices. `out` is empty after a failure, and may be empty after success. */
 static enum gm_status choice_open(const struct gm_args *args, struct choice *choice,
                                   struct gm_devices *out, struct gm_error *err)
 {
@@ -439,7 +442,7 @@ static enum gm_status choice_open(const struct gm_args *args, struct choice *cho
     return GM_OK;
 }
 
-/* The list is empty, but its first place still holds a device that was left out. */
+/* Reports that no device opened. The count is 0, but slot 0 still describes a skipped device. */
 static enum gm_status none_opened(const struct gm_devices *devices, struct gm_error *err)
 {
     return gm_error_set(err, GM_UNAVAILABLE, "--device: no device can be used; %s: %s",
@@ -567,7 +570,7 @@ enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device_
     struct choice choice = {.notes = notes};
     struct gm_devices one = {0};
     GM_TRY(choice_read(args, &choice, err));
-    /* "gpus" is one device also where there are several cards of which one opens. */
+    /* "gpus" is accepted as one device if only one of several GPUs opens. */
     uint32_t count = choice.count;
     if (count == 1 || choice.optional[count - 1]) {
         GM_TRY(choice_open(args, &choice, &one, err));

@@ -26,7 +26,7 @@ static bool is_cuda(const struct gm_device_info *info)
     return strcmp(info->backend, "cuda") == 0;
 }
 
-/* Only CUDA reaches tensor cores. */
+/* A CUDA device always ranks first, because only that backend uses tensor cores. */
 static bool is_faster(const struct gm_device_info *a, const struct gm_device_info *b)
 {
     return is_cuda(a) != is_cuda(b) ? is_cuda(a) : a->speed_rank > b->speed_rank;
@@ -54,7 +54,7 @@ static uint32_t gpus_find(struct gm_device_notes notes, struct gm_device_list *l
     return count;
 }
 
-/* A card that two backends offer is named only where it first occurs. */
+/* Tells the user that a GPU stays unused. A GPU that two backends offer is mentioned only once. */
 static void idle_note(struct gm_device_notes notes, const struct gm_device_list *list,
                       const struct gm_device_info *const *gpus, uint32_t index,
                       struct gm_gpu_idle idle)
@@ -70,7 +70,8 @@ static void idle_note(struct gm_device_notes notes, const struct gm_device_list 
                    idle.why);
 }
 
-/* Otherwise the job or the model is at fault, and would fail on the CPU, too. */
+/* Returns whether a failure may be the GPU's fault. Other failures are caused by the job or the
+   model, and would occur on the CPU too. */
 static bool is_the_devices(enum gm_status status)
 {
     return status == GM_NO_MEMORY || status == GM_LIMIT || status == GM_UNAVAILABLE ||

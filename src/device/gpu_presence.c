@@ -12,7 +12,7 @@
 
 enum { PCI_DISPLAY = 0x03, PCI_NVIDIA = 0x10de, PCI_AMD = 0x1002, PCI_INTEL = 0x8086 };
 
-/* A container gets only the files of its own cards, whose numbers need not begin at 0. */
+/* A container gets only the device files of its own GPUs, whose numbers need not begin at 0. */
 static const char NVIDIA_NODES[] = "/dev/nvidia[0-9]*";
 
 /* The caller frees `out` with gm_names_fini. */
@@ -70,7 +70,7 @@ static bool nvidia_is_missing(const char *root, struct gm_error *why)
 {
     struct gm_device_list none = {0};
     const char *visible = getenv("CUDA_VISIBLE_DEVICES");
-    /* Unlike gm_backend_probe, this succeeds where there is no driver or no card. */
+    /* Unlike gm_backend_probe, the backend's own probe succeeds if there is no driver or no GPU. */
     if (gm_backend_find("cuda")->probe(&none, why) != GM_OK)
         return true;
     if (visible != NULL && (visible[0] == '\0' || visible[0] == '-'))
@@ -101,6 +101,6 @@ bool gm_gpu_is_missing(const char *root, const struct gm_device_list *list, stru
         has_cuda |= strcmp(list->devices[i].backend, "cuda") == 0;
         has_gpu |= !gm_device_is_processor(&list->devices[i]);
     }
-    /* Beside a card that works, another vendor's GPU is usually the one in the CPU. */
+    /* If some GPU works, an AMD or Intel GPU is not reported, since it is usually integrated. */
     return (!has_cuda && nvidia_is_missing(root, why)) || (!has_gpu && other_is_missing(root, why));
 }

@@ -1,4 +1,5 @@
-/* GPUs that the kernel knows of, whether or not a driver offers them. `root` is "" but in tests. */
+/* Detects GPUs that the OS kernel knows of, even if no compute driver offers them. `root` is a
+   prefix for /dev and /sys, and is "" except in tests. */
 #ifndef GM_DEVICE_GPU_PRESENCE_H
 #define GM_DEVICE_GPU_PRESENCE_H
 

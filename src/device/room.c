@@ -9,7 +9,8 @@
 #include "base/os/gpu_counters.h"
 #include "hw/memory.h"
 
-/* A worker that planned 8.74 GB peaked at 9.10 GB (bench/results/cpu.md). */
+/* RAM that is set aside for the process beyond its tensors. A worker that planned for 8.74 GB
+   peaked at 9.10 GB (bench/results/cpu.md). */
 #define PROCESS_BYTES (UINT64_C(512) << 20)
 #define DRIVER_BYTES  (UINT64_C(256) << 20)
 #define CONTEXT_BYTES (UINT64_C(384) << 20)
@@ -24,7 +25,8 @@ static uint64_t rest_of(uint64_t bytes, uint64_t taken_bytes)
     return bytes > taken_bytes ? bytes - taken_bytes : 0;
 }
 
-/* Under OpenCL, a card that cannot use pinned memory is not `discrete`, but it has a rank. */
+/* Under OpenCL, a dedicated GPU that cannot use pinned memory is not marked `discrete`, so it is
+   recognized by its nonzero speed rank. */
 bool gm_room_is_ram(const struct gm_device_info *device)
 {
     return gm_device_is_processor(device) ||
@@ -33,12 +35,13 @@ bool gm_room_is_ram(const struct gm_device_info *device)
 
 uint64_t gm_room_ram_usable_bytes(uint64_t ram_bytes, uint32_t gpu_count)
 {
-    /* A small container runs only small jobs, for which the process needs less, too. */
+    /* The overhead is capped at a quarter of the RAM, since a small container runs small jobs. */
     return ram_bytes -
            gm_u64_min(PROCESS_BYTES + gpu_count * DRIVER_BYTES + ram_bytes / 32, ram_bytes / 4);
 }
 
-/* The devices in RAM divide equally what the process and the pinned memory leave. */
+/* Returns the share of each device that computes in RAM. These devices split equally what is left
+   after the process's overhead and the pinned memory. */
 static uint64_t ram_part_bytes(const struct gm_device_info *const *devices, uint32_t count,
                                uint64_t ram_bytes, uint64_t pinned_bytes)
 {
@@ -56,8 +59,8 @@ static uint64_t ram_part_bytes(const struct gm_device_info *const *devices, uint
     return rest_of(usable_bytes, pinned_bytes) / gm_u64_max(sharer_count, 1);
 }
 
-/* Whether the device keeps to its part of the available RAM. An integrated CUDA device always does,
-   because its driver hangs the machine rather than refuse memory. */
+/* Returns whether the device is limited to its share of the available RAM. An integrated CUDA
+   device always is, because its driver hangs the machine rather than refuse memory. */
 static bool takes_ram_part(const struct gm_device_info *device, const struct gm_room_limits *limits)
 {
     if (!gm_room_is_ram(device))
@@ -66,8 +69,8 @@ static bool takes_ram_part(const struct gm_device_info *device, const struct gm_
                                (limits->offered || !gm_device_is_processor(device)));
 }
 
-/* Windows begins to page before a card is full, and a plan would never learn of it. So a sixteenth
-   of the card stays free beside the driver's context, and even --memory gets no more. */
+/* Returns the GPU memory that is usable without paging. Windows silently begins to page before a
+   GPU is full, so a sixteenth of it stays free beside the driver's context, even with --memory. */
 static uint64_t unpaged_bytes(const struct gm_device_info *device, uint64_t free_bytes)
 {
     return rest_of(gm_u64_min(free_bytes, device->memory_bytes),
@@ -107,7 +110,7 @@ bool gm_room_share(const struct gm_device_info *const *devices, uint32_t count, 
         out->memory_bytes_max =
             gm_device_usable_bytes(gm_u64_min(is_free.own_bytes, device->memory_bytes));
     } else {
-        return true; /* Without a limit, a CUDA card asks what is free when it is opened. */
+        return true; /* Without a limit, a CUDA device queries its free memory when it opens. */
     }
     return out->memory_bytes_max != 0;
 }
@@ -129,8 +132,9 @@ uint64_t gm_room_own_free_bytes(const struct gm_device_info *device,
     struct gm_device *opened;
     if (gm_device_is_processor(device) || (is_cuda(device) && !device->discrete))
         return 0;
-    /* Only a CUDA context can tell what is left beside it, and it can do so without NVML. Where
-       memory is paged, it may count that of other programs as free. */
+    /* Only a CUDA context can tell how much memory is left once it exists, and it needs no NVML. It
+       is not asked where GPU memory is paged, since it may count other programs' memory as free
+       there. */
     if (is_cuda(device) && limits->reserve_bytes != 0 && !gm_gpu_memory_is_paged() &&
         gm_device_open_untested(device, &(struct gm_device_options){0}, &opened, NULL) == GM_OK) {
         opened->ops->info(opened, &asked);
@@ -138,6 +142,7 @@ uint64_t gm_room_own_free_bytes(const struct gm_device_info *device,
         return asked.memory_bytes;
     }
     if (gm_room_is_ram(device))
-        asked.memory_bytes = 0; /* It has nothing of its own unless its driver says so. */
+        /* An integrated GPU has no dedicated memory unless its driver reports some. */
+        asked.memory_bytes = 0;
     return gm_hw_memory_free(&asked, "/proc", "/sys");
 }

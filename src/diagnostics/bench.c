@@ -26,22 +26,23 @@ enum { SUSTAIN_MS = 10000, SUSTAIN_QUICK_MS = 2000, SUSTAIN_MS_MAX = 3600000 };
 enum { LOOK_NS = 250000000 };
 
 struct bench {
-    struct gm_report *report, *old; /* `old` is that of --compare, or NULL */
+    struct gm_report *report, *old; /* `old` is the report given with --compare, or NULL. */
     struct gm_call *call;
-    const struct gm_args *args; /* the call's */
+    const struct gm_args *args; /* The arguments of `call`. */
     const char *out, *svg, *compare;
     struct gm_bench_options options;
     struct gm_key key;
     bool has_key;
     struct gm_devices devices;
-    char measuring[GM_REPORT_LABEL_SIZE]; /* the device at hand */
-    struct gm_sensors *sensors;           /* These are that device's, and NULL between devices. */
+    char measuring[GM_REPORT_LABEL_SIZE]; /* The label of the device being measured. */
+    struct gm_sensors *sensors; /* The current device's sensors, or NULL between devices. */
     struct gm_conditions_watch watch;
 };
 
-/* ---- what is asked ---- */
+/* ---- options ---- */
 
-/* Looked at before anything is measured: nobody wants to hear it minutes later. */
+/* Checks that an output file can be created, so that a bad path fails before minutes of
+   measuring. */
 static enum gm_status place_check(const char *path, struct gm_error *err)
 {
     if (path == NULL)
@@ -69,7 +70,7 @@ static enum gm_status sustain_read(struct bench *bench, struct gm_error *err)
     return GM_OK;
 }
 
-/* What would end in no proof is told before minutes of measuring. */
+/* Checks the options that --prove needs, so that a mistake fails before minutes of measuring. */
 static enum gm_status prove_check(const struct gm_args *args, struct gm_error *err)
 {
     if (!gm_market_named(args))
@@ -130,7 +131,8 @@ static void programs_look(struct bench *bench)
     gm_conditions_watch_add(&bench->watch, &reading, &programs, now_ns);
 }
 
-/* This is called between samples, so a look at the GPU's programs slows none of them. */
+/* Reports progress. It runs between timed samples, so polling the GPU for other programs here does
+   not disturb a measurement. */
 static void on_next(void *ctx, const char *what)
 {
     struct bench *bench = ctx;
@@ -258,7 +260,7 @@ static enum gm_status opened_measure(struct bench *bench, struct gm_error *err)
     return status;
 }
 
-/* ---- what comes of it ---- */
+/* ---- output ---- */
 
 static enum gm_status report_write(const struct bench *bench, struct gm_error *err)
 {
@@ -282,7 +284,7 @@ static enum gm_status plot_write(const struct bench *bench, struct gm_error *err
     return status;
 }
 
-/* Figures whose samples lie further apart than a quiet machine's do. */
+/* Counts the measurements whose samples vary more than they would on an idle machine. */
 static uint32_t scattered_count(const struct gm_report *report, uint32_t *all)
 {
     uint32_t scattered = 0;
@@ -319,7 +321,8 @@ static json_t *warnings_json(const struct bench *bench)
     return list;
 }
 
-/* The result comes first, so that a full disk does not cost minutes of measuring. */
+/* The result is handed to the caller before any file is written, so that a full disk does not lose
+   minutes of measuring. */
 static enum gm_status bench_do(struct bench *bench, struct gm_error *err)
 {
     const char *show = gm_args_value(bench->args, "--show");

@@ -6,7 +6,7 @@
 #include "hw/conditions.h"
 #include "pricing/fine_tuning.h"
 
-/* The device of an older report with the same id, else the same name, else the same label. */
+/* Finds the same device in an older report: by its id if possible, then by name, then by label. */
 static const struct gm_report_device *device_match(const struct gm_report *old,
                                                    const struct gm_report_device *device)
 {

@@ -6,9 +6,9 @@
 enum {
     SAMPLES = 5,
     QUESTIONS = 8,
-    PIECES_MAX = 4, /* of a sample: 22 MiB each way in all, at most */
+    PIECES_MAX = 4, /* The most messages in one sample. This caps the test at 22 MiB each way. */
     SAMPLE_MS = 200,
-    CALL_MS = 60000, /* a piece over a line of 0.2 Mbit/s */
+    CALL_MS = 60000, /* The timeout is long enough for one message over a 0.2 Mbit/s link. */
 };
 
 struct way {
@@ -52,7 +52,7 @@ static enum gm_status questions_measure(struct way *way, struct gm_error *err)
                                .work = QUESTIONS,
                                .sample_count = SAMPLES};
     way->calls->next(way->calls->ctx, gm_figure_kind_name(figure.kind));
-    GM_TRY(question_ask(way, err)); /* opens the session */
+    GM_TRY(question_ask(way, err)); /* The first request opens the session, so it is not timed. */
     for (uint32_t i = 0; i < figure.sample_count; i++) {
         uint64_t start_ns = gm_clock_monotonic_ns();
         for (int q = 0; q < QUESTIONS; q++)
@@ -63,7 +63,7 @@ static enum gm_status questions_measure(struct way *way, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- the bandwidth: pieces one after the other, as blobs travel ---- */
+/* ---- bandwidth: large messages are sent one after another, as in a blob transfer ---- */
 
 static enum gm_status pieces_time(struct way *way, const struct gm_message *request, uint64_t count,
                                   uint64_t *ns, struct gm_error *err)
@@ -90,7 +90,8 @@ static void piece_set(struct gm_message *request, enum gm_figure_kind kind, cons
         request->echo_ask.reply_steps = steps;
 }
 
-/* Pieces grow until one takes as long as a sample, or is as long as a blob's. */
+/* Measures bandwidth with echo messages. Their size doubles until one takes SAMPLE_MS or is as
+   large as a piece of a blob transfer. */
 static enum gm_status pieces_measure(struct way *way, const uint8_t *zeros,
                                      struct gm_figure *figure, struct gm_error *err)
 {
@@ -110,7 +111,8 @@ static enum gm_status pieces_measure(struct way *way, const uint8_t *zeros,
     return GM_OK;
 }
 
-/* A broker that has answered enough of this says so, and the figure is left out. */
+/* Measures the bandwidth in one direction. If the broker rate-limits the test with GM_BUSY, the
+   measurement is omitted. */
 static enum gm_status line_measure(struct way *way, enum gm_figure_kind kind, struct gm_error *err)
 {
     struct gm_figure figure = {.kind = kind, .profile = GM_PROFILE_END, .sample_count = SAMPLES};

@@ -14,27 +14,28 @@
 
 enum { SECONDS = 10, SECONDS_QUICK = 2 };
 
-/* A device, and what it is about to prove. */
+/* The state of one device while it proves its speed and memory to the broker. */
 struct prover {
     struct gm_call *call;
-    const struct gm_report *report; /* with what was measured */
-    uint32_t index;                 /* of the device in it */
-    struct gm_runner_slot slot;     /* what is claimed of the device */
+    const struct gm_report *report; /* The benchmark results that are to be proven. */
+    uint32_t index;                 /* The device's index in `report`. */
+    struct gm_runner_slot slot;     /* The speed and memory that are claimed for the device. */
     struct gm_worker_proof asked;
     struct gm_market_settings settings;
     struct gm_market market;
-    struct gm_runner *runner; /* NULL: there is nothing to prove */
+    struct gm_runner *runner; /* NULL if the device has nothing to prove. */
     struct gm_capacity_proven proven;
     struct gm_report_proof proofs[3];
-    bool knows_rates;     /* the broker takes proofs under tensor profiles */
-    uint32_t proof_count; /* the next one's tokens are beyond it */
+    bool knows_rates;     /* The broker accepts proofs of tensor core rates. */
+    uint32_t proof_count; /* Finished proofs. New tokens go into proofs[proof_count]. */
     pthread_t thread;
     enum gm_status (*work)(struct prover *p, struct gm_error *err);
-    enum gm_status status; /* of the work */
+    enum gm_status status; /* What `work` returned. */
     struct gm_error err;
 };
 
-/* The first of its kind: a second receipt is for the answer. */
+/* Stores a signed token in the current proof. Only the first token of each kind is kept, since a
+   second receipt is only for the answer to the challenge. */
 static void token_keep(void *ctx, struct gm_bytes token)
 {
     static const int places[GM_TOKEN_KIND_COUNT] = {
@@ -61,7 +62,7 @@ static struct gm_bytes token_get(const struct prover *p, enum gm_report_token wh
     return (struct gm_bytes){proof->tokens[which], proof->token_sizes[which]};
 }
 
-/* What the broker will say to others must hold for them. */
+/* Verifies the proof's tokens locally, as any third party who reads the report will. */
 static enum gm_status proof_verify(struct prover *p, struct gm_error *err)
 {
     const struct gm_capacity_proof proof = {
@@ -104,13 +105,14 @@ static void memory_tell(const struct prover *p)
 
 /* ---- one device ---- */
 
-/* False: no chain would prove anything of this device. */
+/* Chooses the chain of matmuls for a proof. Returns false if no chain would prove anything about
+   this device. */
 static bool chain_choose(struct prover *p, enum gm_capacity_kind kind)
 {
     struct gm_worker_proof *asked = &p->asked;
     *asked = (struct gm_worker_proof){.kind = kind,
                                       .seconds = p->report->quick ? SECONDS_QUICK : SECONDS};
-    /* A slow device does enough in a longer time; of memory it would prove no more. */
+    /* A slow device gets more time to prove its rate. More time would not help a memory proof. */
     while (!gm_capacity_shape_for(kind, p->slot.flops_per_s, p->slot.memory_bytes,
                                   (double)asked->seconds, &asked->chain)) {
         asked->seconds *= 2;
@@ -136,7 +138,7 @@ static void prover_close(struct prover *p)
     gm_market_close(&p->market);
 }
 
-/* Up to where the challenge is asked for. */
+/* Connects to the broker and prepares the runner, but does not yet request the challenge. */
 static enum gm_status prover_open(struct prover *p, struct gm_error *err)
 {
     GM_TRY(gm_bench_dial(p->call, &p->settings, &p->market, err));
@@ -177,7 +179,7 @@ static enum gm_status rate_prepare(struct prover *p, struct gm_error *err)
     return prover_open(p, err);
 }
 
-/* Which is no failure: the rate is proven all the same. */
+/* Logs why no memory was proven. This is not an error, since the rate is still proven. */
 static enum gm_status nothing_tell(const struct prover *p, const char *why)
 {
     gm_call_log(p->call, GM_LOG_INFO, "no memory is proven: %s", why);
@@ -206,8 +208,8 @@ static enum gm_status prove(struct prover *p, struct gm_error *err)
     return GM_OK;
 }
 
-/* A device without tensor cores proves its rate in f32 again, since only what was done at the same
-   time adds up. */
+/* Prepares the proof of the tensor core rate. A device without tensor cores proves its f32 rate
+   again, since only rates that were proven at the same time may be added up. */
 static enum gm_status cores_prepare(struct prover *p, struct gm_error *err)
 {
     const enum gm_profile native = p->slot.device->native;
@@ -230,7 +232,7 @@ static enum gm_status cores_prove(struct prover *p, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- all ---- */
+/* ---- all devices ---- */
 
 static void *prover_main(void *ctx)
 {
@@ -239,7 +241,7 @@ static void *prover_main(void *ctx)
     return NULL;
 }
 
-/* Each in a thread of its own, until the last is done. The first fault is that of all. */
+/* Runs `work` for each device in its own thread, waits for all, and returns the first error. */
 static enum gm_status all_do(struct prover *provers, uint32_t count,
                              enum gm_status (*work)(struct prover *p, struct gm_error *err),
                              struct gm_error *err)
@@ -284,7 +286,8 @@ static void prover_init(struct prover *p, struct gm_device *device)
     p->slot.device = device;
     p->slot.flops_per_s = (uint64_t)claims.flops_per_s;
     p->slot.memory_bytes =
-        claims.memory_bytes - claims.memory_bytes / 4; /* for what is beside it */
+        /* A quarter is left for other allocations. */
+        claims.memory_bytes - claims.memory_bytes / 4;
 }
 
 static void proofs_take(const struct prover *p, struct gm_report *report)

@@ -1,4 +1,4 @@
-/* Reports from files. */
+/* Loads signed benchmark reports from files. */
 #include "base/file.h"
 #include "diagnostics/bench.h"
 
@@ -8,7 +8,7 @@ enum gm_status gm_bench_load_hashed(const char *path, struct gm_report **out, st
     struct gm_buf file;
     gm_buf_init(&file, GM_REPORT_BYTES_MAX);
     enum gm_status status = gm_file_read(path, &file, err);
-    if (status == GM_LIMIT) /* not this machine's limit but the format's */
+    if (status == GM_LIMIT) /* The size limit is the format's, so a larger file is invalid. */
         status =
             gm_error_set(err, GM_INVALID, "longer than any report, %d bytes", GM_REPORT_BYTES_MAX);
     if (status == GM_OK)

@@ -1,4 +1,4 @@
-/* The work behind the library's functions for devices and benchmarks. */
+/* The implementations of the public library functions that list and benchmark devices. */
 #ifndef GM_DIAGNOSTICS_CALLS_H
 #define GM_DIAGNOSTICS_CALLS_H
 

@@ -1,4 +1,5 @@
-/* gradmill_devices: what there is to compute on, and what each device is offered for. */
+/* Implements gradmill_devices, which lists the compute devices and the numerics profiles that each
+   supports. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,29 +14,30 @@
 
 enum { BACKENDS_MAX = 8 };
 
-/* What is known of one device; opening it is part of the question. */
+/* One device's entry in the list. Most of it is known only once the device has been opened. */
 struct row {
     struct gm_device_info info;
-    bool tested; /* it was opened */
+    bool tested; /* The device was opened, and so has run its start-up test. */
     bool profiles[GM_PROFILE_COUNT];
-    enum gm_profile native;          /* as in struct gm_device */
-    const char *int8;                /* what multiplies the codes of int8/1; NULL: nothing */
-    char reason[GM_ERROR_TEXT_SIZE]; /* "" when it is offered for all */
+    enum gm_profile native; /* The profile that its tensor cores run, as in struct gm_device. */
+    const char *int8;       /* The hardware that does int8/1 matmuls, or NULL if none does. */
+    /* Why some profile is unsupported, or "" if all are supported. */
+    char reason[GM_ERROR_TEXT_SIZE];
 };
 
 struct inventory {
     struct gm_device_list list;
-    struct row rows[GM_DEVICES_MAX]; /* of list.devices */
+    struct row rows[GM_DEVICES_MAX]; /* One for each entry of list.devices. */
     struct gm_hw_machine *machine;
     uint32_t backend_count;
     struct {
         const char *name;
         uint32_t device_count;
-        char note[GM_ERROR_TEXT_SIZE]; /* why there is none */
+        char note[GM_ERROR_TEXT_SIZE]; /* Why the backend has no device, if it has none. */
     } backends[BACKENDS_MAX];
 };
 
-/* ---- asking ---- */
+/* ---- probing ---- */
 
 static void backends_ask(struct inventory *all)
 {
@@ -83,7 +85,7 @@ static void device_ask(const struct gm_device_info *info, bool test, struct row 
 
 /* ---- the result ---- */
 
-/* "" where its tensor cores serve neither profile. */
+/* Returns the profile that the device's tensor cores run, or "" if they run none. */
 static const char *cores_text(const struct row *row)
 {
     return row->native == GM_PROFILE_EXACT ? "" : gm_profile_name(row->native);

@@ -1,4 +1,4 @@
-/* The report's file, and which devices go into it. */
+/* Chooses the devices for the GPU report, and writes the report's file. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "call/version.h"
 #include "diagnostics/gpu_report_state.h"
 
-enum { FORMAT = 1, CASES_PERCENT = 80 /* of a device's time; the rest is for timing */ };
+enum { FORMAT = 1, CASES_PERCENT = 80 /* The rest of a device's time is for benchmarks. */ };
 
 static json_t *text_json(const char *text)
 {
@@ -56,7 +56,8 @@ void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...)
 
 /* ---- one device ---- */
 
-/* Undoes what the start-up test has withdrawn, so that the kernels behind that can be named. */
+/* Re-enables the features that the start-up test has disabled, so that the report can find which
+   kernels are at fault. */
 static void gpu_report_insist(struct gm_device *device)
 {
     device->profiles[GM_PROFILE_EXACT] = true;
@@ -109,14 +110,15 @@ static enum gm_status device_report(struct gm_gpu_report *report, bool *opened,
     return status;
 }
 
-/* ---- all of them ---- */
+/* ---- all devices ---- */
 
 static bool is_alike(const struct gm_device_info *a, const struct gm_device_info *b)
 {
     return gm_device_same(a, b) || strcmp(a->name, b->name) == 0;
 }
 
-/* Of the candidates from `first` on, those that are not like a tested one or an earlier one. */
+/* Counts the devices from `first` up to `end` that still need a test, because no tested device and
+   no earlier one in that range is of the same model. */
 static uint32_t due_count(const struct gm_device_info *const *infos, const bool *tested,
                           uint32_t first, uint32_t end)
 {
@@ -130,7 +132,8 @@ static uint32_t due_count(const struct gm_device_info *const *infos, const bool 
     return count;
 }
 
-/* A GPU that CUDA cannot open comes again through OpenCL. */
+/* Tests each GPU within its share of the time limit. A GPU that CUDA cannot open is tried again
+   through OpenCL. */
 static enum gm_status devices_report(struct gm_gpu_report *report, struct gm_error *err)
 {
     const struct gm_gpu_report_options *options = report->options;
@@ -187,7 +190,7 @@ static enum gm_status report_make(struct gm_gpu_report *report, struct gm_error 
     return GM_OK;
 }
 
-/* Only an earlier report is replaced. */
+/* Refuses to overwrite a nonempty file unless it is an earlier report. */
 static enum gm_status path_check(const char *path, struct gm_error *err)
 {
     char start[32] = "";

@@ -1,5 +1,5 @@
-/* The report's verdicts: the conformance suite in as many settings as it takes to run every kernel.
- */
+/* Gives each kernel a verdict for the GPU report, by running the conformance suite in as many
+   configurations as it takes to launch every kernel. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,8 +11,8 @@
 #include "diagnostics/gpu_report_state.h"
 
 enum {
-    /* Tiles are chosen by the number of compute units. The cases are small, so only a device that
-       pretends to have one unit takes large tiles for them, and one with many splits them. */
+    /* The backend chooses tile sizes by the number of compute units. The test cases are small, so a
+       device must pretend to have one unit to use large tiles, and to have many to split them. */
     ONE_UNIT = 1,
     MANY_UNITS = 1024,
     NATIVE = GM_PROFILE_END, /* stands for the profile of the device's tensor cores */
@@ -26,12 +26,13 @@ struct pass {
     const char *name;
     int profile;
     uint32_t part_set;
-    uint32_t compute_units; /* 0: its own */
+    uint32_t compute_units; /* The count to pretend, or 0 for the device's real one. */
     const char *level;
-    enum gm_warpgroups warpgroups; /* with other units than its own */
+    /* Whether to use wgmma, if the pass overrides `compute_units`. */
+    enum gm_warpgroups warpgroups;
 };
 
-/* What jobs run comes first, in case the time runs out. */
+/* The configurations that real jobs use come first, in case the time runs out. */
 static const struct pass PASSES[] = {
     {.name = "", .profile = GM_PROFILE_EXACT},
     {.name = "", .profile = NATIVE},
@@ -52,9 +53,9 @@ struct run {
     struct gm_gpu_report *report;
     struct gm_device *reference;
     struct gm_kernel_verdicts verdicts;
-    char setting[80]; /* of the pass at hand */
+    char setting[80]; /* Describes the current pass. */
     uint64_t case_count, failed_count;
-    char failure[GM_CONFORMANCE_TEXT_CHARS]; /* the first */
+    char failure[GM_CONFORMANCE_TEXT_CHARS]; /* Describes the first case that failed. */
     bool lost;
 };
 
@@ -143,7 +144,7 @@ static enum gm_status pass_run(struct run *run, const struct pass *pass, struct 
     return status;
 }
 
-/* It has the only case of some kernels. */
+/* Runs the start-up test, which has the only test case for some kernels. */
 static void start_up_run(struct run *run, struct gm_device *device)
 {
     const struct gm_device_watch watch = {.ctx = run, .kernel = launch_note};
@@ -179,7 +180,8 @@ static enum gm_status passes_run(struct run *run, struct gm_device *device, stru
     return GM_OK;
 }
 
-/* Every kernel that the device has must have run, unless only some cases were asked for. */
+/* Adds each kernel's verdict to the report. A kernel that never ran is a failure, unless the user
+   asked for only some cases. */
 static void verdicts_report(struct run *run, const struct gm_device *device)
 {
     struct gm_gpu_report *report = run->report;
@@ -224,7 +226,8 @@ static void verdicts_report(struct run *run, const struct gm_device *device)
 enum gm_status gm_gpu_report_cases(struct gm_gpu_report *report, struct gm_device *device,
                                    struct gm_error *err)
 {
-    /* Without SIMD the CPU's emulation of tensor cores would take most of the ten minutes. */
+    /* The reference CPU keeps its SIMD, since emulating tensor cores without it would take most of
+       the report's ten minutes. */
     const struct gm_device_options reference = {.thread_count = 1};
     struct run *run = gm_mem_new(1, sizeof *run);
     if (run == NULL)

@@ -1,12 +1,13 @@
-/* The report's times: layers of 8B under each profile, with and without a trace, and then the
-   other parts of a job. Under fast/1 the matmuls are those of cuBLASLt or CLBlast, where that is
-   installed. */
+/* Measures the timings of the GPU report: layers of an 8B model under each numerics profile, with
+   and without hashing intermediate tensors, and then the other parts of a job. Under the profile
+   fast/1 the matmuls are those of cuBLASLt or CLBlast, where that is installed. */
 
 #include "diagnostics/gpu_report_state.h"
 #include "hw/kernel_times.h"
 #include "hw/rate.h"
 
-static const double STEP_S = 1.0; /* of a step's matmuls in f32 */
+/* The model is sized so that a step's f32 matmuls take this long. */
+static const double STEP_S = 1.0;
 
 static json_t *times_json(const struct gm_kernel_times *times, enum gm_profile profile,
                           enum gm_trace trace)
@@ -24,7 +25,7 @@ static json_t *times_json(const struct gm_kernel_times *times, enum gm_profile p
                      "same_bits", times->same_bits, "kernels", kernels);
 }
 
-/* Adds the part's times to `out`. */
+/* Times one part of a job, such as the gradients or decoding, and adds the result to `out`. */
 static enum gm_status part_time(struct gm_gpu_report *report, struct gm_device *device,
                                 const struct gm_lora_cut *cut, enum gm_timed_part part,
                                 enum gm_profile profile, enum gm_trace trace, json_t *out,

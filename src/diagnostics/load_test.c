@@ -10,18 +10,18 @@
 #include "base/text.h"
 
 enum { SIDE_FIRST = 128, SIDE_MAX = 8192, CHECKED_ROWS = 4, RING_MAX = 1 << 14, KINDS_MAX = 2 };
-/* A product that takes this long keeps a GPU busy between two looks at its result. */
+/* A matmul that takes this long keeps a GPU busy between two checks of its result. */
 static const uint64_t PRODUCT_NS = 10 * 1000 * 1000;
 
 struct test {
     uint64_t for_ms;
     struct gm_load_calls calls;
-    pthread_mutex_t lock; /* It guards `reference`. */
+    pthread_mutex_t lock; /* Guards `reference`. */
     struct gm_device *reference;
     atomic_bool ending, cancelled;
 };
 
-/* This multiplies a matrix of some rows by a square one. */
+/* One compiled matmul with its buffers. The right operand is square. */
 struct product {
     struct gm_device *device;
     struct gm_program *program;
@@ -35,15 +35,16 @@ struct run {
     struct gm_load_subject *subject;
     pthread_t thread;
     uint64_t side;
-    uint32_t kind_count; /* The second product is that of the tensor cores. */
+    uint32_t kind_count; /* The number of matmuls: 2 if the tensor cores have their own. */
     struct product products[KINDS_MAX];
     uint32_t ring_count, ring_max;
     struct gm_buffer *ring[RING_MAX];
 };
 
-/* ---- one product ---- */
+/* ---- one matmul ---- */
 
-/* The numbers have random signs and fractions, since a chip draws most when all its bits change. */
+/* Creates an operand with random signs and mantissas, since a chip draws the most power when all
+   its bits toggle. */
 static enum gm_status factor_make(struct gm_device *device, uint64_t count, uint32_t state,
                                   struct gm_buffer **out, struct gm_error *err)
 {
@@ -95,8 +96,8 @@ static void product_free(struct product *product)
     *product = (struct product){.device = NULL};
 }
 
-/* The device hashes the result itself, as it does for a broker, and so it never waits for a copy.
- */
+/* Runs the matmul and returns the hash of its result. The device computes the hash itself, as in a
+   real task, so it never idles during a copy to the host. */
 static enum gm_status product_run(struct product *product, struct gm_buffer *left,
                                   struct gm_hash *root, struct gm_error *err)
 {
@@ -110,7 +111,8 @@ static enum gm_status product_run(struct product *product, struct gm_buffer *lef
     return GM_OK;
 }
 
-/* The first rows of a product depend only on the first rows of its left factor. */
+/* Checks the first rows of the result against the CPU. That is cheap, since they depend only on the
+   first rows of the left operand. */
 static enum gm_status rows_compare(struct run *run, struct product *product,
                                    enum gm_profile profile, struct gm_error *err)
 {
@@ -139,7 +141,8 @@ static enum gm_status rows_compare(struct run *run, struct product *product,
 
 /* ---- one device ---- */
 
-/* The products may take an eighth of the memory. The first run of each builds its kernels. */
+/* Doubles the matrix size until a matmul takes PRODUCT_NS, within an eighth of the memory. Each
+   size runs twice, since the first run builds the kernels. */
 static enum gm_status side_choose(struct run *run, uint64_t memory_bytes, struct gm_error *err)
 {
     struct product *product = &run->products[0];
@@ -166,7 +169,7 @@ static enum gm_status run_prepare(struct run *run, struct gm_error *err)
         return gm_error_set(err, GM_UNAVAILABLE, "%s", device->reason);
     GM_TRY(side_choose(run, info.memory_bytes, err));
     GM_TRY(rows_compare(run, &run->products[0], GM_PROFILE_EXACT, err));
-    /* The desktop needs some of a card's memory, and other programs much of the machine's. */
+    /* Leave some of a GPU's memory to the desktop, and most of the RAM to other programs. */
     const uint64_t ring_bytes = info.memory_bytes / 8 * (info.discrete ? 7 : 3);
     const uint64_t fitting = ring_bytes / (run->side * run->side * sizeof(float));
     run->ring_max = fitting < RING_MAX ? (uint32_t)fitting : RING_MAX;
@@ -179,8 +182,8 @@ static enum gm_status run_prepare(struct run *run, struct gm_error *err)
     return rows_compare(run, product, device->native, err);
 }
 
-/* Each buffer is filled from the one before it, so a wrong bit stays until a product has read it.
- */
+/* Copies the left operand into the ring's next buffer. Each buffer is filled from the one before
+   it, so a flipped bit persists until a matmul has read it. */
 static enum gm_status ring_advance(struct run *run, struct gm_buffer **left, uint32_t *at,
                                    struct gm_error *err)
 {
@@ -216,7 +219,7 @@ static enum gm_status run_repeat(struct run *run, struct gm_error *err)
         struct product *product = &run->products[subject->product_count % run->kind_count];
         struct gm_hash root;
         GM_TRY(ring_advance(run, &left, &at, err));
-        /* The last result is overwritten, or a kernel that wrote nothing would pass. */
+        /* Overwrite the previous result, or a kernel that wrote nothing would pass. */
         GM_TRY(subject->device->ops->copy(product->result, 0, left, left->size_bytes, err));
         GM_TRY(product_run(product, left, &root, err));
         subject->elapsed_ms = (gm_clock_monotonic_ns() - start_ns) / 1000000;

@@ -1,9 +1,9 @@
-/* Compares results under full load. An overclocked card may pass a short test and compute wrong
-   bits once it is hot, and a broker cannot tell those from fraud.
+/* A stress test that checks results under full load. An overclocked GPU may pass a short test and
+   compute wrong bits once it is hot, and a broker cannot tell those from fraud.
 
-   Every device repeats one large product. Some rows of the first result are compared with the
-   CPU's, and the hash of every later result with the first. The left factor is copied round a ring
-   of buffers that grows to fill the device, so that a wrong bit in memory changes a result too. */
+   Every device repeats one large matmul. Some rows of the first result are compared with the CPU's,
+   and the hash of every later result with the first. The left operand is copied round a ring of
+   buffers that grows to fill the device, so that a wrong bit in memory changes a result too. */
 #ifndef GM_DIAGNOSTICS_LOAD_TEST_H
 #define GM_DIAGNOSTICS_LOAD_TEST_H
 
@@ -11,23 +11,23 @@
 
 struct gm_load_subject {
     struct gm_device *device;
-    const char *label; /* "cuda:1" */
-    /* The test fills in the rest. */
-    uint64_t product_count; /* These were right. */
-    uint64_t memory_bytes;  /* This is the size that the ring reached. */
+    const char *label; /* A name such as "cuda:1". */
+    /* gm_load_test fills in the members below. */
+    uint64_t product_count; /* The number of matmuls with a correct result. */
+    uint64_t memory_bytes;  /* The device memory that the test's ring of buffers has covered. */
     uint64_t elapsed_ms;
     struct gm_error fault; /* Its status is GM_OK unless this device failed. */
 };
 
 struct gm_load_calls {
-    /* Each device's thread calls this after each of its products, and true ends the test. */
+    /* Each device's thread calls this after each matmul. Returning true ends the test. */
     bool (*stop)(void *ctx, const struct gm_load_subject *subject);
     void *ctx;
 };
 
-/* Loads all devices at once, since they share a power supply and a case. It ends after `for_ms` or
-   at the first fault. Returns GM_UNAVAILABLE with the name of the device that failed, and
-   GM_CANCELLED if it was stopped. */
+/* Stresses all devices at once, since they share a power supply and cooling. The test ends after
+   `for_ms` or at the first fault. Returns GM_UNAVAILABLE with the name of the device that failed,
+   or GM_CANCELLED if it was stopped. */
 enum gm_status gm_load_test(struct gm_load_subject *subjects, uint32_t count, uint64_t for_ms,
                             struct gm_load_calls calls, struct gm_error *err) GM_MUST_USE;
 

@@ -39,7 +39,8 @@ const char *gm_baseline_moved_base(const struct gm_args *args, const char *model
     return base != NULL && is_adapter(model) && !is_adapter(base) ? base : NULL;
 }
 
-/* On other weights than its own, an adapter is not the model that was trained. */
+/* Opens an adapter on the given base model. Fails if that is not the base that the adapter was
+   trained on, since the combination would be a different model. */
 static enum gm_status adapter_put(const char *adapter, const char *base, struct gm_pretrained *out,
                                   struct gm_error *err)
 {
@@ -91,7 +92,8 @@ enum gm_status gm_eval_speech_open(const struct gm_pretrained *source, const cha
     return status;
 }
 
-/* A loss means the same only over the same tokens. */
+/* Checks that both models use the same tokenizer, since losses are comparable only over the same
+   tokens. Also lowers the vocabulary and context to what both support. */
 static enum gm_status tokens_check(const struct choice *choice, const struct gm_pretrained *other,
                                    const char *path, struct gm_error *err)
 {
@@ -112,7 +114,8 @@ static enum gm_status tokens_check(const struct choice *choice, const struct gm_
     return GM_OK;
 }
 
-/* Takes a model that is loaded by itself. `base` is NULL unless the model is an adapter. */
+/* Makes the model at `path`, which will be loaded separately from the result, the baseline. `base`
+   is NULL unless that model is an adapter. */
 static enum gm_status model_take(const struct choice *choice, enum gm_baseline_kind kind,
                                  const char *path, const char *base, struct gm_error *err)
 {
@@ -145,8 +148,8 @@ static bool is_input(const struct gm_eval *eval, const char *role, const char *p
     return found;
 }
 
-/* Only what has the recorded digests is found. The path stays relative if it can, for the reader.
- */
+/* Searches for an input of the training job, and accepts only files with the recorded digests. The
+   path stays relative if it can, which is easier to read in messages. */
 static bool input_find(const struct gm_eval *eval, const char *role, const char *named,
                        char out[static GM_PATH_MAX])
 {
@@ -166,7 +169,7 @@ static bool input_find(const struct gm_eval *eval, const char *role, const char 
     return false;
 }
 
-/* Without digests that match, a folder of the base's name is the best guess. */
+/* Looks for a folder with the base model's name, the best guess when no digests match. */
 static bool base_guess(const struct gm_eval *eval, const char *named, char out[static GM_PATH_MAX])
 {
     char path[GM_PATH_MAX];
@@ -178,7 +181,8 @@ static bool base_guess(const struct gm_eval *eval, const char *named, char out[s
     return false;
 }
 
-/* The recorded commit of a pulled base goes first. */
+/* Takes a base model from the Hub cache as the baseline, preferring the commit that the job
+   recorded. */
 static enum gm_status pulled_take(const struct choice *choice, const char *named,
                                   struct gm_error *err)
 {
@@ -196,7 +200,8 @@ static enum gm_status pulled_take(const struct choice *choice, const char *named
     return GM_OK;
 }
 
-/* A whole model is still evaluated if the base of its job is not at hand. */
+/* Finds the base model of a result that is not an adapter. If it is not found, this only warns, and
+   the result is evaluated alone. */
 static void base_find(const struct choice *choice, const char *named)
 {
     struct gm_eval *eval = choice->eval;
@@ -228,8 +233,8 @@ static enum gm_status parent_open(const struct gm_model *adapted, const char *pa
     return status;
 }
 
-/* An adapter has the shape of its parent. Its own base, quantized as in its job, is therefore the
-   one that the parent's weights are put on. */
+/* Makes the adapter that the job continued the baseline. It has the same shape as the result, so
+   its weights can be put on the result's own base, quantized as in the job. */
 static bool parent_take(const struct choice *choice, const char *parent)
 {
     struct gm_baseline *out = choice->out;
@@ -244,7 +249,8 @@ static bool parent_take(const struct choice *choice, const char *parent)
     return true;
 }
 
-/* The baseline is the job's base so far. A caller who has named that model keeps it. */
+/* Changes the baseline from the base model to the adapter that the job continued, unless the caller
+   has named the base with --base. */
 static void parent_find(const struct choice *choice, const char *named)
 {
     struct gm_eval *eval = choice->eval;
@@ -273,7 +279,8 @@ static void start_find(const struct choice *choice)
                     eval->folder);
 }
 
-/* The base of another adapter may have moved together with the result's. */
+/* Takes the model that the user named as the baseline. If it is an adapter whose base is not found,
+   the result's base is tried, since both may have moved together. */
 static enum gm_status named_take(const struct choice *choice, const char *path,
                                  struct gm_error *err)
 {
@@ -283,7 +290,8 @@ static enum gm_status named_take(const struct choice *choice, const char *path,
     return model_take(choice, GM_BASELINE_NAMED, path, choice->result->folder, err);
 }
 
-/* A result is JSON, so a name that is not UTF-8 has to become plain text. */
+/* Sets how the verdict refers to the baseline. The verdict goes into JSON, so a path that is not
+   UTF-8 is sanitized. */
 static void words_write(struct gm_baseline *baseline)
 {
     static const char *const roles[] = {[GM_BASELINE_PARENT] = "the adapter that it began with",
@@ -367,7 +375,8 @@ enum gm_status gm_baseline_load(const struct gm_baseline *baseline, struct gm_wr
 {
     if (baseline->shares_base && baseline->kind == GM_BASELINE_PARENT)
         return parent_load(baseline->path, writer, err);
-    if (baseline->shares_base) { /* The weights of an adapter's base follow its own. */
+    /* The base model's weights come after the adapter's in the array. */
+    if (baseline->shares_base) {
         scoring->weights += scoring->model->param_count;
         scoring->model = scoring->model->base;
         return GM_OK;

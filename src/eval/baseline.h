@@ -10,7 +10,7 @@ enum gm_baseline_kind {
     GM_BASELINE_NONE,
     GM_BASELINE_BASE,
     GM_BASELINE_PARENT,
-    GM_BASELINE_START, /* It is the job's "model.weights". */
+    GM_BASELINE_START, /* The baseline is the job's starting weights, "model.weights". */
     GM_BASELINE_NAMED,
 };
 
@@ -18,25 +18,28 @@ struct gm_baseline {
     enum gm_baseline_kind kind;
     char path[GM_PATH_MAX];
     char base[GM_PATH_MAX]; /* If it is not empty, the adapter at `path` is put on this model. */
-    bool shares_base;       /* The result is an adapter, whose base can stay on the device. */
-    bool misses_start;      /* The job began with another model than this, its base. */
-    char words[256];        /* A verdict calls it so; this is empty for a base. */
+    bool shares_base;  /* The result is an adapter, so its base model can stay on the device. */
+    bool misses_start; /* The job continued an adapter, but the baseline is only its base model. */
+    char words[256];   /* How the verdict refers to the baseline; empty for a base model. */
 };
 
-/* Returns --base if it says where the base of the adapter `model` is, and otherwise NULL. */
+/* Returns the value of --base if `model` is an adapter and --base says where its base model now is.
+   Otherwise returns NULL. */
 const char *gm_baseline_moved_base(const struct gm_args *args, const char *model);
-/* Opens the result without reading its weights, and refuses a --base that it was not trained on. */
+/* Opens the model to be evaluated without reading its weights. Refuses a --base that the model was
+   not trained on. */
 enum gm_status gm_baseline_result_open(struct gm_call *call, const char *model,
                                        struct gm_pretrained *out, struct gm_error *err) GM_MUST_USE;
 
-/* `eval` has its job and its speech. Its vocabulary and *positions become what both models have. */
+/* Chooses the model to compare the result with. eval->made and the tokenizer must be set. Lowers
+   the vocabulary size in `eval`, and *positions, to what both models support. */
 enum gm_status gm_baseline_choose(struct gm_eval *eval, const struct gm_pretrained *result,
                                   uint32_t *positions, struct gm_baseline *out,
                                   struct gm_error *err) GM_MUST_USE;
-/* Turns the writer, which has the result, and the result's scoring into those of the baseline. */
+/* Switches `writer`, which holds the loaded result, and `scoring` over to the baseline model. */
 enum gm_status gm_baseline_load(const struct gm_baseline *baseline, struct gm_writer *writer,
                                 struct gm_scoring *scoring, struct gm_error *err) GM_MUST_USE;
-/* Returns the kind as results name it, or NULL if there is no baseline. */
+/* Returns the name of the baseline's kind for the JSON output, or NULL if there is no baseline. */
 const char *gm_baseline_kind_name(const struct gm_baseline *baseline);
 
 /* Opens the tokenizer and the template of a model that was opened from `name`. */

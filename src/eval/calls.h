@@ -1,4 +1,4 @@
-/* The work behind the library's functions for evaluation. */
+/* The implementation of the public library function that evaluates a model. */
 #ifndef GM_EVAL_CALLS_H
 #define GM_EVAL_CALLS_H
 

@@ -1,5 +1,5 @@
-/* Reads the data once before any model is loaded, to choose its columns and to check its records.
-   Whenever it is not read as the result's job read its own, the caller is told. */
+/* Reads the evaluation data once before any model is loaded, to choose its columns and to check its
+   records. The caller is warned whenever it is read differently from the model's training data. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -10,7 +10,8 @@
 
 /* ---- columns ---- */
 
-/* The job's columns apply only to data that has them. Otherwise *misfit says which one it lacks. */
+/* Takes the column mapping from --columns, or else from the training job. The job's mapping is used
+   only if the data has those columns; otherwise *misfit says which one is missing. */
 static enum gm_status columns_read(struct gm_eval *eval, struct gm_error *misfit,
                                    struct gm_error *err)
 {
@@ -47,7 +48,8 @@ static void guess_warn(const struct gm_eval *eval, const struct gm_error *misfit
     gm_mem_free(guess);
 }
 
-/* General advice on columns would mislead someone whose job has named its own. */
+/* Rewords an error if the training job's column mapping did not fit the data, since the general
+   advice about "columns" would then mislead. */
 static enum gm_status failure_explain(const struct gm_eval *eval, const struct gm_error *misfit,
                                       enum gm_status status, struct gm_error *err)
 {
@@ -76,7 +78,8 @@ static bool is_placeholder(const json_t *value)
     return json_is_number(value) && json_number_value(value) == -1;
 }
 
-/* Special tokens have no text, but any beside the one that ends the answer may be a label. */
+/* Returns whether the example's answer is a placeholder such as -1. Special tokens decode to no
+   text, so an answer with any besides its end token may be a real label. */
 static bool has_placeholder(const struct gm_eval *eval, const struct gm_example *example)
 {
     const struct gm_token_io *speech = eval->source.speech;
@@ -99,7 +102,8 @@ static bool has_placeholder(const struct gm_eval *eval, const struct gm_example 
     return found;
 }
 
-/* A hidden label has no name, so a job that has learned the names cannot read such a record. */
+/* Returns whether the first record's "label" is a placeholder such as -1. That has no class name,
+   so a job that maps labels to names cannot read such a record. */
 static bool begins_with_hidden_label(const char *pattern)
 {
     json_t *record = gm_examples_first_record(pattern);
@@ -130,7 +134,8 @@ static enum gm_status survey_apply(struct gm_eval *eval, const struct gm_survey 
                         eval->pattern);
 }
 
-/* Reward functions need no answers. A model that was trained with them is asked as it was then. */
+/* Detects the format of the records. Reward functions need no reference answers, so with them the
+   records may be read as prompts only, and always are for a model trained with GRPO. */
 static enum gm_status records_survey(struct gm_eval *eval, struct gm_error *err)
 {
     const struct gm_example_source *source = &eval->source;
@@ -213,7 +218,8 @@ static enum gm_status examples_count(struct gm_eval *eval, struct gm_error *misf
     return GM_OK;
 }
 
-/* Forgets whatever other files have left. Reward functions need no labels. */
+/* Checks the files of eval->pattern, after clearing the state from any split that was checked
+   before. Hidden labels are not a problem if reward functions judge the answers. */
 static enum gm_status files_check(struct gm_eval *eval, struct gm_warnings *warnings,
                                   struct gm_error *err)
 {

@@ -1,4 +1,4 @@
-/* gradmill_eval: a result beside its baseline, on the same records. */
+/* Implements gradmill_eval, which scores a trained model and its baseline on the same records. */
 #include "eval/eval.h"
 
 #include <stdio.h>
@@ -33,8 +33,9 @@ struct run {
     struct gm_device *device;
     struct gm_writer writer;
     char *scratch, *waiting_path;
-    struct gm_json_lines waiting; /* The result's figures wait here for those of the base. */
-    struct gm_file_writer out;    /* Its path is NULL without --out. */
+    /* The trained model's scores wait in this file for the baseline's. */
+    struct gm_json_lines waiting;
+    struct gm_file_writer out; /* Its path is NULL without --out. */
     struct gm_eval_summary *summary;
 };
 
@@ -89,7 +90,8 @@ static enum gm_status out_open(struct run *run, struct gm_error *err)
 
 /* ---- the models ---- */
 
-/* A result without a recorded job may still say how it was prompted. */
+/* Reads the record of the job that trained the model. Warns if there is none, unless the model's
+   folder or the options say how it was prompted. */
 static void job_read(struct gm_eval *eval)
 {
     struct gm_call *call = eval->call;
@@ -125,7 +127,7 @@ static enum gm_status models_check(struct run *run, const struct gm_pretrained *
     return gm_eval_settings_read(eval, positions, err);
 }
 
-/* Loads no weights, so that a mistake in the data shows at once. */
+/* Checks the models and the data without loading weights, so that a mistake shows at once. */
 static enum gm_status inputs_check(struct run *run, struct gm_error *err)
 {
     struct gm_pretrained source;
@@ -249,7 +251,8 @@ static json_t *name_json(const char *name)
     return name != NULL ? gm_json_text(name, strlen(name)) : json_null();
 }
 
-/* Scripts and people who read only the verdict must learn what limits it too. */
+/* Writes the caveats that follow the verdict, so that scripts and people who read only the verdict
+   also learn its limits. */
 static void caveat_write(struct run *run)
 {
     const struct gm_eval_counts *counts = &run->eval.counts;
@@ -262,7 +265,7 @@ static void caveat_write(struct run *run)
     if (run->baseline.misses_start)
         gm_text_append(text, CAVEAT_CHARS,
                        "The job continued an adapter, so this does not judge its last stage.");
-    /* Rounding the base can change the figures more than training did. */
+    /* Quantizing the base model can change the scores more than training did. */
     if (run->baseline.kind == GM_BASELINE_BASE &&
         json_is_string(gm_result_job_field(&run->eval.made, "model", "quantize")))
         gm_text_append(
@@ -373,7 +376,8 @@ static void run_fini(struct run *run)
     json_decref(run->eval.fields);
 }
 
-/* The caller knows a pipe only by its own name, and not by that of its copy. */
+/* Rewrites an error about the temporary copy of piped input to use the name that the caller
+   gave. */
 static void pipe_rename(const struct run *run, struct gm_error *err)
 {
     const struct gm_error given = *err;

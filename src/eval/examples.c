@@ -21,7 +21,9 @@ struct reading {
     struct gm_subset_draw draw;
     uint64_t taken, truncated, left_out;
     bool label_classes;
-    struct gm_error label_zero; /* This is the refusal of the first record that has that label. */
+    /* The error for the first record with "label": 0, which is raised unless the labels turn out to
+       be classes. */
+    struct gm_error label_zero;
 };
 
 static enum gm_status vocab_check(const struct reading *r, const struct gm_sample_tokens *tokens,
@@ -64,7 +66,7 @@ static enum gm_status example_give(struct reading *r, const struct gm_example *e
 
 /* ---- windows ---- */
 
-/* The window's last token begins the next one. */
+/* Emits the current window as an example. Its last token begins the next window. */
 static enum gm_status window_give(struct reading *r, const char *path, struct gm_error *err)
 {
     struct gm_sample_tokens *window = &r->window;
@@ -89,7 +91,7 @@ static enum gm_status window_add(struct reading *r, const char *path, uint32_t i
                                                                   : GM_OK;
 }
 
-/* Tokenizes the text as far as that does not depend on what follows, and removes that part. */
+/* Tokenizes the prefix of `text` whose tokens cannot depend on what follows, and removes it. */
 static enum gm_status part_add(struct reading *r, const char *path, struct gm_buf *text,
                                bool begins, bool ends, struct gm_error *err)
 {
@@ -120,7 +122,7 @@ static enum gm_status plain_read(struct reading *r, struct gm_text_file *file, s
     const char *path = file->file.path;
     GM_TRY(gm_plain_name_check(path, err));
     gm_sample_tokens_clear(&r->window);
-    /* A text in which no part ends is not searched again until it has doubled. */
+    /* If the buffer has no safe place to split, it is not searched again until it has doubled. */
     for (bool ends = false; !ends;) {
         const size_t left = text->size_bytes;
         while (!ends && text->size_bytes <= 2 * left) {
@@ -260,7 +262,8 @@ struct gm_token_run gm_example_answer(const struct gm_example *example)
                                  to - from};
 }
 
-/* Whether each side has a target within its positions, and the prompt leaves room for an answer. */
+/* Returns whether each sequence of the example has a target within the length limit, and the prompt
+   leaves room for an answer. */
 static bool is_usable(const struct reading *r, const struct gm_example *example, bool *truncated)
 {
     const uint32_t seq = r->source->seq;
@@ -306,7 +309,7 @@ static enum gm_status records_read(struct reading *r, struct gm_records *records
         status = record_give(r, &example, err);
         json_decref(example.record);
     }
-    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
+    /* A misspelled name in "columns" is reported first, since it would cause any other error. */
     if (status != GM_CANCELLED)
         GM_TRY(gm_records_check(records, err));
     return status;
@@ -358,7 +361,7 @@ enum gm_status gm_examples_columns_check(const char *pattern, const json_t *colu
     return status;
 }
 
-/* With an empty object as its columns, a table may have any header. */
+/* An empty column mapping lets a table be read whatever its header says. */
 json_t *gm_examples_first_record(const char *pattern)
 {
     json_t *none = json_object(), *record = NULL;
@@ -425,7 +428,7 @@ static void warnings_add(const struct reading *r, struct gm_warnings *warnings)
     struct gm_buf notes;
     char *rest;
     gm_buf_init(&notes, SIZE_MAX);
-    /* Reward functions read the columns that the notes would call unused. */
+    /* The notes about unused columns are skipped if reward functions read those columns. */
     if (r->samples != NULL && !r->source->rewarded)
         gm_record_reader_notes(r->samples, &notes);
     else if (r->prompts != NULL)

@@ -1,5 +1,6 @@
-/* A graph gives only the sum of a loss, so the samples run one at a time, which gives each its own
-   figures to pair. If the loss couples samples, a shard of them stands for one. */
+/* Evaluates a model exported from PyTorch. Its graph outputs only the summed loss, so samples run
+   one at a time to give each its own score for the paired comparison. If the loss couples the
+   samples of a batch, a whole shard of them is scored as one. */
 #include "eval/exported.h"
 
 #include <string.h>
@@ -19,18 +20,19 @@
 #include "train/run/value.h"
 
 enum { CAVEAT_CHARS = 640 };
-enum { LOSS, COUNT, PREDICTIONS, LABELS }; /* These are the program's outputs. */
+enum { LOSS, COUNT, PREDICTIONS, LABELS }; /* The indices of the program's outputs. */
 enum { RESULT, BASE, MODELS };
 
 struct score {
-    float loss; /* This is the sum over `count` things. */
+    float loss; /* The loss, summed over `count` terms. */
     uint32_t count, labels, right;
-    uint32_t label, prediction; /* These are the first ones. */
+    uint32_t label, prediction; /* The first label of the group, and the prediction for it. */
 };
 
 struct arrays {
     struct gm_call *call;
-    const char *model, *against; /* The second is NULL for the starting weights. */
+    /* `against` is NULL if the baseline is the job's starting weights. */
+    const char *model, *against;
     gm_eval_line_fn *write;
     void *ctx;
     struct gm_result_job made;
@@ -38,8 +40,8 @@ struct arrays {
 
     const struct gm_composed *composed;
     struct gm_slice slices[GM_EXPORTED_ARRAYS];
-    uint64_t group, group_count; /* So many samples run at once, so many times. */
-    uint64_t label_count;        /* A group has so many places for labels. */
+    uint64_t group, group_count; /* The samples in one run, and the number of runs. */
+    uint64_t label_count;        /* The number of label positions in one run. */
     struct gm_device *device;
     struct gm_exported_run run;
     char *weights[MODELS];
@@ -71,8 +73,8 @@ static enum gm_status options_check(const struct gm_call *call, struct gm_error 
 
 /* ---- the job ---- */
 
-/* The settings that the result was trained with decide which samples were held out. None of these
-   fields is a path, so the record cannot choose a file. */
+/* Copies the recorded training settings into `job`, since they decide which samples were held out.
+   None of these fields is a path, so the untrusted record cannot choose a file. */
 static bool settings_adopt(json_t *job, const json_t *recorded)
 {
     static const char *const names[] = {"version", "train", "precision", "profile"};
@@ -108,7 +110,8 @@ static enum gm_status job_read(const struct arrays *a, const char *path, char **
     return *text != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Whether a model's record has another file in the role than the job has at `path`. */
+/* Returns whether the model was trained with a different input in this role (such as "weights")
+   from the file at `path`. */
 static bool had_another(const struct arrays *a, const struct gm_result_job *made, const char *role,
                         const char *path)
 {
@@ -128,7 +131,8 @@ static bool are_same(const json_t *a, const json_t *b)
     return a == b || json_equal(a, b);
 }
 
-/* Other rows or settings hold out another share. The job has the settings of `a->made`. */
+/* Returns whether the model of `made` was trained with the same validation split as this job's.
+   Other data or settings would hold out other samples. This job has the settings of `a->made`. */
 static bool held_out_the_share(const struct arrays *a, const struct gm_result_job *made)
 {
     const struct gm_job *job = a->composed->job;
@@ -148,7 +152,8 @@ static void caveat_add(struct arrays *a, const char *before, const char *name, c
                    name, after);
 }
 
-/* A result has only its trained parameters, and all else comes from this job. */
+/* Adds a caveat for each way in which this job differs from the one that trained the model. A
+   result stores only its trained parameters, so everything else comes from this job. */
 static void model_caveats_add(struct arrays *a, const struct gm_result_job *made, const char *name)
 {
     const struct gm_job *job = a->composed->job;
@@ -220,7 +225,7 @@ static void program_build(const struct arrays *a, struct gm_builder *builder, gm
     gm_builder_output(builder, "labels", built.labels);
 }
 
-/* Makes the device ready, with the result's weights, and tries it. */
+/* Compiles the model for the device, loads the trained weights, and tests it with one run. */
 static enum gm_status device_try(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     struct arrays *a = ctx;
@@ -302,7 +307,7 @@ static const char *metric_of(const struct arrays *a)
                                         : "token_accuracy";
 }
 
-/* A sample whose labels are all left out has no figures. */
+/* Returns a sample's scores as JSON. A sample whose labels are all masked has none. */
 static json_t *figures_json(const struct arrays *a, const struct score *score)
 {
     return json_pack("{s:o*, s:o*, s:o*}", "loss",

@@ -1,5 +1,5 @@
-/* gradmill_eval for an exported model. Its data is a job, whose validation samples it scores, and
-   whose starting weights are the baseline. */
+/* Implements gradmill_eval for a model exported from PyTorch. The data operand is a job file: its
+   validation samples are scored, and its starting weights are the baseline. */
 #ifndef GM_EVAL_EXPORTED_H
 #define GM_EVAL_EXPORTED_H
 
@@ -8,10 +8,11 @@
 
 bool gm_eval_is_exported(const char *model);
 
-/* It gets the line of each sample, in their order. */
+/* Receives the JSON line with each sample's scores, in the order of the samples. */
 typedef enum gm_status gm_eval_line_fn(void *ctx, const json_t *line, struct gm_error *err);
 
-/* Makes the call's result, which the caller frees. `write` may be NULL. */
+/* Evaluates an exported model, and sets *out to the JSON result, which the caller frees. `write`
+   may be NULL. */
 enum gm_status gm_eval_exported(struct gm_call *call, const struct gm_eval_operands *given,
                                 gm_eval_line_fn *write, void *ctx, json_t **out,
                                 struct gm_error *err) GM_MUST_USE;

@@ -1,4 +1,5 @@
-/* Which files an evaluation reads, and where it looks for those of the result's job. */
+/* Chooses the data files that an evaluation reads, and the folders in which it looks for the inputs
+   of the training job. */
 #include <stdio.h>
 #include <string.h>
 
@@ -66,8 +67,8 @@ static enum gm_status pipe_copy(const struct gm_eval *eval, const char *data, co
     return status;
 }
 
-/* The data is read several times, which a pipe does not allow. A name decides how a file is read,
-   so the copy of a pipe whose name has no ending is called JSON Lines. */
+/* Copies piped input to a scratch file, since the data is read several times. The extension decides
+   a file's format, so a pipe without one is read as JSON Lines. */
 static enum gm_status pipe_take(struct gm_eval *eval, const char *data, struct gm_error *err)
 {
     const char *name = gm_path_name(data);

@@ -5,7 +5,8 @@
 #include "text/chat_json.h"
 
 enum { LABELS_MAX = 4096, LABEL_BYTES_MAX = 100, CONFUSED = 5 };
-enum { SINGLES_PERCENT_MAX = 10 }; /* So many records may have a label that no other one has. */
+/* The references count as labels only if at most this share of records have a unique one. */
+enum { SINGLES_PERCENT_MAX = 10 };
 
 /* This key counts the answers that were cut off, lack the pattern, or are too long for a label. */
 static const char no_label[] = "\n";
@@ -46,7 +47,7 @@ enum gm_status gm_labels_add(struct gm_labels *labels, const json_t *reference,
     return GM_OK;
 }
 
-/* ---- figures ---- */
+/* ---- metrics ---- */
 
 static json_int_t row_total(json_t *row)
 {
@@ -57,7 +58,7 @@ static json_int_t row_total(json_t *row)
     return total;
 }
 
-/* Returns the number of records, or 0 if their references are not labels. */
+/* Returns the number of records, or 0 if their reference answers do not look like class labels. */
 static json_int_t labelled_count(json_t *table)
 {
     const char *label;
@@ -88,7 +89,7 @@ static double macro_f1(json_t *table)
     return sum / (double)json_object_size(table);
 }
 
-/* Keeps the list sorted by its counts, the largest first. */
+/* Inserts into the list of the most frequent confusions, which is sorted by descending count. */
 static int confusion_insert(json_t *list, const char *label, const char *answer, json_int_t count)
 {
     size_t at = json_array_size(list);
@@ -102,7 +103,8 @@ static int confusion_insert(json_t *list, const char *label, const char *answer,
     return failed;
 }
 
-/* All of a label's answers that are no label count together, as the answer null. */
+/* Lists the most frequent confusions. For each label, all answers that are not labels count
+   together, as the answer null. */
 static bool confusions_list(json_t *table, json_t *list)
 {
     const char *label, *answer;

@@ -31,7 +31,8 @@ static bool has_at(struct gm_bytes text, size_t at, struct gm_bytes word)
            (word.size_bytes == 0 || memcmp(text.data + at, word.data, word.size_bytes) == 0);
 }
 
-/* Returns the size of the text if the word does not occur from `at` on. */
+/* Returns the offset of `word` in `text` from `at` on, or the size of the text if it is not
+   found. */
 static size_t find(struct gm_bytes text, size_t at, struct gm_bytes word)
 {
     while (at < text.size_bytes && !has_at(text, at, word))
@@ -56,14 +57,14 @@ static size_t skip(struct gm_bytes text, size_t at, const char *characters)
     return at;
 }
 
-/* Returns where the next character begins. */
+/* Decodes one UTF-8 character, and returns the offset of the next. */
 static size_t character_read(struct gm_bytes text, size_t at, uint32_t *code)
 {
     *code = 0;
     return at + gm_u64_max(1, gm_utf8_read(part_of(text, at, text.size_bytes), code));
 }
 
-/* ---- the pattern ---- */
+/* ---- the --extract pattern ---- */
 
 enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char *pattern,
                                        struct gm_error *err)
@@ -85,7 +86,8 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
                         "{number}, such as \"#### {number}\"; it is not a regular expression");
 }
 
-/* Skips one of the words, whose list ends with NULL. */
+/* Returns the offset after whichever of `words` occurs at `at`, or `at` if none does. The list ends
+   with NULL. */
 static size_t skip_one(struct gm_bytes text, size_t at, const char *const *words)
 {
     while (*words != NULL && !has_at(text, at, bytes_of(*words)))
@@ -93,7 +95,7 @@ static size_t skip_one(struct gm_bytes text, size_t at, const char *const *words
     return at + (*words != NULL ? strlen(*words) : 0);
 }
 
-/* A minus may be the typographic one, and may stand before a currency, as in -$5. */
+/* Skips a minus sign, ASCII or typographic, and any currency symbol after it, as in -$5. */
 static size_t sign_end(struct gm_bytes text, size_t from)
 {
     static const char *const signs[] = {"-", "−", NULL};
@@ -102,11 +104,13 @@ static size_t sign_end(struct gm_bytes text, size_t from)
     return at > from ? skip_one(text, at, currencies) : from;
 }
 
-/* A sign or a point right after a letter or a digit belongs to no number, as in "3-5". With
-   `fractions`, 3/4 is one number, so that it does not match 1/4 by its last digit. */
+/* Returns where the number at `from` ends, or `from` if there is none. A sign or a point right
+   after a letter or a digit starts no number, as in "3-5". With `fractions`, 3/4 is one number, so
+   that it does not match 1/4 by its last digit. */
 static size_t number_end(struct gm_bytes text, size_t from, bool fractions)
 {
-    static const char *const commas[] = {",", "{,}", NULL}; /* the second is LaTeX's */
+    /* "{,}" is LaTeX's thousands separator. */
+    static const char *const commas[] = {",", "{,}", NULL};
     const bool attached = from > 0 && text.data[from - 1] < 0x80 &&
                           (is_digit(text, from - 1) || text.data[from - 1] == '.' ||
                            gm_char_class(text.data[from - 1]) == GM_CHAR_LETTER);
@@ -134,9 +138,8 @@ static size_t word_end(struct gm_bytes text, size_t at)
     return at;
 }
 
-/* A closing brace ends the text only if it closes none of the text's own, as in
- * \boxed{\frac{1}{2}}.
- */
+/* Returns where the text in a {text} slot ends. Nested braces are balanced, so that
+   \boxed{\frac{1}{2}} is read whole. */
 static size_t text_end(struct gm_bytes text, size_t at, struct gm_bytes after)
 {
     if (!is_among(after, 0, "}"))
@@ -148,14 +151,16 @@ static size_t text_end(struct gm_bytes text, size_t at, struct gm_bytes after)
     return at;
 }
 
-/* Finds the last text that fills the slot. Chat models decorate their answers, as in **(B)** or
-   $18, so such marks may stand before a word or a number. */
+/* Finds the last match of the pattern, and returns the text in its placeholder. Chat models
+   decorate their answers, as in **(B)** or $18, so such marks may stand before a word or a
+   number. */
 static bool slot_find(const struct gm_matching *matching, struct gm_bytes text,
                       struct gm_bytes *out)
 {
     static const char spaces[] = " \t\r\n", marks[] = " \t\r\n*$(\"'`";
     const enum gm_match_slot slot = matching->slot;
-    const bool fractions = !is_among(matching->after, 0, "/"); /* unlike in "{number}/10" */
+    /* In a pattern such as "{number}/10", the slash is not part of the number. */
+    const bool fractions = !is_among(matching->after, 0, "/");
     bool found = false;
     for (size_t at = 0; (at = find(text, at, matching->before)) < text.size_bytes;) {
         const size_t from =
@@ -168,14 +173,16 @@ static bool slot_find(const struct gm_matching *matching, struct gm_bytes text,
         if (fits)
             *out = gm_chat_trim(part_of(text, from, to));
         found |= fits;
-        /* A word that was not followed by the rest of the pattern may begin its next occurrence. */
+        /* A word that failed to match is scanned again, since the pattern's next match may begin in
+           it. */
         const bool retries = slot != GM_SLOT_TEXT && matching->before.size_bytes > 0;
         at = fits ? next + matching->after.size_bytes : gm_u64_max(at + 1, retries ? from : to);
     }
     return found;
 }
 
-/* Equal numbers get equal texts, with any number of digits. */
+/* Appends a number in canonical form, without separators or redundant zeros. It works on the text,
+   so there is no limit on the digits. */
 static void number_append(struct gm_buf *out, struct gm_bytes number)
 {
     const size_t sign = sign_end(number, 0);
@@ -201,8 +208,8 @@ static struct gm_bytes folded(const struct gm_matching *matching, struct gm_byte
     return gm_buf_view(room);
 }
 
-/* Punctuation that is part of a number stays, since -1.5 is not 15. So does a text that has nothing
-   else. */
+/* Appends the text without its punctuation. Punctuation in a number stays, since -1.5 is not 15,
+   and a text of only punctuation is kept whole. */
 static void unpunctuated_append(struct gm_buf *out, struct gm_bytes text)
 {
     const size_t before = out->size_bytes;
@@ -224,7 +231,7 @@ static void unpunctuated_append(struct gm_buf *out, struct gm_bytes text)
         append(out, text);
 }
 
-/* Returns false if an answer lacks the pattern. */
+/* Appends the normalized answer. Returns false if a model's answer lacks the pattern. */
 static bool folded_append(const struct gm_matching *matching, struct gm_bytes text, bool reference,
                           struct gm_buf *out)
 {
@@ -272,7 +279,7 @@ static json_t *numbers_unify(json_t *value)
     return json_incref(value);
 }
 
-/* Changes the list or object. */
+/* Appends the JSON with sorted keys and unified numbers. This modifies `value`. */
 static void canonical_append(struct gm_buf *out, json_t *value)
 {
     json_decref(numbers_unify(value));
@@ -284,7 +291,7 @@ static void canonical_append(struct gm_buf *out, json_t *value)
     gm_mem_free(text);
 }
 
-/* Moves the calls whose marks are plain text to the list, and the rest to `prose`. */
+/* Moves the tool calls between literal <tool_call> tags to `calls`, and the rest to `prose`. */
 static void calls_take(struct gm_bytes text, json_t *calls, struct gm_buf *prose)
 {
     const struct gm_bytes open = bytes_of("<tool_call>"), close = bytes_of("</tool_call>");
@@ -299,7 +306,8 @@ static void calls_take(struct gm_bytes text, json_t *calls, struct gm_buf *prose
     append(prose, part_of(text, at, text.size_bytes));
 }
 
-/* Llama 3 writes a call without any marks. It stays a text, and so equals no call that has them. */
+/* Handles a tool call that is bare JSON, as Llama 3 writes it. It is canonicalized but stays text,
+   so it never equals a call in tags. */
 static bool bare_call_append(struct gm_buf *out, struct gm_bytes text)
 {
     json_t *value = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
@@ -322,7 +330,8 @@ static struct gm_bytes after_reasoning(struct gm_bytes content)
     return content;
 }
 
-/* The calls follow a line feed, with which no trimmed text begins. */
+/* Tool calls are appended after a line feed. No trimmed text begins with one, so a text cannot be
+   mistaken for a call. */
 json_t *gm_matching_value(const struct gm_matching *matching, const json_t *message, bool reference)
 {
     const json_t *parsed = json_object_get(message, "tool_calls");

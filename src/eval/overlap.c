@@ -14,7 +14,7 @@
 #include "train/result/provenance_inputs.h"
 #include "trust/blake3/blake3.h"
 
-/* More training data is read only on request, since tokenizing it takes minutes. */
+/* Larger training data is searched only with --training-data, since tokenizing it takes minutes. */
 enum { SEARCHED_BYTES_MAX = 128 << 20 };
 
 static struct gm_eval_mark *marks_of(const struct gm_eval *eval)
@@ -43,7 +43,8 @@ static uint64_t digest_add(uint64_t digest, const uint8_t *data, size_t size_byt
     return gm_load_u64(gm_blake3_final(&hasher).bytes);
 }
 
-/* Reinforcement learning sees only prompts, and so does an evaluation by rewards alone. */
+/* Returns whether only prompts are compared with the training data. Reinforcement learning sees
+   only prompts, and so does an evaluation by rewards alone. */
 static bool compares_prompts(const struct gm_eval *eval)
 {
     return eval->source.kind == GM_SURVEY_PROMPTS || gm_eval_objective_is(eval, "grpo");
@@ -90,7 +91,8 @@ static int lessons_compare(const void *left, const void *right)
     return order_of(a->lesson, b->lesson);
 }
 
-/* Equal examples have equal lessons, so this order serves both searches. */
+/* Sorts by `lesson`, the hash of the trained tokens, and then by `digest`. Duplicates agree in
+   both, so one order serves to find duplicates and to look up training examples. */
 static int marks_compare(const void *left, const void *right)
 {
     const struct gm_eval_mark *a = left, *b = right;
@@ -103,13 +105,14 @@ static int marks_compare(const void *left, const void *right)
 
 struct search {
     const struct gm_eval *eval;
-    size_t listed; /* The record lists so many files, with so many bytes. */
+    size_t listed; /* The count and total size of the data files that the job's record lists. */
     uint64_t size_bytes;
-    json_t *found;         /* Its keys are the addresses of the recorded names that were found. */
-    struct gm_buf pattern; /* It matches those files. */
+    /* The set of recorded files that were found, keyed by the address of their name. */
+    json_t *found;
+    struct gm_buf pattern; /* A file pattern that matches the files found. */
 };
 
-/* Returns the name of the record's input if that is a file of training data, or else NULL. */
+/* Returns the name of an input in the job's record if it is a training data file, or else NULL. */
 static const char *training_name(json_t *input, json_int_t *size_bytes)
 {
     const char *name, *role;
@@ -148,7 +151,8 @@ static void pattern_try(struct search *search, const char *pattern)
     gm_files_fini(&files);
 }
 
-/* The job's patterns are untrusted, so none may walk a whole tree of folders. */
+/* Looks for the training files under `folder`. The job's patterns are untrusted, so those with
+   "**", which would walk a whole tree, are skipped. */
 static void folder_try(struct search *search, const char *folder)
 {
     const struct gm_result_job *made = &search->eval->made;
@@ -171,7 +175,8 @@ static void folder_try(struct search *search, const char *folder)
     }
 }
 
-/* The training files often lie beside those that are evaluated, or are among them. */
+/* Searches the usual places for the training files, and also around the evaluation's data, since
+   they are often stored together. */
 static void files_search(struct search *search)
 {
     const struct gm_eval *eval = search->eval;
@@ -191,7 +196,7 @@ static void files_search(struct search *search)
     pattern_try(search, eval->pattern);
 }
 
-/* Returns the pattern of the files that have the recorded digests, on the heap, or NULL. */
+/* Returns an allocated pattern of the training files that match the recorded digests, or NULL. */
 static char *training_files_find(const struct gm_eval *eval)
 {
     const json_t *inputs = eval->made.record.inputs;
@@ -223,7 +228,7 @@ static char *training_files_find(const struct gm_eval *eval)
     return pattern;
 }
 
-/* ---- reading them ---- */
+/* ---- reading the training files ---- */
 
 static enum gm_status lesson_take(void *ctx, const struct gm_example *example, struct gm_error *err)
 {
@@ -241,7 +246,8 @@ static enum gm_status lesson_take(void *ctx, const struct gm_example *example, s
     return GM_OK;
 }
 
-/* The files are read with their job's columns, but with the evaluation's prompts. */
+/* Reads the training data and marks the examples that occur in it. It is read with the training
+   job's columns, but with the evaluation's prompt settings. */
 static enum gm_status training_read(struct gm_eval *eval, const char *pattern, struct gm_error *err)
 {
     const struct gm_example_source *own = &eval->source;
@@ -272,7 +278,7 @@ static enum gm_status training_read(struct gm_eval *eval, const char *pattern, s
     return GM_OK;
 }
 
-/* Only files that the caller has named can make the evaluation fail. */
+/* Searches the training data for overlap. An error is fatal only if the user named the files. */
 static enum gm_status training_search(struct gm_eval *eval, struct gm_error *err)
 {
     const char *given = gm_args_value(&eval->call->args, "--training-data");
@@ -310,13 +316,14 @@ static void names_warn(const struct gm_eval *eval, const json_t *paths)
         names_warn(eval, json_array_get(paths, i));
 }
 
-/* A file's name is only a hint, for want of the training data itself. */
+/* Warns if the model was trained on the evaluation's data. File names are compared only as a
+   fallback, when the training data itself could not be searched. */
 static void training_warn(const struct gm_eval *eval)
 {
     const struct gm_eval_counts *counts = &eval->counts;
     const char *file =
         gm_input_find(eval->made.record.inputs, "data", eval->pattern, eval->call->cancelled);
-    /* A job with a sample has learned only a part of its files. */
+    /* A job with "data.sample" has trained on only some records of its files. */
     const bool is_part =
         counts->searched && gm_result_job_field(&eval->made, "data", "sample") != NULL;
     if (file != NULL && !is_part)

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <math.h>
 
-static const double NORMAL_QUANTILE = 1.959964; /* at 97.5 % */
+static const double NORMAL_QUANTILE = 1.959964; /* The normal distribution's quantile at 97.5 %. */
 
 static bool is_binary(double value)
 {
@@ -38,8 +38,9 @@ static double student_quantile(uint64_t degrees)
     return NORMAL_QUANTILE + x * (2.372271 + x * (2.822499 + x * (2.555850 + x * 1.589534)));
 }
 
-/* The interval of Bonett and Price (2012) adds one record that gains and one that loses. Without
-   them, three records that all gain would prove a gain, since their differences do not vary. */
+/* Returns the interval of Bonett and Price (2012) for paired proportions, which adds one
+   pseudo-record that gains and one that loses. Without them, three records that all gain would
+   prove a gain, since their differences do not vary. */
 static struct gm_interval shares_interval(const struct gm_paired *paired, double step)
 {
     const double count = (double)paired->count + 2;
@@ -50,7 +51,7 @@ static struct gm_interval shares_interval(const struct gm_paired *paired, double
                                 step * fmin(1, up - down + half)};
 }
 
-/* A weighted mean is a ratio of two sums, whose variance is that of its linear approximation. */
+/* A weighted mean is a ratio of two sums, so its variance is estimated by the delta method. */
 struct gm_interval gm_paired_interval(const struct gm_paired *paired)
 {
     assert(paired->count >= 2);

@@ -1,5 +1,5 @@
-/* One model's figures for each record. Records are gathered into batches, which the scorer, the
-   decoder and the reward functions go through in turn. */
+/* Computes one model's scores for each record. Records are gathered into batches, which the scorer,
+   the decoder and the reward functions go through in turn. */
 #include <math.h>
 #include <string.h>
 
@@ -12,18 +12,19 @@
 #include "text/chat_json.h"
 #include "train/run/reward_call.h"
 
-enum { BATCH = 256 }; /* The decoder's slots stay full for most of so many answers. */
+enum { BATCH = 256 }; /* A batch this large keeps the decoder's slots full most of the time. */
 enum { ID_BYTES = 4, SPARE_TOKENS = 16 };
-enum { FREE_TOKENS = 256 }; /* An answer that need not resemble the record's may have so many. */
+/* With rewards or --extract, an answer may be this long however short the reference is. */
+enum { FREE_TOKENS = 256 };
 
 struct item {
     json_t *about, *figures;
     struct gm_score scores[2];
-    /* The rest serves greedy answers. */
+    /* The remaining members are used to generate a greedy answer. */
     uint32_t *prompt;
     bool chat;
     json_t *record;
-    json_t *rewarded; /* This is what reward functions get of the answer, or NULL. */
+    json_t *rewarded; /* The JSON that reward functions receive for this answer, or NULL. */
 };
 
 struct pass {
@@ -32,15 +33,16 @@ struct pass {
     gm_eval_take *take;
     void *ctx;
     struct gm_scorer scorer;
-    struct gm_decode_ends ends[2]; /* The first set ends a plain text, and the second a turn. */
-    uint64_t first;                /* This is the index of the batch's first record. */
+    struct gm_decode_ends ends[2]; /* End tokens: [0] for plain text, [1] for a chat turn. */
+    uint64_t first;                /* The index of the batch's first record. */
     uint32_t count, answered, told;
-    struct gm_episodes *episodes; /* With tools, these exist while a batch is answered. */
+    /* The tool-use episodes, which exist only while a batch is answered with tools. */
+    struct gm_episodes *episodes;
     struct item items[BATCH];
     struct gm_decode_request requests[BATCH];
 };
 
-/* A record that is scored and answered counts half for each. */
+/* Emits a progress event. If records are both scored and answered, each phase counts half. */
 static void progress_tell(struct pass *pass, uint32_t scored)
 {
     const struct gm_example_source *source = &pass->eval->source;
@@ -57,7 +59,8 @@ static void progress_tell(struct pass *pass, uint32_t scored)
 
 /* ---- answers as text ---- */
 
-/* Returns a new message. For matching, its tool calls are taken out of its content. */
+/* Decodes an answer's tokens into a new chat message. With `for_matching`, tool calls are parsed
+   out of its content. */
 static json_t *message_read(const struct pass *pass, uint32_t index, struct gm_token_run answer,
                             bool for_matching)
 {
@@ -74,7 +77,7 @@ static json_t *message_read(const struct pass *pass, uint32_t index, struct gm_t
     return message;
 }
 
-/* Returns what is compared of an answer or a reference, as gm_matching_value does. */
+/* Decodes an answer or a reference, and normalizes it with gm_matching_value. */
 static json_t *value_read(const struct pass *pass, uint32_t index, struct gm_token_run answer,
                           bool reference)
 {
@@ -86,7 +89,8 @@ static json_t *value_read(const struct pass *pass, uint32_t index, struct gm_tok
 
 /* ---- adding a record ---- */
 
-/* The record's answer is decoded as a model's answer is, so that both lose the same marks. */
+/* Decodes the reference answer just as a model's answer is decoded, so that both lose the same
+   special tokens. */
 static enum gm_status reference_read(struct pass *pass, struct gm_token_run answer,
                                      struct gm_error *err)
 {
@@ -111,7 +115,8 @@ static void end_add(struct gm_decode_ends *ends, uint32_t token)
         ends->tokens[ends->count++] = token;
 }
 
-/* As in GRPO, a row has every column of the data, and a renamed one under both of its names. */
+/* Builds the row that reward functions receive. As in GRPO training, it has every column of the
+   data, and a renamed column under both of its names. */
 static json_t *row_make(const struct gm_eval *eval, json_t *record, json_t *prompt)
 {
     json_t *row = json_copy(eval->fields);
@@ -155,7 +160,8 @@ static enum gm_status prompt_read(struct pass *pass, const struct gm_example *ex
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-/* An answer that is much longer than the record's cannot equal it, so it need not be finished. */
+/* Returns the token limit of a generated answer. One that is much longer than the reference cannot
+   equal it, so it need not be finished. */
 static uint32_t tokens_allowed(const struct gm_eval *eval, size_t reference, uint32_t prompt)
 {
     const bool is_free = eval->source.rewarded || eval->matching.slot != GM_SLOT_NONE;
@@ -225,7 +231,7 @@ static json_t *outcome_make(const struct pass *pass, const struct gm_answer *ans
                      "finish_reason", answer->stopped ? "stop" : "length");
 }
 
-/* An answer that was cut off has no value, and so is wrong. */
+/* Records whether the answer matches the reference. An answer that was cut off counts as wrong. */
 static int match_note(const struct pass *pass, const struct gm_answer *answer,
                       const json_t *message)
 {
@@ -242,7 +248,7 @@ static int match_note(const struct pass *pass, const struct gm_answer *answer,
                                   json_pack("{s:o, s:i}", "compared", value, "exact_match", equal));
 }
 
-/* An episode's answer is its last message. */
+/* Records a generated answer. In an episode with tool calls, the answer is the last message. */
 static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
     struct pass *pass = ctx;
@@ -307,7 +313,8 @@ static enum gm_status answers_make(struct pass *pass, struct gm_error *err)
     return status;
 }
 
-/* A function that does not apply to an answer adds nothing to its "reward". */
+/* Records an answer's rewards and their weighted sum, "reward". A reward function that does not
+   apply to the answer adds nothing. */
 static enum gm_status rewards_note(const struct pass *pass, uint32_t index, const double *rewards,
                                    struct gm_error *err)
 {

@@ -14,12 +14,13 @@
 #include "model/programs/train_programs.h"
 
 enum { WORD_BYTES = 4, QUEUE_BYTES = 8 << 20 };
-enum { ROW_TOKENS = 1024 }; /* A row computes about so many, unless a sequence is longer. */
+enum { ROW_TOKENS = 1024 }; /* A row holds about this many tokens, unless one sequence is longer. */
 enum { X, Y, INPUTS };
 enum { LOSSES, LIKELIEST, OUTPUTS };
 
 struct sequence {
-    size_t offset_bytes; /* Its tokens begin here in `words`, and its targets follow them. */
+    /* The offset of the sequence's tokens in `words`. Its targets follow them. */
+    size_t offset_bytes;
     struct gm_packed_sequence packed;
     uint32_t target_count;
     struct gm_score *score;
@@ -29,7 +30,7 @@ struct row {
     struct sequence *sequences;
     size_t count;
     struct gm_packed_shape shape;
-    /* The rest is what the row needs on the device. */
+    /* The remaining members are the row's resources on the device. */
     struct gm_program *program;
     struct gm_exec *exec;
     struct gm_buffer **inputs; /* The weights come first, and then the row's own inputs. */
@@ -130,9 +131,9 @@ static uint32_t multiple_up(uint32_t count, uint32_t unit)
     return (count + unit - 1) / unit * unit;
 }
 
-/* Attention adds up its keys in parts that begin at fixed places of the row. A sequence therefore
-   gets the first free place at which they cut it as they would at the row's start, and keeps its
-   bits. The smallest parts are the steps of tensor cores. */
+/* Returns the first free position in the row at which a sequence scores bit for bit as it would at
+   position 0. Attention sums its keys in blocks at fixed positions, so the block boundaries must
+   cut the sequence in the same way. The smallest blocks are the steps of tensor cores. */
 static uint32_t position_choose(uint32_t position, uint32_t length, enum gm_profile profile)
 {
     static const uint32_t parts[] = {GM_DOT_SEGMENT, GM_SUM_BLOCK};
@@ -145,7 +146,8 @@ static uint32_t position_choose(uint32_t position, uint32_t length, enum gm_prof
     return position;
 }
 
-/* However long the first sequence is, it leaves room for others that share its prefix. */
+/* Packs the next queued sequences into a row. The token limit grows with the first sequence, so
+   that even a long one leaves room for others that share its prefix. */
 static struct row row_choose(const struct gm_scorer *scorer)
 {
     struct row row = {.sequences = queue_of(scorer) + scorer->scored};
@@ -179,8 +181,9 @@ static struct row row_choose(const struct gm_scorer *scorer)
 
 /* ---- scoring a row ---- */
 
-/* Greedy sampling finds the likeliest token. Unlike argmax, it lets a plan compute the logits in
-   bands, which a long sequence needs. */
+/* Builds the program that outputs each target's loss and the likeliest token. It uses greedy
+   sampling, since unlike argmax that lets the memory planner compute the logits in slices, which a
+   long sequence needs. */
 static void program_build(const struct gm_model *model, const struct gm_packed_shape *shape,
                           struct gm_builder *builder, gm_value *params)
 {
@@ -212,7 +215,7 @@ static enum gm_status program_make(const struct gm_scoring *scoring, struct row 
     return GM_OK;
 }
 
-/* The plan may take half of the memory beside the weights, which stay where they are. */
+/* Plans the row's memory. It may use half of the device memory that the weights leave free. */
 static enum gm_status row_plan(struct gm_scorer *scorer, struct row *row, struct gm_error *err)
 {
     const struct gm_scoring *scoring = &scorer->scoring;
@@ -271,7 +274,7 @@ static enum gm_status row_run(struct gm_scorer *scorer, struct row *row, struct 
                        row->outputs, NULL, err);
 }
 
-/* The outputs have an entry for each target, in the order of the sequences. */
+/* Adds a row's outputs to the sequences' scores. There is one entry for each target, in order. */
 static void scores_add(const struct row *row, const float *losses, const uint32_t *likeliest)
 {
     for (const struct sequence *at = row->sequences; at < row->sequences + row->count; at++) {

@@ -1,5 +1,5 @@
-/* How the models are prompted and judged. The caller's settings go before those of the result's
-   job. */
+/* Decides how an evaluation prompts and judges the models. The caller's options override the
+   settings of the job that trained the model. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -45,7 +45,8 @@ static enum gm_status defaults_read(struct gm_eval *eval, struct gm_error *err)
     return GM_OK;
 }
 
-/* Leaves *value as it is if neither the option nor the result's job has a valid one. */
+/* Reads a limit from the option, or else from the training job's objective. *value is unchanged if
+   neither has a valid one. */
 static enum gm_status limit_read(const struct gm_eval *eval, const char *option, const char *field,
                                  uint64_t least, uint64_t most, uint64_t *value,
                                  struct gm_error *err)
@@ -57,7 +58,8 @@ static enum gm_status limit_read(const struct gm_eval *eval, const char *option,
     return GM_OK;
 }
 
-/* Without the tools' functions, the prompts are still those of training. */
+/* Lists the tools' schemas in the prompts although no tool can be run, so that the prompts match
+   those of training. */
 static enum gm_status schemas_show(struct gm_eval *eval, json_t *schemas, struct gm_error *err)
 {
     if (eval->source.asks)
@@ -73,7 +75,8 @@ static enum gm_status schemas_show(struct gm_eval *eval, json_t *schemas, struct
     return GM_OK;
 }
 
-/* An episode may be far longer than the record's answer, so it gets the limit of training. */
+/* Sets up tool use. An episode with tool calls may be far longer than the reference answer, so its
+   default token limit is that of training. */
 static enum gm_status tools_read(struct gm_eval *eval, struct gm_error *err)
 {
     const char *given = gm_args_value(&eval->call->args, "--tools");
@@ -122,8 +125,8 @@ static bool are_weights(const json_t *list, size_t count)
     return valid;
 }
 
-/* Returns a new object with the job's weight for the name of each of its functions. The job has
-   only their order, and the recorded figures have their names in that order. */
+/* Returns a new JSON object that maps each of the job's reward functions by name to its weight. The
+   job lists only the weights; its recorded metrics have the names in the same order. */
 static json_t *weights_name(const struct gm_eval *eval, const json_t *weights)
 {
     const json_t *figures = eval->made.record.figures;

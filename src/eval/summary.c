@@ -11,7 +11,7 @@
 
 enum { EXTREMES = 3, SUMMARY_CHARS = 1000 };
 
-/* Results list them in this order. */
+/* The known metrics, in the order in which the output lists them. */
 static const struct kind {
     const char *name, *words;
     bool by_token, share, falls;
@@ -30,20 +30,22 @@ enum { KINDS = sizeof kinds / sizeof *kinds };
 struct metric {
     const struct kind *kind;
     json_t *name;
-    struct gm_paired all, distinct; /* The second leaves out the records that repeat another. */
-    struct gm_paired alone[2]; /* Each model's own figures, whether the other has one or not. */
+    struct gm_paired all, distinct; /* `distinct` leaves out duplicate records. */
+    /* Each model's own scores, including records that only it has a score for. */
+    struct gm_paired alone[2];
 };
 
 struct gm_eval_summary {
     struct gm_eval_judging judging;
     struct gm_labels labels;
     uint64_t records, tokens;
-    uint64_t truncated[2]; /* So many answers of the result and of the base did not end. */
+    uint64_t truncated[2]; /* The counts of cut-off answers of the result and of the baseline. */
     bool compares;
     const struct metric *deciding;
-    json_t *extremes[2]; /* These lines have gained most, and lost most. */
+    json_t *extremes[2]; /* The records that improved most, and those that worsened most. */
     size_t metric_count;
-    struct metric metrics[]; /* Each of several reward functions follows the kinds. */
+    /* One for each of `kinds`, then one for each reward function if there are several. */
+    struct metric metrics[];
 };
 
 struct gm_eval_summary *gm_eval_summary_new(const struct gm_eval_judging *judging)
@@ -81,14 +83,14 @@ void gm_eval_summary_free(struct gm_eval_summary *summary)
     gm_mem_free(summary);
 }
 
-/* ---- adding ---- */
+/* ---- adding records ---- */
 
 static const json_t *figure_of(const json_t *line, const char *model, const char *name)
 {
     return json_object_get(json_object_get(line, model), name);
 }
 
-/* It is 0 unless both models have the figure. */
+/* Returns the result's score minus the baseline's, or 0 unless both have one. */
 static double rise_of(const json_t *line, const char *name)
 {
     const json_t *result = figure_of(line, "result", name), *base = figure_of(line, "base", name);
@@ -101,7 +103,8 @@ static double gain_of(const struct gm_eval_summary *summary, const json_t *line)
     return (kind->falls ? -1 : 1) * rise_of(line, kind->name);
 }
 
-/* `sign` is 1 for gains and -1 for losses. Between equal ones, the change in loss decides. */
+/* Returns whether `line` changed more than `other`; `sign` is 1 to rank gains and -1 to rank
+   regressions. The change in loss breaks ties. */
 static bool is_beyond(const struct gm_eval_summary *summary, double sign, const json_t *line,
                       const json_t *other)
 {
@@ -201,7 +204,7 @@ static json_t *metric_json(const struct metric *metric, bool compares)
                      (json_int_t)(falls ? all->higher : all->lower));
 }
 
-/* Writes the verdict's sentence, and returns its word. */
+/* Writes the verdict as a sentence, and returns "better", "worse" or "unclear". */
 static const char *comparison_write(const struct gm_eval_summary *summary,
                                     char text[static SUMMARY_CHARS])
 {
@@ -231,7 +234,8 @@ static const char *comparison_write(const struct gm_eval_summary *summary,
     return rose || fell ? verdict : "unclear";
 }
 
-/* A reward function may decline to judge an answer, and its record then has no pair of figures. */
+/* Explains that some records could not be compared. This happens when a reward function declines to
+   judge one model's answer. */
 static void unpaired_write(const struct gm_eval_summary *summary, char text[static SUMMARY_CHARS])
 {
     const struct metric *metric = summary->deciding;
@@ -260,8 +264,8 @@ static json_t *verdict_json(const struct gm_eval_summary *summary)
                      "summary", text, "gained", summary->extremes[0], "lost", summary->extremes[1]);
 }
 
-/* Adds TRL's figure for pairs: how often the result prefers the chosen answer more than its
-   reference model does. It is about both models, so it has no place among the metrics. */
+/* Adds TRL's metric for preference pairs: how often the result prefers the chosen answer more than
+   its reference model does. It involves both models, so it is not listed under "metrics". */
 static int reward_accuracy_add(json_t *result)
 {
     const json_t *margin = json_object_get(json_object_get(result, "metrics"), "margin");

@@ -1,8 +1,9 @@
-/* What gives way when a device refuses memory, in the order of the cost of getting it back: tensors
-   that nobody holds, then the workspace, and last the frozen weights. Plans are kept. */
+/* Frees memory when an allocation on a device fails, starting with what is cheapest to restore:
+   unreferenced tensors, then the workspace, and last the frozen weights. Memory plans are kept. */
 #include "executor/state.h"
 
-/* `shed` notes that the workspace has had its turn. Returns false when nothing is left to evict. */
+/* Evicts one item, or returns false if nothing is left. *shed records that the workspace has
+   already been released. */
 static bool evict(struct gm_executor *executor, bool host, bool *shed)
 {
     if (gm_tensor_cache_drop_one(&executor->tensors, host, false))
@@ -46,7 +47,8 @@ enum gm_status gm_run_data_buffer(struct gm_run *run, uint32_t input, struct gm_
     return GM_OK;
 }
 
-/* An attempt takes longer than an eviction, so their number doubles each time. */
+/* Prepares a run, and evicts until its memory fits. An attempt costs more than an eviction, so the
+   number of evictions between attempts doubles each time. */
 static enum gm_status prepare_evicting(struct gm_run *run, struct gm_error *err)
 {
     struct gm_executor *executor = run->executor;

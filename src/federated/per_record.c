@@ -8,7 +8,7 @@
 #include "federated/privacy/clip.h"
 #include "job/graph.h"
 
-/* ---- where a run reads ---- */
+/* ---- the executor's source of programs, tensors and data ---- */
 
 static enum gm_status program_get(void *ctx, const struct gm_hash *name, struct gm_buf *out,
                                   struct gm_error *err)
@@ -45,7 +45,7 @@ static uint64_t row_bytes(const struct gm_dataset_field *field)
     return gm_tensor_size_bytes(&field->desc) / field->desc.dims[0];
 }
 
-/* The program sees a dataset of one record, whose fields are called by their numbers. */
+/* The program sees a dataset of one record. Each field's index stands in for its hash. */
 static struct gm_hash field_name(uint32_t field)
 {
     return (struct gm_hash){{(uint8_t)field}};
@@ -105,7 +105,8 @@ bool gm_site_per_record_is_seeded(const struct gm_site_per_record *trial)
     return seeded;
 }
 
-/* Weights that are moved here have a gradient each, in their order. */
+/* Local steps update the weights here, so the program must output one gradient for each weight, in
+   the same order. */
 static bool weights_fit(const struct gm_site_per_record *trial)
 {
     const struct gm_program *program = trial->program;
@@ -120,7 +121,7 @@ static bool weights_fit(const struct gm_site_per_record *trial)
     return fits && output == program->output_count;
 }
 
-/* A loss, a count, and what is added up. */
+/* Checks that the program outputs a loss, a count and f32 gradients, and adds up their size. */
 static enum gm_status program_check(struct gm_site_per_record *trial, struct gm_error *err)
 {
     const struct gm_program *program = trial->program;
@@ -139,7 +140,7 @@ static enum gm_status program_check(struct gm_site_per_record *trial, struct gm_
                                "private data: the program gives no loss, count and gradients");
 }
 
-/* The slices name the set; here they are about one record. */
+/* Builds the task for one record, by replacing each slice of the dataset with a one-row slice. */
 enum gm_status gm_site_per_record_begin(struct gm_site_per_record *trial, struct gm_error *err)
 {
     const struct gm_task *task = trial->task;
@@ -224,8 +225,8 @@ void gm_site_per_record_fini(struct gm_site_per_record *trial)
 
 /* ---- a run ---- */
 
-/* Reads the gradient of the record, in whichever order: what it counts as is known from the start.
-   Of tokens the mean. */
+/* Reads the record's gradients into one array, and divides them by the program's count, which gives
+   the mean over a text's tokens. */
 static enum gm_status gradient_read(struct gm_site_per_record *trial,
                                     const struct gm_task_result *result, struct gm_error *err)
 {

@@ -6,31 +6,32 @@
 #include "data/dataset.h"
 #include "federated/site.h"
 
-/* Which record a run reads; none: zeros, as nobody was drawn. */
+/* Locates the record that a run reads. If `there` is false, the run is padding and reads zeros. */
 struct gm_site_record_at {
     bool there;
-    uint32_t row;          /* of the data */
-    const uint8_t *joined; /* NULL: it is the row; else its inputs, and behind them its target */
-    uint64_t seed;         /* The program draws this record's dropout from it. */
+    uint32_t row; /* The record's row in the dataset. */
+    /* If not NULL, an appended record to use instead: its inputs, then its target. */
+    const uint8_t *joined;
+    uint64_t seed; /* The program draws this record's dropout from it. */
 };
 
 struct gm_site_per_record {
     const struct gm_site_place *place;
     const struct gm_task *task;
-    struct gm_hash root;           /* what the task calls the dataset */
-    const struct gm_dataset *data; /* its rows */
+    struct gm_hash root;           /* The hash by which the task refers to the dataset. */
+    const struct gm_dataset *data; /* The dataset's rows. */
     struct gm_program *program;
-    struct gm_executor *executor; /* names nothing by its bytes */
-    struct gm_task one;           /* the same task for one record */
+    struct gm_executor *executor; /* This executor does not hash its outputs. */
+    struct gm_task one;           /* A copy of the task that reads a single record. */
     struct gm_site_record_at record;
     bool has_run;  /* The program has run once, which it first does on zeros. */
-    uint64_t size; /* numbers of all gradients */
+    uint64_t size; /* The total number of elements in all gradients. */
     float *gradient;
     int64_t *sums;
 };
 
-/* In this order; after the first it is known what comes out. gm_site_per_record_fini in every case.
- */
+/* Call these three in this order; the outputs' shapes are known after the first. Always call
+   gm_site_per_record_fini, even after a failure. */
 enum gm_status gm_site_per_record_load(struct gm_site_per_record *trial,
                                        struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_site_per_record_begin(struct gm_site_per_record *trial,
@@ -39,8 +40,8 @@ enum gm_status gm_site_per_record_open(struct gm_site_per_record *trial,
                                        struct gm_error *err) GM_MUST_USE;
 void gm_site_per_record_fini(struct gm_site_per_record *trial);
 
-/* Adds the record's part to the sums (federated/privacy/clip.h). Nobody's counts for nothing, and
-   takes as long. */
+/* Adds the record's clipped gradient to the sums (federated/privacy/clip.h). A padding run adds
+   nothing, but takes just as long. */
 enum gm_status gm_site_per_record_run(struct gm_site_per_record *trial,
                                       struct gm_site_record_at record,
                                       struct gm_error *err) GM_MUST_USE;
@@ -49,7 +50,7 @@ const struct gm_tensor_desc *gm_site_per_record_output(const struct gm_site_per_
                                                        uint32_t index);
 /* Whether the program draws random numbers, as it does for dropout. */
 bool gm_site_per_record_is_seeded(const struct gm_site_per_record *trial);
-/* Whether the program's input is one that has a gradient. */
+/* Returns whether this input of the program is a trainable weight, which has a gradient. */
 bool gm_site_per_record_is_weight(const struct gm_site_per_record *trial, uint32_t input);
 
 #endif

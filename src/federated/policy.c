@@ -94,7 +94,8 @@ static enum gm_status witness_read(struct gm_site_policy *policy, const json_t *
     return gm_vkey_parse(&vkey, policy->witness, err);
 }
 
-/* {"temperature": [0, 120], ...}, in the order in which a model reads them. */
+/* Reads the columns and their ranges, as in {"temperature": [0, 120], ...}. Their order is the
+   order of the model's inputs. */
 static enum gm_status columns_read(struct gm_site_policy *policy, const json_t *object,
                                    struct gm_error *err)
 {

@@ -1,5 +1,5 @@
-/* A dataset's privacy policy, a JSON file (docs/reference/privacy.md). It says so, and not the
-   job. */
+/* The privacy policy of a private dataset, read from a JSON file (docs/reference/privacy.md). The
+   data's owner sets these limits, and a job cannot change them. */
 #ifndef GM_FEDERATED_POLICY_H
 #define GM_FEDERATED_POLICY_H
 
@@ -7,30 +7,43 @@
 #include "job/card.h"
 
 struct gm_site_policy {
-    const char *budget;       /* a name: datasets that may be about the same people share one */
-    double epsilon, delta;    /* of all that ever leaves */
-    double noise;             /* least deviation, in lengths of what one person adds at most */
-    uint64_t classes;         /* 0: targets are numbers */
-    uint64_t people;          /* of a step at most, expected */
-    uint64_t steps;           /* of this dataset; 0: as many as the budget allows */
-    struct gm_hash *programs; /* that may be run; none: any, as a program can only add up */
+    /* The name of the privacy budget. Datasets that may cover the same people share one. */
+    const char *budget;
+    /* The differential privacy budget for everything that the site ever releases. */
+    double epsilon, delta;
+    /* DP-SGD's minimum noise multiplier: the standard deviation over the clipping norm. */
+    double noise;
+    uint64_t classes; /* The number of classes, or 0 for regression. */
+    uint64_t people;  /* The largest expected number of people in one step's batch. */
+    uint64_t steps;   /* The most steps on this dataset, or 0 for as many as the budget allows. */
+    /* The hashes of the allowed programs. An empty list allows any, since a program's output only
+       enters a noisy sum. */
+    struct gm_hash *programs;
     size_t program_count;
-    struct gm_key_public *peers; /* sites; if any, results leave in sums with theirs alone */
+    /* The keys of other sites. If there are any, results are released only through secure
+       aggregation with those sites. */
+    struct gm_key_public *peers;
     size_t peer_count;
     uint64_t
-        min_sites; /* that a job must name; 0: the default (federated/privacy/secagg_rules.c) */
-    bool allow_secagg_v1;   /* decides the card's `sum_version` when the dataset is added */
-    const char *witness;    /* verifier key of who countersigns the budget's log; NULL: nobody */
-    const char *checkpoint; /* the file in which the witness signs */
-    struct gm_site_columns columns; /* of a table; `classes` of every dataset */
-    struct gm_json *doc;            /* holds the texts */
+        /* The fewest sites that a job must name, or 0 for the default in
+           federated/privacy/secagg_rules.c. */
+        min_sites;
+    /* Also accept version 1 of secure aggregation. This sets `sum_version` on the dataset's public
+       card when the dataset is added. */
+    bool allow_secagg_v1;
+    /* The verifier key of the witness that countersigns the budget log, or NULL. */
+    const char *witness;
+    const char *checkpoint; /* The file to which the witness writes its signed checkpoint. */
+    /* The columns of a table. Their `classes` applies to every kind of dataset. */
+    struct gm_site_columns columns;
+    struct gm_json *doc; /* The parsed file, which owns the strings above. */
 };
 
 enum gm_status gm_site_policy_load(const char *path, struct gm_site_policy *out,
                                    struct gm_error *err) GM_MUST_USE;
 void gm_site_policy_fini(struct gm_site_policy *policy);
 
-/* In short, for who may want the data: "epsilon 4 at delta 1e-05, ...". */
+/* gm_site_policy_text writes a one-line summary for buyers: "epsilon 4 at delta 1e-05, ...". */
 enum { GM_SITE_POLICY_TEXT_SIZE = 1024 };
 char *gm_site_policy_text(char out[GM_SITE_POLICY_TEXT_SIZE], const struct gm_site_policy *policy);
 

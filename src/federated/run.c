@@ -1,4 +1,5 @@
-/* One step from private data: a run for each who was drawn, and for those who might have been. */
+/* Runs a DP-SGD step on private data. The program runs once for each sampled person, and then on
+   blank records up to a fixed count, which hides the size of the sample. */
 #include <math.h>
 #include <string.h>
 
@@ -15,16 +16,20 @@
 #include "job/secagg.h"
 #include "trust/blake3/blake3.h"
 
-enum { NAP_MS = 5, BLANKS = 6 /* the first is slow */ };
+enum { NAP_MS = 5, BLANKS = 6 /* Blank runs to time; the first is slow. */ };
 
 struct run {
-    const struct gm_site_dataset *set; /* NULL: it is not here, and gives nothing */
-    struct gm_site_texts *texts;       /* NULL: the set's records are rows as they are */
-    const uint32_t *first, *order;     /* rows by person, as in struct gm_site_dataset */
+    /* NULL if the dataset is not here; the result is then zeros. */
+    const struct gm_site_dataset *set;
+    /* The tokenized rows of a text dataset, or NULL for other datasets. */
+    struct gm_site_texts *texts;
+    const uint32_t *first, *order; /* The rows grouped by person, as in struct gm_site_dataset. */
     struct gm_site_per_record trial;
     struct gm_site_step step;
-    float *weights, *start; /* now, and as the task names them; where they are moved here */
-    uint8_t *shares;        /* of what a result is hidden by; NULL: it is not */
+    /* For local steps: the current weights, and those that the task began with. */
+    float *weights, *start;
+    /* The secret shares of the result's mask, or NULL without secure aggregation. */
+    uint8_t *shares;
     struct gm_stream stream;
     struct gm_stream seeds; /* It is apart, so that the other stream gives what it always gave. */
 };
@@ -39,7 +44,8 @@ static uint32_t joined_count(const struct run *run, uint32_t person)
     return first == NULL ? 0 : first[person + 1] - first[person];
 }
 
-/* One of the person's. A person whose texts teach nothing has none, and is not counted. */
+/* Picks one of the person's records at random. A person whose texts have no target tokens has no
+   record, and contributes nothing. */
 static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
 {
     const uint32_t first = run->first[person], count = run->first[person + 1] - first;
@@ -83,7 +89,7 @@ static void noise_add(struct run *run)
             run->trial.task->clip);
 }
 
-/* ---- steps of the site's own ---- */
+/* ---- local steps (FedAvg) ---- */
 
 static enum gm_status weights_read(struct run *run, struct gm_error *err)
 {
@@ -103,7 +109,7 @@ static enum gm_status weights_read(struct run *run, struct gm_error *err)
     return GM_OK;
 }
 
-/* The next runs read these. */
+/* Copies the updated weights to the device, for the next local step. */
 static enum gm_status weights_write(struct run *run, struct gm_error *err)
 {
     float *at = run->weights;
@@ -121,7 +127,8 @@ static enum gm_status weights_write(struct run *run, struct gm_error *err)
     return GM_OK;
 }
 
-/* Down the noisy mean gradient, and a little back. */
+/* Takes an SGD step on the noisy mean gradient, with FedProx's pull towards the starting
+   weights. */
 static void weights_move(struct run *run)
 {
     const struct gm_local_steps *local = &run->trial.task->local;
@@ -132,7 +139,8 @@ static void weights_move(struct run *run)
     }
 }
 
-/* What it came to, as a sum over people, so that the update takes it as a gradient. */
+/* Turns the total change of the weights into a pseudo-gradient. It is scaled like a sum over
+   people, so that the job's optimizer can treat it as an ordinary gradient. */
 static void way_sum(struct run *run)
 {
     for (uint64_t i = 0; i < run->trial.size; i++)
@@ -160,9 +168,10 @@ static enum gm_status steps_run(struct run *run, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- what leaves ---- */
+/* ---- releasing the result ---- */
 
-/* In the place of each number one that says nothing without those of the other sites. */
+/* Masks the result for secure aggregation, so that only its sum with the other sites' results
+   reveals anything. */
 static enum gm_status result_hide(const struct gm_site *site, struct run *run, struct gm_error *err)
 {
     const struct gm_task *task = run->trial.task;
@@ -205,7 +214,8 @@ static enum gm_status output_put(struct run *run, struct gm_task_result *out, ui
     return gm_site_output_put(run->trial.place, &tensor, out, err);
 }
 
-/* No loss, and the count that was to be expected. */
+/* Stores the task's outputs. For privacy, the loss is 0, and the count is the expected sample size
+   rather than the real one. */
 static enum gm_status outputs_put(struct run *run, struct gm_task_result *out, struct gm_error *err)
 {
     float loss = 0;
@@ -230,7 +240,8 @@ static enum gm_status outputs_put(struct run *run, struct gm_task_result *out, s
     return gm_task_outputs_root(out->outputs, out->output_count, &out->outputs_root, err);
 }
 
-/* Time tells nothing either: it is a multiple of what so many runs from zeros take. */
+/* Waits until the elapsed time is a multiple of `period_ns`, which was measured on blank records,
+   so that the timing reveals nothing about the data. */
 static enum gm_status moment_await(const struct run *run, uint64_t start_ns, uint64_t period_ns,
                                    struct gm_error *err)
 {
@@ -244,7 +255,8 @@ static enum gm_status moment_await(const struct run *run, uint64_t start_ns, uin
     return GM_OK;
 }
 
-/* The quickest of a few: on a busy machine a single one may take a hundred times as long. */
+/* Computes the period to which a step's duration is padded. It uses the fastest of a few blank
+   runs, since on a busy machine a single one may take a hundred times as long. */
 static enum gm_status period_measure(struct run *run, uint64_t *out_ns, struct gm_error *err)
 {
     uint64_t least_ns = UINT64_MAX;
@@ -259,7 +271,7 @@ static enum gm_status period_measure(struct run *run, uint64_t *out_ns, struct g
     return GM_OK;
 }
 
-/* Paid for, and with the numbers that belong to this very step. */
+/* Charges the step to the privacy budget, and seeds its random stream from the step's name. */
 static enum gm_status step_begin(struct gm_site *site, struct run *run, struct gm_error *err)
 {
     const struct gm_site_dataset *set = run->set;
@@ -292,7 +304,7 @@ static enum gm_status rows_find(struct gm_site *site, struct run *run, struct gm
     return GM_OK;
 }
 
-/* Zeros, until the site has hidden something. */
+/* Allocates the secret shares for secure aggregation. They stay zero unless a result is masked. */
 static enum gm_status shares_make(struct run *run, struct gm_error *err)
 {
     const uint32_t sites = run->trial.task->sum.count;

@@ -38,7 +38,7 @@ static enum gm_status ledger_open(struct gm_site *site, const char *name, struct
     return status;
 }
 
-/* Its card, and the policy in short, on a line. */
+/* Appends a line with the dataset's card and policy summary to the site's public description. */
 static void set_tell(struct gm_site *site, const struct gm_site_dataset *set)
 {
     char card[GM_CARD_TEXT_SIZE], policy[GM_SITE_POLICY_TEXT_SIZE];
@@ -80,7 +80,8 @@ static enum gm_status retired_open(void *ctx, const char *name, struct gm_error 
                        : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(folder);
     site->retired_count += status == GM_OK;
-    return status == GM_NOT_FOUND ? GM_OK : status; /* nothing was ever written */
+    /* A budget without a log has never been used. */
+    return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
 static bool any_hides(const struct gm_site *site)
@@ -207,7 +208,7 @@ static enum gm_status texts_make(const struct gm_site_dataset *set, const struct
     return status;
 }
 
-/* Those that are there, or the place of some that nobody uses. */
+/* Returns the cached tokenization for this task, or else an unused cache slot, or else NULL. */
 static struct gm_site_texts *texts_find(struct gm_site *site, const struct gm_site_dataset *set,
                                         const struct gm_task *task)
 {
@@ -289,7 +290,7 @@ enum gm_status gm_site_policy_check(const struct gm_site_dataset *set, const str
     return GM_OK;
 }
 
-/* Of a task's steps the first is called as the task. */
+/* Returns the budget log's name for local step `number` of a task. Step 0 has the task's name. */
 static struct gm_hash payment_name(const struct gm_hash *step, uint64_t number)
 {
     struct {
@@ -302,7 +303,7 @@ static struct gm_hash payment_name(const struct gm_hash *step, uint64_t number)
                                           sizeof text);
 }
 
-/* Under the lock. All steps of a task are paid for, or none. */
+/* Charges a task's steps to the privacy budget, either all or none. The caller holds the lock. */
 static enum gm_status spend(struct gm_budget_log *ledger, const struct gm_site_dataset *set,
                             const struct gm_spending *step, uint64_t count, struct gm_error *err)
 {
@@ -351,7 +352,8 @@ static bool asked_hash(const struct gm_task *task, const struct gm_site_step *st
     return true;
 }
 
-/* Under the lock, or two devices could do one task with different records. */
+/* Fixes the step's records and charges it to the budget. The caller holds the lock, or two devices
+   could run the same task on different records. */
 static enum gm_status step_pay(struct gm_budget_log *ledger, const struct gm_site_dataset *set,
                                const struct gm_task *task, const struct gm_log *log,
                                struct gm_site_step *step, struct gm_error *err)

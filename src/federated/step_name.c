@@ -4,8 +4,9 @@
 
 #include "trust/blake3/blake3.h"
 
-/* A name: the begin of `asked`, a keyed hash of all of it and the records, their count under a mask
-   that follows from both. */
+/* A step's name has three parts: the first 16 bytes of `asked`, 8 bytes of a keyed hash of `asked`
+   and the appended records, and the count of those records, XORed with a keyed hash of the first
+   two parts. */
 enum { TAG_AT = 16, COUNT_AT = 24 };
 
 static void hasher_init(struct gm_blake3 *hasher, const struct gm_site_dataset *set,

@@ -10,7 +10,8 @@
 
 enum { CONNECT_S = 20, SILENCE_S = 30 };
 
-/* Before 7.84, two threads that make their first handles at once race to start the library. */
+/* Initializes libcurl once. Before version 7.84, two threads that create their first handles at the
+   same time would race to do so. */
 static void curl_start(const struct gm_curl *curl)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -42,7 +43,7 @@ static const char *variable_get(const char *name)
     return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-/* The variable that names the certificates to trust, or NULL. */
+/* Returns the name of the environment variable that sets the CA bundle, or NULL. */
 static const char *bundle_variable(void)
 {
     static const char *const names[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE",
@@ -55,8 +56,8 @@ static const char *bundle_variable(void)
 
 void gm_curl_trust_set(const struct gm_curl *curl, void *handle)
 {
-    /* Windows would refuse a certificate whose revocation list it cannot fetch, as behind many
-       proxies. Linux does not look for one. */
+    /* Windows would refuse a certificate whose revocation list it cannot fetch, as happens behind
+       many proxies. Linux does not check revocation. */
     (void)curl->curl_easy_setopt(handle, GM_CURL_SSL_OPTIONS, (long)GM_CURL_REVOKE_BEST_EFFORT);
     if (bundle_variable() != NULL)
         (void)curl->curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(bundle_variable()));

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-/* Of curl.h and multi.h, where numbers never change. */
+/* Constants from libcurl's curl.h and multi.h, whose values never change. */
 enum {
     GM_CURL_LOW_SPEED_LIMIT = 19,
     GM_CURL_LOW_SPEED_TIME = 20,
@@ -72,7 +72,7 @@ enum {
 };
 
 struct gm_curl_list;
-/* What became of one of many requests. */
+/* Mirrors libcurl's CURLMsg, the outcome of one transfer of a multi handle. */
 struct gm_curl_message {
     int kind;
     void *handle;
@@ -81,11 +81,11 @@ struct gm_curl_message {
         int code;
     } data;
 };
-/* Whom it is about to connect to. */
+/* Mirrors libcurl's struct curl_sockaddr, the address that it is about to connect to. */
 struct gm_curl_address {
     int family, type, protocol;
     unsigned length;
-    uint8_t address[]; /* This is the system's `struct sockaddr`, of that length. */
+    uint8_t address[]; /* The system's `struct sockaddr`, of `length` bytes. */
 };
 struct gm_curl {
 #define GM_CURL(result, name, parameters) result(*name) parameters;
@@ -93,8 +93,8 @@ struct gm_curl {
 #undef GM_CURL
 };
 
-/* GM_UNAVAILABLE: it is not installed. Nothing is held: the library stays until the process ends.
- */
+/* Loads libcurl, or returns GM_UNAVAILABLE if it is not installed. There is nothing to free, since
+   the library stays loaded until the process ends. */
 enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err) GM_MUST_USE;
 
 /* Makes a handle trust the certificates that the environment names, as huggingface_hub and curl do.
@@ -102,11 +102,11 @@ enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err) GM_MUST_
 void gm_curl_trust_set(const struct gm_curl *curl, void *handle);
 /* Whether a request failed for want of a trusted certificate. */
 bool gm_curl_is_distrust(int code);
-/* GM_PEER: `why`, and how to trust a certificate. */
+/* Returns GM_PEER, with the message `why` followed by advice on how to trust a certificate. */
 enum gm_status gm_curl_distrust_explain(const char *why, struct gm_error *err) GM_MUST_USE;
 
-/* Sends JSON to an http or https URL and appends the answer, as much as `answer` has room for.
-   GM_PEER and GM_TIMEOUT: there was none, or not with HTTP 200. */
+/* POSTs JSON to an http or https URL, and appends the response to `answer`, up to that buffer's
+   limit. GM_PEER and GM_TIMEOUT mean that there was no response, or that it was not HTTP 200. */
 enum gm_status gm_curl_post(const char *url, struct gm_bytes json, struct gm_buf *answer,
                             struct gm_error *err) GM_MUST_USE;
 

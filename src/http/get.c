@@ -19,7 +19,8 @@ static size_t body_take(char *data, size_t one, size_t length, void *ctx)
     return body->status == GM_OK ? length : 0;
 }
 
-/* The status line comes first, since an error page may be longer than the file. */
+/* Turns a finished request into a status. The HTTP code is checked before the size limit, since an
+   error page may be longer than the expected file. */
 static enum gm_status outcome(const struct gm_curl *curl, void *handle, int code, const char *url,
                               enum gm_status taken, struct gm_error *err)
 {
@@ -62,7 +63,7 @@ enum gm_status gm_http_get(const char *url, struct gm_buf *out, struct gm_error 
     const int code = curl.curl_easy_perform(handle);
     const enum gm_status status = outcome(&curl, handle, code, url, out->status, err);
     curl.curl_easy_cleanup(handle);
-    if (status != GM_OK) { /* the caller may try another file with the same buffer */
+    if (status != GM_OK) { /* Restore the buffer, since the caller may reuse it for another file. */
         out->size_bytes = before_bytes;
         out->status = GM_OK;
     }

@@ -42,7 +42,7 @@ static bool is_word(const char *text, size_t length)
            strchr("-.", text[0]) == NULL && strchr("-.", text[length - 1]) == NULL;
 }
 
-/* "--" stands for the slash in the name of a folder. */
+/* Checks a model's name. It may not contain "--", which stands for the slash in folder names. */
 static enum gm_status name_check(const char *name, struct gm_error *err)
 {
     size_t first = strcspn(name, "/");
@@ -79,7 +79,7 @@ enum gm_status gm_hub_model_read(const char *text, const char *revision, struct 
     if (revision == NULL)
         revision = own != NULL ? own : "main";
     if (length >= sizeof out->name)
-        length = 0; /* refused below, not cut short */
+        length = 0; /* A name that is too long is rejected below, rather than truncated. */
     (void)snprintf(out->name, sizeof out->name, "%.*s", (int)length, text);
     GM_TRY(name_check(out->name, err));
     GM_TRY(revision_check(revision, err));
@@ -89,8 +89,8 @@ enum gm_status gm_hub_model_read(const char *text, const char *revision, struct 
 
 /* ---- folders ---- */
 
-/* "~/" is the home folder, as it is to the programs that share the cache. NULL: the variable's
-   value says nothing. */
+/* Returns an environment variable's value as an allocated path, or NULL if it is unset or empty.
+   "~/" is expanded, as the other programs that share the cache do. */
 static char *path_of(const char *value)
 {
     const char *home = gm_user_home();
@@ -166,7 +166,7 @@ static bool holds(const char *folder, const char *name)
     return found;
 }
 
-/* The commit that a branch or tag was last seen at; "": it is not known here. */
+/* Reads the commit that a branch or tag was last seen at, or "" if the cache does not know it. */
 static void ref_read(const char *model, const char *revision, char out[REVISION_MAX + 1])
 {
     char below[REVISION_MAX + 16];
@@ -202,7 +202,7 @@ static bool holds_any(const char *folder)
 
 typedef bool snapshot_test(const char *folder);
 
-/* The revision's folder; NULL: there is none that passes the test. */
+/* Returns the revision's snapshot folder, or NULL if there is none that `suits` accepts. */
 static char *snapshot_find(const char *model, const char *revision, snapshot_test *suits)
 {
     char commit[REVISION_MAX + 1], below[REVISION_MAX + 16];
@@ -218,7 +218,8 @@ static char *snapshot_find(const char *model, const char *revision, snapshot_tes
     return NULL;
 }
 
-/* Some revision that is here, a branch or tag before a commit; "": none is. */
+/* Picks a cached revision to suggest to the user, preferably a branch or tag, or "" if there is
+   none. */
 static void revision_suggest(const char *model, snapshot_test *suits,
                              char out[GM_HUB_REVISION_SIZE])
 {

@@ -6,18 +6,19 @@
 
 #include "base/status.h"
 
-/* Whether a text from outside can be the name of one file: letters, digits, '-', '_' and '.', the
-   first of them no '.'. */
+/* Returns whether an untrusted text is safe as a file name: only letters, digits, '-', '_' and '.',
+   and no leading '.'. */
 bool gm_hub_is_file_name(const char *text);
 
-/* For a revision that was not found: the end of the message if it looks like an abbreviated commit
-   hash, else "". */
+/* Returns a hint to append to the error for a missing revision, if that looks like an abbreviated
+   commit hash, and otherwise "". */
 const char *gm_hub_short_commit_hint(const char *revision);
 
-/* Where `hf auth login` keeps the token, on the heap; NULL when nothing says where. */
+/* Returns the allocated path of the token file of `hf auth login`, or NULL if the environment names
+   no home folder. */
 char *gm_hub_token_path(void) GM_MUST_USE;
 
-/* The folder of all that is kept of a model, whether it is there or not; on the heap. */
+/* Sets *folder to the allocated path of a model's folder in the cache, which need not exist. */
 enum gm_status gm_hub_model_folder(const char *name, char **folder,
                                    struct gm_error *err) GM_MUST_USE;
 

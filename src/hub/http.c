@@ -10,26 +10,26 @@
 #include "hub/retry.h"
 
 enum { CONNECT_S = 60, SILENCE_S = 300, REDIRECTS_MAX = 10, NAP_MS = 100, URL_SIZE = 8192 };
-/* For a gm_hub_source. */
+/* Stricter limits for a broker's or worker's downloads, which use a struct gm_hub_source. */
 enum { STALLED_S = 15, STALLED_BYTES_PER_S = 16 << 10, WAIT_S_MAX = 2, PROGRESS_BYTES = 64 << 20 };
 
-/* One question, and what became of it. */
+/* One HTTP request and its outcome. */
 struct request {
     struct gm_hub_http *http;
     struct gm_hub_answer answer;
-    int64_t asked_s;   /* how long the server wants us to wait */
-    uint64_t offset;   /* of the next byte that is wanted */
-    gm_hub_take *take; /* NULL: the first lines are all that is asked for */
+    int64_t asked_s;   /* The wait that the server has asked for before a retry. */
+    uint64_t offset;   /* The file offset of the next byte to download. */
+    gm_hub_take *take; /* NULL for a HEAD request. */
     void *ctx;
-    bool begun;            /* bytes came */
-    bool broken;           /* the line did */
-    enum gm_status status; /* what `take` ended with */
+    bool begun;            /* Some of the body has arrived. */
+    bool broken;           /* The connection failed. */
+    enum gm_status status; /* What `take` last returned. */
     struct gm_error *err;
 };
 
 /* ---- opening ---- */
 
-/* Printable and without blanks: nothing that could end a line or begin another header. */
+/* Returns whether the text is printable and without blanks, so that it cannot inject a header. */
 static bool is_plain(const char *text, size_t length_max)
 {
     size_t length = 0;
@@ -79,10 +79,10 @@ void gm_hub_http_close(struct gm_hub_http *http)
     http->handle = NULL;
 }
 
-/* ---- an answer ---- */
+/* ---- responses ---- */
 
-/* The value of this header without its quotation marks; false: the line is another one, or longer
-   than any that is wanted. */
+/* If `line` is the header `name`, copies its value without quotes to `out`. Returns false for
+   another header, or for a value that is too long. */
 static bool header_is(const char *line, size_t length, const char *name, char out[GM_HUB_WORD_SIZE])
 {
     size_t at = strlen(name);
@@ -103,7 +103,7 @@ static bool header_is(const char *line, size_t length, const char *name, char ou
     return true;
 }
 
-/* "HTTP/1.1 206 Partial Content" */
+/* Parses the code from a status line such as "HTTP/1.1 206 Partial Content". */
 static uint32_t code_of(const char *line, size_t length)
 {
     const char *blank = memchr(line, ' ', length);
@@ -123,8 +123,9 @@ static int64_t retry_after_read(const struct gm_hub_http *http, const char *valu
     return left_s > 0 ? left_s : GM_HUB_WAIT_UNSAID;
 }
 
-/* What a redirect says of the file goes before what its target says: a CDN's ETag is another hash,
-   and the length of a redirect is that of its own text. */
+/* Takes the file's hash, size and commit from a header. The Hub's X-Linked headers on a redirect
+   take precedence, since a CDN's ETag is a different hash. A redirect's own Content-Length is
+   ignored. */
 static void file_header_take(struct gm_hub_answer *answer, const char *line, size_t length)
 {
     char value[GM_HUB_WORD_SIZE];
@@ -149,7 +150,7 @@ static size_t header_take(char *line, size_t one, size_t length, void *ctx)
     int64_t asked_s = GM_HUB_WAIT_UNSAID;
     (void)one;
     if (length > 5 && memcmp(line, "HTTP/", 5) == 0) {
-        /* A proxy's answer to CONNECT comes here too, and its length is not the file's. */
+        /* A proxy's response to CONNECT arrives here too, and its length is not the file's. */
         if (request->answer.code == 200)
             request->answer.sized = false;
         request->answer.code = code_of(line, length);
@@ -166,7 +167,7 @@ static size_t header_take(char *line, size_t one, size_t length, void *ctx)
     return length;
 }
 
-/* The page that comes with a refusal is read by nobody. */
+/* Passes the response's body to `take`. The body of an error response is discarded. */
 static size_t body_take(char *data, size_t one, size_t length, void *ctx)
 {
     struct request *request = ctx;
@@ -180,7 +181,8 @@ static size_t body_take(char *data, size_t one, size_t length, void *ctx)
         request->offset = 0;
     request->begun = true;
     request->status = request->take(request->ctx, request->offset, data, length, request->err);
-    /* Under a limit on the rate, libcurl's next look at the progress can be a minute away. */
+    /* Check for cancellation here too, since under a rate limit libcurl's next progress callback
+       can be a minute away. */
     if (request->status == GM_OK && watch->stopped(watch->ctx))
         request->status = gm_error_set(request->err, GM_CANCELLED, "stopped");
     if (request->status != GM_OK)
@@ -196,9 +198,9 @@ static int stop_ask(void *ctx, int64_t total, int64_t now, int64_t up_total, int
     return http->watch->stopped(http->watch->ctx) ? 1 : 0;
 }
 
-/* ---- a question ---- */
+/* ---- requests ---- */
 
-/* Whether the URL is on the endpoint's own machine and port, by the same protocol. */
+/* Returns whether the URL has the same origin as the Hub's endpoint: scheme, host and port. */
 static bool is_home(const struct gm_hub_http *http, const char *url)
 {
     size_t origin = (size_t)(strchr(http->endpoint, ':') - http->endpoint) + 3;
@@ -233,7 +235,7 @@ static void options_set(struct request *request, const char *url, struct gm_curl
     gm_curl_trust_set(&http->curl, handle);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_USERAGENT, "gradmill");
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_HTTPHEADER, headers);
-    /* An answer that is packed on the way does not say how long the file is. */
+    /* A compressed response would not give the file's real length. */
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_ACCEPT_ENCODING, "identity");
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_NOSIGNAL, 1L);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_CONNECTTIMEOUT, (long)CONNECT_S);
@@ -288,8 +290,9 @@ static enum gm_status question_put(struct request *request, const char *url)
                         http->curl.curl_easy_strerror(code));
 }
 
-/* Follows redirects by itself, so that it is decided here who sees the token. A redirect to a large
-   file says all about it; one to a file that is kept in git leaves the size to its target. */
+/* Follows redirects by hand, to control which host gets the token. For a HEAD request, the redirect
+   for a large file already has its hash and size, but for a file stored in git only the target has
+   the size. */
 static enum gm_status question_follow(struct request *request, const char *path)
 {
     struct gm_hub_http *http = request->http;
@@ -347,9 +350,9 @@ static enum gm_status retries_end(const struct request *request, const char *pat
     return GM_OK;
 }
 
-/* A person does not wait for an endpoint that has never answered: the machine is offline, or the
-   address is wrong. A broker or a worker waits as long as its patience lasts, however often it has
-   tried. */
+/* Decides whether to retry. A user does not wait for an endpoint that has never responded, since
+   the machine is offline or the address is wrong. A broker or worker with a `patience_ms` retries
+   until that time is up, however often it has tried. */
 static bool retry_plan(const struct request *request, uint32_t retries, uint64_t failing_ms,
                        uint32_t *wait_s)
 {
@@ -365,7 +368,8 @@ static bool retry_plan(const struct request *request, uint32_t retries, uint64_t
            (source == NULL || (*wait_s <= WAIT_S_MAX && failing_ms / 1000 < STALLED_S));
 }
 
-/* A stored token may have expired, and public models need none. */
+/* Performs a request with retries. After HTTP 401 a stored token is dropped, since it may have
+   expired and public models need none. */
 static enum gm_status question_repeat(struct request *request, const char *path)
 {
     struct gm_hub_http *http = request->http;
@@ -375,7 +379,8 @@ static enum gm_status question_repeat(struct request *request, const char *path)
         const uint32_t code = request->broken ? 0 : request->answer.code;
         if (status != GM_OK && !request->broken)
             return status;
-        /* A Hub that only trickles must use a source's patience up. */
+        /* For a broker or worker, a trickle of bytes does not count as progress, so the timeout
+           expires. */
         const bool stalled = http->source != NULL && status == GM_TIMEOUT;
         const uint64_t least_bytes = stalled ? PROGRESS_BYTES : 0;
         if (request->broken && request->offset > furthest + least_bytes) {

@@ -23,72 +23,80 @@ struct gm_hub_model {
     char revision[GM_HUB_REVISION_SIZE];
 };
 
-/* `revision` is one that was given apart from the text, or NULL. GM_INVALID: not a name or not a
-   revision; GM_USAGE: the text names another revision. */
+/* Parses a model's name. `revision` is one that was given separately, or NULL. Returns GM_INVALID
+   for a malformed name or revision, and GM_USAGE if `text` names a different revision. */
 enum gm_status gm_hub_model_read(const char *text, const char *revision, struct gm_hub_model *out,
                                  struct gm_error *err) GM_MUST_USE;
 
 /* Whether the revision is a commit's whole hash, and so no branch or tag. */
 bool gm_hub_is_commit(const char *revision);
 
-/* That cache, whether it is there or not; on the heap, NULL when nothing says where. */
+/* Returns the allocated path of the Hugging Face cache, which need not exist, or NULL if the
+   environment names no folder for it. */
 char *gm_hub_cache_folder(void) GM_MUST_USE;
 
-/* The folder with the model's files, on the heap (gm_mem_free). It has a config.json and weights in
-   safetensors, whose shards may still be missing when another program was interrupted. GM_INVALID:
-   the text cannot be a name; GM_NOT_FOUND says which command fetches the model. No revision ever
-   stands in for another. */
+/* Finds a model in the cache, and sets *folder to its path, which the caller frees with
+   gm_mem_free. The folder has a config.json and weights in safetensors, although shards may be
+   missing if another program was interrupted. Returns GM_INVALID if `text` is not a model's name,
+   and GM_NOT_FOUND with the command that fetches the model. Another revision is never used
+   instead. */
 enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
-/* The same for a model or an adapter. */
+/* Like gm_hub_find, but also accepts an adapter. */
 enum gm_status gm_hub_find_any(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
-/* The folder of a model, even if it has no weights; NULL: there is none with a config.json. */
+/* Returns a cached model's folder even if it has no weights, or NULL if it has no config.json. */
 char *gm_hub_find_config(const char *text) GM_MUST_USE;
 
-/* A Hub that a broker or a worker asks on a stranger's behalf: without a token, into a cache of its
-   own, and with limited patience, since there is another way to the same bytes. */
+/* Describes how a broker or a worker downloads from a Hub for somebody else's job: without a token,
+   into a private cache, and with limited retries, since the same bytes can be had in another
+   way. */
 struct gm_hub_source {
-    const char *endpoint; /* as HF_ENDPOINT */
+    const char *endpoint; /* The Hub's URL, as in HF_ENDPOINT. */
     const char *folder;
-    const char *proxy;    /* a URL, or "none"; NULL: the environment's */
-    uint64_t patience_ms; /* without progress; 0: only brief retries, of a Hub that has answered */
+    const char *proxy; /* A proxy's URL, "none", or NULL for the environment's proxy. */
+    /* How long to retry without progress. With 0, only a Hub that has responded before is retried,
+       and only briefly. */
+    uint64_t patience_ms;
 };
-/* GM_USAGE: the text, which `what` names in the message, cannot be an endpoint. */
+/* Returns GM_USAGE if `text` is not a valid Hub URL. `what` names the setting in the message. */
 enum gm_status gm_hub_endpoint_check(const char *what, const char *text,
                                      struct gm_error *err) GM_MUST_USE;
 
 /* Callbacks of the caller that waits for a model. All but `admit` and `stopped` may be NULL. */
 struct gm_hub_watch {
-    /* Once, before the weights are fetched; a failure ends the pull. */
+    /* Called once before the weights are fetched; an error aborts the download. */
     enum gm_status (*admit)(void *ctx, uint64_t total_bytes, struct gm_error *err);
-    void (*received)(void *ctx, uint64_t size_bytes);           /* all that comes, also in vain */
-    void (*moved)(void *ctx, uint64_t size_bytes);              /* so many more are here */
-    void (*waits)(void *ctx, const char *why, uint32_t wait_s); /* before a retry */
-    bool (*stopped)(void *ctx);                                 /* true ends it, GM_CANCELLED */
-    /* Lets gm_hub_pull_part take files from the user's cache that the Hub offers to anybody, if
-       they have its hashes. Called before so many bytes are hashed; a failure ends the pull. */
+    /* Reports every byte received, even if it is then discarded. */
+    void (*received)(void *ctx, uint64_t size_bytes);
+    /* Reports progress: this many more bytes of the files are on disk. */
+    void (*moved)(void *ctx, uint64_t size_bytes);
+    void (*waits)(void *ctx, const char *why, uint32_t wait_s); /* Called before each retry. */
+    bool (*stopped)(void *ctx); /* Returning true ends the download with GM_CANCELLED. */
+    /* If this is set, gm_hub_pull_part may take public files from the user's cache, provided that
+       their hashes match the Hub's. It is called before `size_bytes` are hashed; an error aborts
+       the download. */
     enum gm_status (*reuse)(void *ctx, uint64_t size_bytes, struct gm_error *err);
     /* Gets the path of config.json before any weights are fetched; a failure ends the pull. */
     enum gm_status (*config_check)(void *ctx, const char *path, struct gm_error *err);
-    /* The same for tokenizer.json, if there is one. */
+    /* Like `config_check`, for tokenizer.json if there is one. */
     enum gm_status (*tokenizer_check)(void *ctx, const char *path, struct gm_error *err);
     /* The other files to fetch if there is a provenance.json; the list ends with NULL. */
     const char *const *recorded_names;
     void *ctx;
 };
 
-/* Fetches what training needs of a model or an adapter: configs, tokenizer, chat template and
-   weights in safetensors, each checked by its hash. What is there already is not fetched again;
-   what a stopped pull left is continued, and several pulls at once share the work. HF_ENDPOINT says
-   where from, and hub/login.h as whom. `folder` as above. */
+/* Downloads what training needs of a model or an adapter: configs, tokenizer, chat template and
+   weights in safetensors, each checked by its hash. Cached files are skipped, interrupted downloads
+   are resumed, and concurrent downloads share the work. HF_ENDPOINT names the Hub, and hub/login.h
+   finds the token. *folder is set as by gm_hub_find. */
 enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
                            char **folder, struct gm_error *err) GM_MUST_USE;
-/* The same for one file, or with NULL for the weights. */
+/* Like gm_hub_pull, but fetches only `file` from `source`, or only the weights if that is NULL. */
 enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
                                 const struct gm_hub_model *model, const char *file,
                                 const struct gm_hub_watch *watch, char **folder,
                                 struct gm_error *err) GM_MUST_USE;
-/* Succeeds if the user's own Hub gives this commit to anybody, or is away but gave it to an earlier
-   pull without a token. Only `stopped` of the watch is used. */
+/* Checks that a commit is public: the user's Hub serves it without a token, or is unreachable but
+   did so in an earlier download. Only watch->stopped is used. */
 enum gm_status gm_hub_public_check(const struct gm_hub_model *model,
                                    const struct gm_hub_watch *watch,
                                    struct gm_error *err) GM_MUST_USE;

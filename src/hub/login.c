@@ -13,7 +13,8 @@ static bool is_blank(uint8_t byte)
     return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
 }
 
-/* Nothing passes that could end a header's line or begin another. */
+/* Trims and copies the token. Control characters are refused, since they could inject an HTTP
+   header. */
 static enum gm_status token_take(const char *source, struct gm_bytes text, struct gm_hub_login *out,
                                  struct gm_error *err)
 {

@@ -16,7 +16,7 @@ bool gm_hub_is_hash(const char *text)
 
 /* ---- the hash ---- */
 
-/* git puts the length before the bytes. */
+/* Starts the hashes. A git blob id covers a header with the length, and then the content. */
 static void hash_begin(struct gm_hub_part *part)
 {
     char head[32];
@@ -93,7 +93,8 @@ static enum gm_status found_read(struct gm_hub_part *part, struct gm_error *err)
     }
 }
 
-/* The previous holder may have renamed it meanwhile. */
+/* Locks the partial file and hashes what it holds. The process that held the lock before may have
+   finished the download meanwhile. */
 static enum gm_status part_take_over(struct gm_hub_part *part, const char *blob,
                                      struct gm_error *err)
 {

@@ -1,4 +1,4 @@
-/* Fetching a model: what there is of it, then the bytes, then the names by which it is found. */
+/* Downloads a model from the Hub: lists its files, fetches them, and then writes its ref. */
 #include <stdio.h>
 #include <string.h>
 
@@ -20,7 +20,7 @@ enum {
     FILES_MAX = 1024,
     INDEX_BYTES_MAX = 64 << 20,
     UNSIZED_BYTES_MAX = 64 << 20,
-    PATH_SIZE = 8 * GM_HUB_WORD_SIZE, /* two words, a revision with '/' as "%2F", and a file */
+    PATH_SIZE = 8 * GM_HUB_WORD_SIZE, /* Fits a model's name, an escaped revision and a file. */
     WAIT_MS = 200,
 };
 
@@ -31,7 +31,7 @@ static const char ADAPTER_CONFIG[] = "adapter_config.json";
 static const char ADAPTER_WEIGHTS[] = "adapter_model.safetensors";
 static const char TOKENIZER[] = "tokenizer.json";
 static const char RECORD[] = "provenance.json";
-/* What a model may have besides. */
+/* The optional files that are fetched if the model has them. */
 static const char *const EXTRAS[] = {
     "generation_config.json",
     TOKENIZER,
@@ -48,7 +48,7 @@ static const char *const EXTRAS[] = {
     "LICENSE.txt",
     "LICENSE.md",
     "NOTICE",
-    "README.md", /* names the license */
+    "README.md", /* It names the model's license. */
 };
 
 struct file {
@@ -60,19 +60,19 @@ struct file {
 struct pull {
     const char *name;
     const struct gm_hub_watch *watch;
-    const struct gm_hub_source *source; /* NULL: all of the model, for the user */
-    const char *file;                   /* with a source; NULL: the weights */
+    const struct gm_hub_source *source; /* NULL for a user's download of the whole model. */
+    const char *file;                   /* With `source`, the file to get; NULL for the weights. */
     struct gm_hub_http http;
-    char *model;                     /* its folder */
-    char revision[GM_HUB_WORD_SIZE]; /* as asked for, then the commit that it is */
+    char *model;                     /* The model's folder in the cache. */
+    char revision[GM_HUB_WORD_SIZE]; /* The requested revision, later resolved to a commit. */
     char *blobs;
     char *snapshot;
-    bool counting; /* somebody was told how much there is to come */
+    bool counting; /* The caller has been told the total size, so progress is reported. */
     uint32_t file_count;
     struct file files[FILES_MAX];
 };
 
-/* ---- what there is ---- */
+/* ---- listing the model's files ---- */
 
 static void file_path(const struct pull *pull, const char *file, char out[PATH_SIZE])
 {
@@ -122,7 +122,7 @@ static const struct file *listed_find(const struct pull *pull, const char *name)
     return NULL;
 }
 
-/* Adds the file to the list, unless it is there. GM_NOT_FOUND: the model has none of this name. */
+/* Adds a file to the list, with its hash and size. Returns GM_NOT_FOUND if the Hub lacks it. */
 static enum gm_status file_find(struct pull *pull, const char *name, struct gm_error *err)
 {
     char path[PATH_SIZE];
@@ -144,7 +144,7 @@ static enum gm_status file_find(struct pull *pull, const char *name, struct gm_e
     if (gm_hub_is_commit(pull->revision) && strcmp(answer.revision, pull->revision) != 0)
         return gm_error_set(err, GM_PEER, "%s was asked for commit %s of %s and answers with %s",
                             pull->http.endpoint, pull->revision, pull->name, answer.revision);
-    /* Some mirrors and proxies drop Content-Length, and git's hash of a file begins with it. */
+    /* Some proxies drop Content-Length. The git hash needs it first, so count the bytes. */
     if (!answer.sized)
         GM_TRY(gm_hub_http_get(&pull->http, path, 0, size_count, &answer.size_bytes, err));
     memcpy(pull->revision, answer.revision, sizeof pull->revision);
@@ -155,7 +155,7 @@ static enum gm_status file_find(struct pull *pull, const char *name, struct gm_e
     return GM_OK;
 }
 
-/* ---- bytes ---- */
+/* ---- downloading a file ---- */
 
 struct fetch {
     struct pull *pull;
@@ -182,7 +182,7 @@ static enum gm_status fetch_take(void *ctx, uint64_t offset, const void *data, s
     return GM_OK;
 }
 
-/* While another program fetches the file, its progress is ours. */
+/* Opens the partial file. While another process is fetching it, waits and reports its progress. */
 static enum gm_status part_wait(struct fetch *fetch, const char *blob, const struct file *file,
                                 struct gm_error *err)
 {
@@ -199,7 +199,7 @@ static enum gm_status part_wait(struct fetch *fetch, const char *blob, const str
     }
 }
 
-/* What was found there and turns out to be wrong is fetched once more, whole. */
+/* Downloads a file. If a resumed download fails its hash, it is fetched again from the start. */
 static enum gm_status blob_fetch(struct pull *pull, const char *blob, const struct file *file,
                                  struct gm_error *err)
 {
@@ -234,8 +234,8 @@ static enum gm_status file_place(struct pull *pull, const struct file *file, con
     (void)snprintf(target, sizeof target, "../../blobs/%s", file->hash);
     struct gm_error why;
     const enum gm_status status = gm_path_alias(target, link, &why);
-    /* A disk without links, such as exFAT, gets the file itself, as from huggingface_hub. An older
-       blob stays, since other revisions may lead to it. */
+    /* Without links, as on exFAT, a new blob is moved into the snapshot, as huggingface_hub does.
+       An older blob stays, since other revisions may refer to it. */
     if (status == GM_OK || status == GM_EXISTS ||
         (is_new && gm_path_rename(blob, link, NULL) == GM_OK))
         return GM_OK;
@@ -258,7 +258,7 @@ static enum gm_status file_get(struct pull *pull, const struct file *file, struc
     return status;
 }
 
-/* ---- all of a model ---- */
+/* ---- downloading a whole model ---- */
 
 static enum gm_status shard_find(struct pull *pull, const char *name, struct gm_error *err)
 {
@@ -268,7 +268,7 @@ static enum gm_status shard_find(struct pull *pull, const char *name, struct gm_
     return file_find(pull, name, err);
 }
 
-/* The index says for each tensor in which file it is. */
+/* Lists the weight shards from the safetensors index, which maps each tensor to its file. */
 static enum gm_status shards_find(struct pull *pull, struct gm_error *err)
 {
     struct gm_buf text;
@@ -315,7 +315,7 @@ static enum gm_status weights_find(struct pull *pull, struct gm_error *err)
     return shards_find(pull, err);
 }
 
-/* Fetches a listed file ahead of the others, and shows it to the caller. */
+/* Fetches a listed file ahead of the others, and passes its path to `check`. */
 static enum gm_status file_check(struct pull *pull, const char *name,
                                  enum gm_status (*check)(void *, const char *, struct gm_error *),
                                  struct gm_error *err)
@@ -350,8 +350,8 @@ static enum gm_status optional_find(struct pull *pull, const char *name, struct 
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-/* The record of a result comes with all that it may list. The weights stay the last files, since
-   they make a snapshot look whole. */
+/* Lists the optional files, including those that a provenance.json may refer to. The weights stay
+   last in the list, since their presence makes a snapshot look complete. */
 static enum gm_status extras_find(struct pull *pull, struct gm_error *err)
 {
     for (size_t i = 0; i < sizeof EXTRAS / sizeof *EXTRAS; i++)
@@ -366,7 +366,7 @@ static enum gm_status extras_find(struct pull *pull, struct gm_error *err)
     return GM_OK;
 }
 
-/* `instead` is the failure to find a whole model, which stands if there is no adapter either. */
+/* Looks for an adapter's config. If there is none, returns `instead`, the error for the model. */
 static enum gm_status adapter_find(struct pull *pull, enum gm_status instead, struct gm_error *err)
 {
     struct gm_error why;
@@ -376,8 +376,8 @@ static enum gm_status adapter_find(struct pull *pull, enum gm_status instead, st
     return status == GM_NOT_FOUND ? instead : status;
 }
 
-/* The first answer says which commit the revision is; all others are asked for that. Some adapters
-   are published with the config of their base. */
+/* Lists the files of a model or an adapter, which may come with its base's config.json. The first
+   response resolves the revision to a commit, which all later requests use. */
 static enum gm_status files_find(struct pull *pull, struct gm_error *err)
 {
     enum gm_status status = file_find(pull, CONFIG, err);
@@ -397,7 +397,7 @@ static enum gm_status files_find(struct pull *pull, struct gm_error *err)
                : status;
 }
 
-/* Where huggingface_hub cannot make links, as on most Windows PCs, it keeps no blobs. */
+/* The snapshot is checked too, since huggingface_hub keeps no blobs where it cannot make links. */
 static bool is_here(const struct pull *pull, const struct file *file)
 {
     char blob[GM_PATH_MAX], link[GM_PATH_MAX];
@@ -406,7 +406,7 @@ static bool is_here(const struct pull *pull, const struct file *file)
     return gm_path_exists(blob) || gm_path_exists(link);
 }
 
-/* The owner of a source counts what an interrupted download has left as there already. */
+/* Returns the bytes left to fetch. A partial file counts only in a broker's or worker's pull. */
 static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
 {
     char *path = pull->source != NULL ? gm_path_join(pull->blobs, file->hash) : NULL;
@@ -416,7 +416,7 @@ static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
                                                                  : file->size_bytes - begun_bytes;
 }
 
-/* The absolute path of a missing file in the user's cache, if it has the right size there. */
+/* Finds a file that this pull lacks in the user's cache, if it has the right size there. */
 static bool cached_find(const struct pull *pull, const char *snapshot, const struct file *file,
                         char out[static GM_PATH_MAX])
 {
@@ -430,8 +430,8 @@ static bool cached_find(const struct pull *pull, const char *snapshot, const str
     return found;
 }
 
-/* The Hub has just offered these files without a token, so a link to equal bytes gives a stranger
-   nothing that a download would not. A file that cannot be linked is downloaded. */
+/* Links to matching files in the user's cache; any others are downloaded. The Hub has just offered
+   them without a token, so a stranger's job gains nothing that is not public. */
 static enum gm_status cached_link(struct pull *pull, const char *snapshot, struct gm_error *err)
 {
     const struct gm_hub_watch *watch = pull->watch;
@@ -475,7 +475,7 @@ static enum gm_status files_get(struct pull *pull, struct gm_error *err)
     return GM_OK;
 }
 
-/* Last of all, so that a revision that is found is whole. */
+/* Writes the ref from a branch or tag to its commit, last, so that only whole models are found. */
 static enum gm_status revision_write(const struct pull *pull, const char *revision,
                                      struct gm_error *err)
 {
@@ -507,7 +507,7 @@ static char *public_mark_path(const char *name, const char *commit)
     return path;
 }
 
-/* The pull is good without the mark, as in a cache that cannot be written. */
+/* Marks the commit as public. A failure, as in a read-only cache, is ignored. */
 static void public_mark(const struct pull *pull)
 {
     char *path = public_mark_path(pull->name, pull->revision);

@@ -5,7 +5,7 @@
 #include "base/retry.h"
 #include "base/text.h"
 
-/* The number of the parameter `name` in one item of the header. */
+/* Reads the numeric parameter `name`, such as t in ";t=55", from one item of a RateLimit header. */
 static bool parameter_read(const char *item, size_t length, char name, uint64_t *out)
 {
     char digits[16] = "";

@@ -6,8 +6,8 @@
 #include "base/os/machine.h"
 #include "base/os/process.h"
 
-/* The first line of proc(5)'s "stat": user, nice, system, idle, iowait, irq, softirq, steal. What a
-   guest of this machine takes is in user already. */
+/* The fields of the first line of /proc/stat: user, nice, system, idle, iowait, irq, softirq,
+   steal. The time of virtual machine guests is already included in user. */
 enum { IDLE = 3, IOWAIT = 4, FIELDS = 8 };
 
 enum gm_status gm_hw_busy_read(const char *proc, struct gm_hw_busy *out)

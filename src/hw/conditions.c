@@ -9,7 +9,8 @@
 
 enum { SECOND_NS = 1000000000, DESKTOP_PERCENT_MAX = 10 };
 
-/* Reports hold these names, so they must never change. */
+/* Returns the name under which a share is stored. Reports hold these names, so they must never
+   change. */
 static char *name_of(char out[static GM_FIGURE_NAME_SIZE], uint32_t subject)
 {
     if (subject == GM_CONDITIONS_CPUS)
@@ -30,7 +31,7 @@ void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double 
         .profile = GM_PROFILE_END,
         .work = 1,
         .sample_count = 1,
-        .samples_ns = {(uint64_t)fmax(1, share * SECOND_NS)}, /* The format allows no 0. */
+        .samples_ns = {(uint64_t)fmax(1, share * SECOND_NS)}, /* The report format forbids 0. */
     };
     (void)name_of(figure->name, subject);
 }

@@ -1,37 +1,43 @@
-/* The conditions under which a report was measured: whether other programs used the CPUs or a GPU,
-   and whether a device was throttled. Like every figure, they are the signer's claims.
+/* The conditions under which a benchmark report was measured: whether other programs used the CPUs
+   or a GPU, and whether a device was throttled. Like all measurements, they are only the claims of
+   the report's signer.
 
-   Released programs refuse a report with a key or a kind of figure that they do not know. So each
-   share of other programs is stored as a figure of the machine, which they list and never price
-   (docs/internals/format-attest.md). All functions are pure. */
+   Older releases refuse a report with a key or a kind of measurement that they do not know. So each
+   share of other programs is stored as an ordinary measurement of the machine, which they list but
+   never price (docs/internals/format-attest.md). All functions are pure. */
 #ifndef GM_HW_CONDITIONS_H
 #define GM_HW_CONDITIONS_H
 
 #include "hw/report.h"
 
-/* A share above this one has disturbed a measurement. */
+/* If other programs used more than this share of a device, the benchmark counts as disturbed. */
 #define GM_CONDITIONS_SHARE_MAX 0.05
 
-/* This stands for the machine's CPUs, in place of the number of a report's device. */
+/* Pass this as `subject`, in place of a device's index, to refer to the machine's CPUs. */
 enum { GM_CONDITIONS_CPUS = GM_DEVICES_MAX };
 
-/* Records the share, from 0 to 1, that other programs had of the CPUs' time, or for how much of a
-   GPU's run they used it. It stays unknown if the report has no room for another figure. */
+/* Records the share, from 0 to 1, of the CPUs' time or of a GPU's benchmark during which other
+   programs used it. Nothing is recorded if the report is full. */
 void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double share);
-/* Returns that share, or a negative number if the report does not know it. */
+/* Returns the share that other programs used of `subject`, or a negative number if it is
+   unknown. */
 double gm_conditions_share(const struct gm_report *report, uint32_t subject);
-/* Says whether a figure of the machine holds such a share, rather than a measurement. */
+/* Returns whether this entry of a report stores the share of other programs, rather than a
+   measurement. */
 bool gm_conditions_is_share(const struct gm_figure *figure);
 
-/* Sets *reasons to every enum gm_throttle of a sustained run. Returns false if no sensor told. */
+/* Sets *reasons to all enum gm_throttle flags seen in a sustained run. Returns false if no sensor
+   reported throttling state. */
 bool gm_conditions_throttle(const struct gm_report_sustained *run, uint64_t *reasons);
 
-/* These sum up the looks at one GPU while it is measured. They begin with only `last_ns` set. */
+/* Accumulates how long other programs used a GPU during its benchmark. Initialize only
+   `last_ns`. */
 struct gm_conditions_watch {
     uint64_t last_ns, known_ns, shared_ns;
 };
-/* A look stands for the time since the previous one. A program that has the GPU open to compute
-   counts even if the driver tells no load, whereas a desktop that only draws does not. */
+/* Adds a sensor reading, which stands for the time since the previous one. A program that has the
+   GPU open for compute counts even if the driver reports no load; a desktop that only draws does
+   not. */
 void gm_conditions_watch_add(struct gm_conditions_watch *watch,
                              const struct gm_sensors_reading *reading,
                              const struct gm_sensors_programs *programs, uint64_t now_ns);

@@ -11,11 +11,11 @@
 
 enum {
     LAYERS = 2,
-    VOCAB = 8192, /* about the share of these layers */
+    VOCAB = 8192, /* The vocabulary is reduced about in proportion to the layers. */
     TOKENS_FEW = 128,
     TOKENS_MIN = 16,
     PROMPTS_MAX = 8,
-    ANSWERS = 8, /* to each */
+    ANSWERS = 8, /* Answers to each prompt. */
 };
 
 struct gm_lora_cut gm_kernel_times_cut(double flops_max)
@@ -86,7 +86,8 @@ static enum gm_status answer_hash(void *ctx, const struct gm_answer *answer, str
     return GM_OK;
 }
 
-/* The whole cut has 64 answers of 32 tokens, behind prompts of 512. */
+/* Generates answers for the timing. At full size there are 64 answers of 32 tokens, after prompts
+   of 512. */
 static enum gm_status answers_sample(struct timing *t, struct gm_error *err)
 {
     static const struct gm_decode_ends ends;
@@ -160,10 +161,11 @@ static enum gm_status part_run(struct timing *t, uint32_t variant,
     return GM_OK;
 }
 
-/* ---- all four ---- */
+/* ---- the four runs of a measurement ---- */
 
-/* Two inputs take turns, so that a kernel which starts too early cannot find the right bytes from
-   the run before. The watch waits for every launch, as the conformance cases do. */
+/* Runs the part four times, and compares the results. Two inputs alternate, so that a kernel that
+   starts too early cannot find the right bytes left from the run before. The last run waits for
+   every launch, as the conformance tests do. */
 static enum gm_status part_time(struct timing *t, struct gm_error *err)
 {
     struct gm_device_watch watch = {.ctx = t->out, .kernel = launch_note};

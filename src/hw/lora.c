@@ -14,9 +14,10 @@ const struct gm_lora_job gm_lora_jobs[GM_LORA_KIND_COUNT] = {
     [GM_QLORA] = {"QLoRA", "qlora", "QLoRA 8B, 1 x 2048", GM_SHAPE_8B, GM_DTYPE_NF4, 1, 2048, 2048},
 };
 
-/* ---- the cut ---- */
+/* ---- scaling a job down ---- */
 
-/* Two operations per weight in each direction, since the base has no gradients, and attention. */
+/* Counts two operations per weight in the forward pass and two in the backward pass, since the
+   frozen base needs no weight gradients, plus attention. */
 double gm_lora_cut_flops(const struct gm_lora_cut *cut)
 {
     const double attention = 7.0 * cut->shape.layers * cut->shape.hidden * cut->seq;
@@ -59,13 +60,14 @@ enum gm_profile gm_lora_profile(const struct gm_device *device)
     return gm_profile_is_tensor(device->native) ? device->native : GM_PROFILE_EXACT;
 }
 
-/* As on the market, a result that can be checked is hashed. */
+/* Under an exact profile, intermediate tensors are hashed, as they are in paid tasks. */
 static enum gm_trace trace_of(enum gm_profile profile)
 {
     return gm_profile_is_exact(profile) ? GM_TRACE_ROOTS : GM_TRACE_NONE;
 }
 
-/* Counts the operations of the whole job on this device, those that it would repeat included. */
+/* Plans the full job on this device, and counts its operations, including recomputation. Returns
+   GM_LIMIT if it does not fit. */
 static enum gm_status whole_plan(const struct run *run, struct gm_program *program,
                                  uint64_t limit_bytes, struct gm_error *err)
 {
@@ -98,7 +100,8 @@ static enum gm_status whole_count(const struct run *run, struct gm_error *err)
     run->device->ops->info(run->device, &info);
     GM_TRY(gm_shape_model_new(&gm_shapes[job->shape], job->base, &model, err));
     enum gm_status status = GM_LIMIT;
-    if (frozen_bytes(model->base) < info.memory_bytes) /* saves the time to plan */
+    /* Skip planning if the weights cannot fit. */
+    if (frozen_bytes(model->base) < info.memory_bytes)
         status = gm_train_grad_program(model, job->batch, job->seq, &program, err);
     gm_model_free(model);
     if (status == GM_OK)
@@ -107,8 +110,8 @@ static enum gm_status whole_count(const struct run *run, struct gm_error *err)
     return status;
 }
 
-/* The gradients grow with the operations, and the update with the layers. The first step warms up.
- */
+/* Times the scaled-down step and extrapolates: the gradients by the number of operations, and the
+   update by the number of layers. The first step is a warm-up. */
 static enum gm_status samples_take(const struct run *run, struct gm_train_step *step,
                                    double layers_scale, struct gm_error *err)
 {
@@ -147,7 +150,8 @@ static enum gm_status cut_measure(const struct run *run, const struct gm_lora_cu
     return status;
 }
 
-/* A cut recomputes nothing, so it may have to be smaller than the time allows. */
+/* Measures the largest scaled-down job that fits. It runs without recomputation, so memory may
+   force it to be smaller than the time allows. */
 static enum gm_status largest_measure(const struct run *run, struct gm_error *err)
 {
     struct gm_lora_cut cut;
@@ -210,7 +214,7 @@ enum gm_status gm_bench_lora(struct gm_bench_state *state, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- reading ---- */
+/* ---- reading results ---- */
 
 double gm_lora_tokens_per_s(enum gm_lora_kind kind, uint64_t step_us)
 {

@@ -1,5 +1,5 @@
-/* The fields of a report (docs/internals/format-attest.md). Texts are printable ASCII, so that none
-   can do anything to a terminal or a drawing. */
+/* The CBOR schema of a benchmark report (docs/internals/format-attest.md). Texts must be printable
+   ASCII, so that none can inject anything into a terminal or a plot. */
 #include "hw/report_format.h"
 
 #include <inttypes.h>
@@ -33,8 +33,8 @@ static enum gm_status ascii_read(const struct gm_schema_field *field, void *reco
                                field->value.size_bytes);
 }
 
-/* A figure has a profile's number only if the first release knew it. Other profiles stand before
-   its name, where that release reads them as a part of it. */
+/* A measurement stores its numerics profile as a number only if the first release knew that
+   profile. Newer ones are written as a prefix of its name, which that release can still read. */
 static void profile_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
 {
     if (((const struct gm_figure *)record)->profile < GM_PROFILE_COUNT)
@@ -156,7 +156,7 @@ static const struct gm_schema_type ascii_type = {ascii_put, ascii_read},
 #define TIMES(record, counter)                                                                     \
     &gm_schema_uints, .min = 1, .max = INT64_MAX, .count = GM_SCHEMA_MEMBER(record, counter),      \
                       .count_min = 1
-/* Each element is an array or a map of its own. */
+/* Declares a list field, each of whose elements is encoded as its own array or map. */
 #define LIST_OF(record, number, member, counter, container, fields)                                \
     GM_SCHEMA_FIELD(record, number, member, &gm_schema_list,                                       \
                     GM_SCHEMA_LIST(record, member, counter),                                       \

@@ -13,17 +13,17 @@ enum { PATH_SIZE = 2 * GM_SENSORS_PATH_SIZE, COUNTER_MIN_NS = 100000000 };
 
 struct counter {
     int64_t value;
-    uint64_t at_ns; /* The value is from this time, or there is none if that is 0. */
+    uint64_t at_ns; /* When `value` was read, or 0 if there is no value yet. */
 };
 
 struct drm_sensors {
-    struct gm_sensors base; /* Its source is the name of the driver. */
+    struct gm_sensors base; /* base.source is the name of the driver. */
     char folder[GM_SENSORS_PATH_SIZE];
     struct counter energy_uj, idle_ms;
     struct gm_fdinfo fdinfo;
 };
 
-/* Finds the first file that matches a pattern, without reading it. The path is otherwise empty. */
+/* Finds the first file that matches a pattern, without reading it. `out` is "" if there is none. */
 static bool file_find(const char *folder, const char *pattern, char out[static PATH_SIZE])
 {
     struct gm_names found = {0};
@@ -46,7 +46,8 @@ static bool amount_read(const char *folder, const char *pattern, uint64_t *out)
     return true;
 }
 
-/* The whole card's hwmon has the driver's name. The driver i915 adds others for its parts. */
+/* Finds the whole card's hwmon folder, which has the driver's name; i915 adds others for its
+   parts. */
 static void hwmon_find(const struct drm_sensors *sensors, char out[static PATH_SIZE])
 {
     char path[PATH_SIZE], name[GM_SENSORS_TEXT_SIZE];
@@ -62,8 +63,8 @@ static void hwmon_find(const struct drm_sensors *sensors, char out[static PATH_S
     gm_names_fini(&found);
 }
 
-/* Finds by how much a counter has grown per second. One that has restarted gives no reading, and
-   neither does an interval too short for its resolution. */
+/* Computes how much a counter has grown per second. Returns false if it has been reset, or if the
+   interval is too short for its resolution. */
 static bool rate_read(struct counter *counter, const char *folder, const char *pattern,
                       uint64_t now_ns, uint64_t *out)
 {
@@ -80,8 +81,8 @@ static bool rate_read(struct counter *counter, const char *folder, const char *p
     return true;
 }
 
-/* AMD gives microwatts, as a mean or on some chips only of the moment. Intel counts microjoules,
-   for the card or on some cards only for the chip. */
+/* Reads the power draw. AMD reports microwatts, averaged or on some chips instantaneous. Intel
+   counts microjoules, for the card or on some cards only for the chip. */
 static void power_read(struct drm_sensors *sensors, const char *hwmon, uint64_t now_ns,
                        struct gm_sensors_reading *out)
 {
@@ -101,7 +102,8 @@ static void clock_read(const char *folder, const char *hwmon, struct gm_sensors_
     out->clock_khz = hz / 1000 + mhz * 1000;
 }
 
-/* Intel tells only how long the GPU has rested, and nothing about the whole of its memory. */
+/* Reads the utilization and memory use. Intel reports only the GPU's idle time, and no memory
+   totals. */
 static void load_read(struct drm_sensors *sensors, uint64_t now_ns, struct gm_sensors_reading *out)
 {
     const char *folder = sensors->folder;
@@ -125,8 +127,9 @@ static void drm_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensors
     struct drm_sensors *sensors = (struct drm_sensors *)base;
     char hwmon[PATH_SIZE], path[PATH_SIZE];
     hwmon_find(sensors, hwmon);
-    /* The first is the chip's temperature, as owners know it from other tools; xe calls that one
-       temp2. AMD's junction and memory are allowed to be 20 degrees hotter. */
+    /* temp1 is the chip's temperature, which owners know from other tools; the xe driver calls it
+       temp2. AMD's junction and memory sensors are ignored, since they may run 20 degrees
+       hotter. */
     const bool has_thermometer = file_find(hwmon, "temp[12]_input", path);
     if (out->suspended) {
         out->has_temperature = has_thermometer;
@@ -134,7 +137,7 @@ static void drm_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensors
                          file_find(hwmon, "power1_input", path) ||
                          file_find(hwmon, "energy[12]_input", path);
         out->has_utilization = true;
-        /* No energy is used in this time, and not every driver counts it as rest. */
+        /* A suspended GPU uses no energy, and not every driver counts that time as idle. */
         sensors->energy_uj.at_ns = sensors->energy_uj.at_ns != 0 ? now_ns : 0;
         sensors->idle_ms.at_ns = 0;
         return;

@@ -25,8 +25,8 @@ static bool starts_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* A film occupies the engines for video, which the worker does not use. Neither those nor AMD's
-   engine for copies count towards the load of the whole GPU. */
+/* Returns whether a GPU engine is left out of the load: the video engines, which a film uses but
+   the worker does not, and AMD's copy engine. */
 static bool is_aside(const char *engine)
 {
     static const char *const starts[] = {"dec",   "enc", "jpeg", "vpe",
@@ -38,7 +38,7 @@ static bool is_aside(const char *engine)
     return false;
 }
 
-/* Takes one line, and returns whether it is the client's id. */
+/* Parses one line of an fdinfo file, and returns whether it held the client's id. */
 static bool line_take(char *line, struct gm_fdinfo_client *client, uint64_t *legacy_bytes)
 {
     const char *key = gm_text_cut(&line, ':');
@@ -62,7 +62,8 @@ static bool line_take(char *line, struct gm_fdinfo_client *client, uint64_t *leg
     return true;
 }
 
-/* The link is checked first, because reading the fdinfo of another GPU would wake that one. */
+/* Reads a descriptor's fdinfo if it belongs to this GPU. The link is checked first, because reading
+   the fdinfo of another GPU would wake that one. */
 static bool client_read(const struct search *search, uint32_t pid, uint32_t fd,
                         struct gm_fdinfo_client *out)
 {
@@ -105,7 +106,8 @@ static void process_search(const struct search *search, uint32_t pid)
     gm_names_fini(&fds);
 }
 
-/* The time of a process's folder is when it was first looked at, which is soon after its start. */
+/* Searches processes for GPU clients. The timestamp of /proc/PID is that of its first access, which
+   is soon after the process started, so it serves as the age. */
 static void processes_search(const struct search *search, bool all)
 {
     const uint32_t turn = search->fdinfo->turn++ % TURNS;
@@ -125,8 +127,8 @@ static void processes_search(const struct search *search, bool all)
     gm_names_fini(&names);
 }
 
-/* Reads a known client again, and returns false if it is gone. A counter may fall back for a
-   moment, and the larger value then holds. */
+/* Reads a known client again, and returns false if it is gone. Its busy counter may briefly go
+   backwards, in which case the larger value is kept. */
 static bool client_update(const struct search *search, struct gm_fdinfo_client *client,
                           uint32_t *percent)
 {

@@ -7,7 +7,7 @@
 
 enum { GM_FDINFO_CLIENTS_MAX = 256 };
 
-/* A client is one opening of the GPU, which several descriptors and processes may share. */
+/* A DRM client is one open handle of the GPU, which several descriptors and processes may share. */
 struct gm_fdinfo_client {
     uint32_t pid, fd;
     uint64_t id;
@@ -15,7 +15,7 @@ struct gm_fdinfo_client {
     uint64_t busy, clock; /* Both are in nanoseconds, or both in the GPU's cycles. */
 };
 
-/* This holds the clients that have been found, and starts as zeros. */
+/* The GPU's clients that have been found so far. Initialize this struct to zeros. */
 struct gm_fdinfo {
     uint64_t read_ns;
     uint32_t turn;

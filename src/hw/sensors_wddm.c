@@ -1,6 +1,7 @@
-/* A GPU under Windows. There NVML lists every program that has a window as computing, and knows the
-   memory of none, so who uses the card is read from the system's counters. NVML still gives the
-   clock, the temperature and the power of NVIDIA's cards. */
+/* Reads a GPU's sensors under Windows. There NVML lists every program that has a window as
+   computing, and reports no memory for any, so the GPU's users are read from the system's
+   performance counters. NVML still gives the clock, the temperature and the power of NVIDIA's
+   cards. */
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -8,22 +9,24 @@
 #include "hw/memory.h"
 #include "hw/sensors.h"
 
-/* A desktop has dozens of programs that hold a little of the card, and those are not listed. */
+/* Programs below this much GPU memory are listed only if they cause load, since a desktop has
+   dozens that hold a little. */
 #define NOTICED_BYTES (UINT64_C(256) << 20)
-/* The counters do not tell computing from drawing, so a program counts as computing by its load. */
+/* The counters do not tell compute from graphics, so a program counts as computing if its load
+   reaches COMPUTING_PERCENT. */
 enum { NOTICED_PERCENT = 5, COMPUTING_PERCENT = 25 };
 
 struct tally {
     struct gm_sensors_programs programs;
-    uint64_t memory_bytes; /* This is the sum over all programs, listed or not. */
+    uint64_t memory_bytes; /* The sum over all programs, including unlisted ones. */
 };
 
 struct wddm_sensors {
     struct gm_sensors base;
     struct gm_gpu_counters *counters;
-    struct gm_sensors *nvml; /* This is NULL for other vendors' cards. */
+    struct gm_sensors *nvml; /* NULL unless the GPU is NVIDIA's. */
     uint64_t memory_total_bytes;
-    struct tally tally; /* This is from the last reading. */
+    struct tally tally; /* The programs and their memory at the last reading. */
 };
 
 /* As in the Task Manager, a program's load is that of its busiest engine. */

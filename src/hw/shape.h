@@ -5,7 +5,7 @@
 
 #include "model/model.h"
 
-/* From the smallest to the largest. */
+/* The model sizes, from the smallest to the largest. */
 enum gm_shape_id {
     GM_SHAPE_135M,
     GM_SHAPE_1B,
@@ -17,7 +17,8 @@ enum gm_shape_id {
     GM_SHAPE_COUNT
 };
 
-/* With this model type, a token takes 8 of 32 experts, which together have the size of the MLP. */
+/* The mixture-of-experts model type. Each token uses 8 of 32 experts, which together have the size
+   of the dense MLP. */
 #define GM_SHAPE_MOE "qwen3_moe"
 
 struct gm_shape {
@@ -28,10 +29,11 @@ struct gm_shape {
 
 extern const struct gm_shape gm_shapes[GM_SHAPE_COUNT];
 
-/* The weights that a token is multiplied by: those of the linear layers and the head. */
+/* Counts the weights that each token is multiplied by: those of the linear layers and the head. */
 uint64_t gm_shape_weight_count(const struct gm_shape *shape);
 
-/* The linear layers are of type `base`, and the embeddings and the head bf16. */
+/* Builds a model of this shape. Its linear layers have the type `base`; the embeddings and the head
+   are bf16. */
 enum gm_status gm_shape_model_new(const struct gm_shape *shape, enum gm_dtype base,
                                   struct gm_model **out, struct gm_error *err) GM_MUST_USE;
 

@@ -51,7 +51,7 @@ json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_pro
     return completion;
 }
 
-/* A reader of the file and one of the event get the same number. */
+/* Rounds to the digits that the output file has, so that events carry exactly the same number. */
 static json_t *real_of(float number)
 {
     char digits[32];

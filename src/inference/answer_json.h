@@ -1,17 +1,19 @@
-/* Answers as their readers get them. All return NULL without memory. */
+/* Converts generated answers to JSON. All functions return NULL if memory runs out. */
 #ifndef GM_INFERENCE_ANSWER_JSON_H
 #define GM_INFERENCE_ANSWER_JSON_H
 
 #include "rollout/prompts.h"
 
-enum { GM_F32_DIGITS = 9 }; /* enough to tell all binary32 numbers apart */
+enum { GM_F32_DIGITS = 9 }; /* Enough decimal digits to tell all binary32 numbers apart. */
 
 json_t *gm_json_tokens(const uint32_t *tokens, size_t count);
-/* Its text without the end token, or for a conversation a list with the assistant's message. */
+/* Returns an answer's text without its end token, or for a chat a list with the assistant's
+   message. */
 json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_prompts *prompts,
                            size_t index, const struct gm_answer *answer);
 
-/* The answers to prompt i have the numbers from i * `answers` on. */
+/* The prompts and settings of a batch generation. The answers to prompt i are numbered from i *
+   `answers` on. */
 struct gm_answer_origin {
     const struct gm_prompts *prompts;
     const struct gm_token_io *speech;
@@ -19,7 +21,7 @@ struct gm_answer_origin {
     float temperature;
     uint64_t seed;
 };
-/* A line of batch generation (docs/reference/rollouts.md). */
+/* Returns one answer as an output line of batch generation (docs/reference/rollouts.md). */
 json_t *gm_json_answer(const struct gm_answer_origin *origin, const struct gm_answer *answer);
 json_t *gm_json_reals(const float *numbers, size_t count);
 

@@ -1,4 +1,4 @@
-/* The work behind the library's functions for generation. */
+/* The implementations of the public library functions that open a model and generate text. */
 #ifndef GM_INFERENCE_CALLS_H
 #define GM_INFERENCE_CALLS_H
 
@@ -15,14 +15,14 @@ void gm_model_close(gradmill_model *model); /* NULL is allowed. */
 
 struct gm_generation_operands {
     gradmill_model *model;
-    const char *input; /* This is the prompt, or the messages of a chat as JSON. */
+    const char *input; /* The prompt, or the messages of a chat as JSON. */
     bool chat;
 };
 
 enum gm_status gm_generation_run(struct gm_call *call, void *operands,
                                  struct gm_error *err) GM_MUST_USE;
 
-/* `model` is its name or folder. */
+/* Generates answers to a file of prompts. `model` is a string: the model's name or folder. */
 enum gm_status gm_generate_file_run(struct gm_call *call, void *model,
                                     struct gm_error *err) GM_MUST_USE;
 

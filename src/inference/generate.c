@@ -24,12 +24,12 @@ struct generation {
     struct gm_call *call;
     struct gm_sampling sampling;
     struct gm_sampler sampler;
-    struct gm_buf ids; /* of the prompt, 4 bytes each, little-endian */
-    size_t dropped;    /* messages */
-    uint32_t *tokens;  /* the prompt, then what was chosen */
+    struct gm_buf ids; /* The prompt's token ids, 4 bytes each, little-endian. */
+    size_t dropped;    /* How many messages --truncate has dropped. */
+    uint32_t *tokens;  /* The prompt's tokens, and then the generated ones. */
     size_t prompt_count, count;
-    struct gm_answer_text text;       /* of what was chosen */
-    size_t told_bytes[GM_PART_COUNT]; /* of its parts, in events */
+    struct gm_answer_text text;       /* The decoded text of the generated tokens. */
+    size_t told_bytes[GM_PART_COUNT]; /* How much of each part of `text` has been sent in events. */
 };
 
 static enum gm_status real_read(const struct gm_args *args, const char *name, double most,
@@ -58,7 +58,7 @@ enum gm_status gm_sampling_read(const struct gm_args *args, struct gm_sampling *
 
 /* ---- the prompt ---- */
 
-/* "1,2,3" */
+/* Parses a comma-separated list of token ids, such as "1,2,3". */
 static enum gm_status numbers_read(const char *text, uint32_t vocab, struct gm_buf *ids,
                                    struct gm_error *err)
 {
@@ -103,7 +103,8 @@ static enum gm_status system_add(const char *text, struct gm_record_messages *me
     return status;
 }
 
-/* Reads them as training does, so that the model is asked in the form that it has learned. */
+/* Parses the chat's messages as training does, so that the model is prompted in the form that it
+   has learned. */
 static enum gm_status messages_read(const struct generation *run, json_t *list,
                                     struct gm_error *err)
 {
@@ -145,8 +146,8 @@ enum gm_status gm_chat_variables_read(const struct gm_args *args, json_t *variab
     return status;
 }
 
-/* Removes the oldest question with what follows it, unless it is the only one; returns how many
-   messages that were. */
+/* Removes the oldest user message and the replies to it, unless it is the only one. Returns the
+   number of messages removed. */
 static size_t turn_drop(json_t *messages)
 {
     const size_t count = json_array_size(messages);
@@ -226,7 +227,7 @@ static struct gm_bytes untold_take(struct generation *run, enum gm_answer_part p
     return (struct gm_bytes){all.data + from, all.size_bytes - from};
 }
 
-/* Without a token, it tells what the decoder has held back until the end. */
+/* Emits a "token" event. With a NULL token, it flushes the text that the decoder has held back. */
 static void token_tell(struct generation *run, const uint32_t *token)
 {
     const struct gm_bytes text = untold_take(run, GM_PART_CONTENT);

@@ -17,24 +17,25 @@
 
 enum { ANSWERS_MAX = 1 << 16, COLUMNS_MAX = 64 };
 
-/* How much of the recorded job's settings the prompts are read with. */
+/* Which settings of the job that trained the model are applied when the prompts are read. */
 enum recorded { RECORDED_NOTHING, RECORDED_PROMPTING, RECORDED_COLUMNS };
 
 struct batch {
     const char *name, *prompts_path;
     struct gm_call *call;
     struct gm_sampling sampling;
-    uint64_t answers;            /* to each prompt */
-    uint64_t version;            /* of the job file, by whose rules the prompts are read */
-    json_t *columns, *variables; /* NULL: not given */
+    uint64_t answers;            /* The number of answers to each prompt. */
+    uint64_t version;            /* The job file version whose rules for reading prompts apply. */
+    json_t *columns, *variables; /* From the options; NULL if they were not given. */
     enum recorded recorded;
     enum gm_profile profile;
     gradmill_model *model;
     struct gm_prompts prompts;
-    struct gm_json_lines out; /* without a file, answers are only events */
-    uint64_t total, next;     /* the number of the answer whose line comes next */
-    json_t *waiting;          /* lines from `next` on; null for those that have not ended */
-    json_t *last;             /* an earlier run's last line, until it has been made again */
+    struct gm_json_lines out; /* The output file. Without one, answers are only sent as events. */
+    uint64_t total, next; /* The count of all answers, and the number of the next one to write. */
+    json_t *waiting;      /* Buffers the lines from `next` on, with null for unfinished answers. */
+    /* With --resume, the file's last line, kept until it is generated again for comparison. */
+    json_t *last;
     uint64_t token_count, start_ns;
 };
 
@@ -133,7 +134,8 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
     return GM_OK;
 }
 
-/* Returns the job's columns without those of answers, which prompts need not have, or NULL. */
+/* Returns the training job's column mapping without the answer columns, which a file of prompts
+   need not have, or NULL. */
 static json_t *recorded_columns(const struct batch *run)
 {
     static const char *const answers[] = {"output", "response",  "completion",
@@ -147,7 +149,8 @@ static json_t *recorded_columns(const struct batch *run)
     return NULL;
 }
 
-/* The caller frees *variables, even after a failure. */
+/* Chooses the system prompt, chat mode and template variables. The caller frees *variables, even
+   after a failure. */
 static enum gm_status defaults_choose(const struct batch *run, struct gm_record_defaults *out,
                                       json_t **variables, struct gm_error *err)
 {
@@ -190,7 +193,7 @@ static enum gm_status prompts_read(struct batch *run, enum gm_prompt_rules rules
     return GM_OK;
 }
 
-/* ---- lines ---- */
+/* ---- output lines ---- */
 
 static struct gm_decode_request request_of(const struct batch *run, uint64_t index)
 {
@@ -263,7 +266,8 @@ static bool line_fits(const struct batch *run, const json_t *line, uint64_t numb
             completion_fits(run, line, number, strcmp(reason, "stop") == 0));
 }
 
-/* The last line is made again: its log-probabilities show any change of weights or settings. */
+/* Checks the lines of the file that is resumed. The last one is later generated again, since its
+   log-probabilities reveal any change of weights or settings. */
 static enum gm_status earlier_read(struct batch *run, struct gm_error *err)
 {
     for (json_t *line;; run->next = run->out.count - 1) {
@@ -358,7 +362,8 @@ static enum gm_status files_open(struct batch *run, enum gm_prompt_rules rules,
     return gm_args_has(&run->call->args, "--resume") ? earlier_read(run, err) : GM_OK;
 }
 
-/* A file with lines that only an earlier release would write is continued in its way. */
+/* Opens the prompts under the rules of the job's version. A resumed file that only an earlier
+   release would have written is continued under that release's rules. */
 static enum gm_status version_begin(struct batch *run, struct gm_error *err)
 {
     struct gm_error ignored;
@@ -380,8 +385,9 @@ static enum gm_status batch_retry(struct batch *run, enum recorded recorded, str
     return version_begin(run, err);
 }
 
-/* Prompts need not have the columns of the training data, and an earlier release began its files
-   without any of the job's settings. */
+/* Opens the prompts and the output, and retries with fewer of the training job's settings. The
+   prompts may lack the training data's columns, and a resumed file may come from an earlier release
+   that applied none of the settings. */
 static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
 {
     struct gm_error why, ignored;

@@ -10,9 +10,10 @@
 #include "train/result/result_job.h"
 #include "train/result/result_prompting.h"
 
-/* ---- the settings of its training ---- */
+/* ---- the settings that the model was trained with ---- */
 
-/* A result without a recorded job is prompted only as its own files say. */
+/* Reads the prompt settings of the job that trained the model. Without such a record, only the
+   model's own files decide how it is prompted. */
 static enum gm_status training_read(struct gm_call *call, gradmill_model *model, const char *folder,
                                     struct gm_error *err)
 {
@@ -61,7 +62,7 @@ static enum gm_status speech_open(gradmill_model *model, const char *name, struc
     const struct gm_pretrained *source = &model->writer.source;
     GM_TRY(gm_token_io_open(source->folder, source->adapted != NULL ? name : NULL,
                             model->writer.model->vocab, &model->speech, err));
-    /* A template that cannot be used is no reason not to continue a text. */
+    /* A missing or broken chat template is not an error, since plain prompts still work. */
     struct gm_chat_template *template;
     const enum gm_status status =
         gm_chat_template_open(&model->speech.voice, &template, &model->no_template);
@@ -96,8 +97,8 @@ static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_err
     return writer_open(ctx, one->devices[0], err);
 }
 
-/* Merging rounds differently, so the choice never depends on the device, and older results stay
-   merged to keep their texts. */
+/* Decides whether an adapter stays unmerged. Merging changes the rounding, so the choice never
+   depends on the device, and models from older job versions stay merged to keep their output. */
 static enum gm_status apart_choose(const struct gm_args *args, const char *name, bool *apart,
                                    struct gm_error *err)
 {

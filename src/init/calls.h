@@ -1,11 +1,11 @@
-/* The work behind the library's functions for writing a job file. */
+/* The implementation of the public library function that writes a job file. */
 #ifndef GM_INIT_CALLS_H
 #define GM_INIT_CALLS_H
 
 #include "call/context.h"
 
 struct gm_init_operands {
-    const gradmill_broker *broker; /* NULL: the job is for this machine */
+    const gradmill_broker *broker; /* NULL if the job is not for a broker. */
     const char *base, *data;
 };
 

@@ -28,7 +28,7 @@ static const double MATMUL_SHARE = 0.75;
 
 struct init {
     struct gm_call *call;
-    const gradmill_broker *broker; /* NULL: the job is for this machine */
+    const gradmill_broker *broker; /* NULL if the job is not for a broker. */
     const char *base, *data;
     struct gm_draft draft;
     json_t *result;
@@ -56,7 +56,8 @@ static uint32_t equal_cards_count(const struct gm_device_info *card)
     return count;
 }
 
-/* `named`: options have chosen the devices, so the machine's other cards do not count. */
+/* Adapts the draft to local devices. `named` means that options have chosen them, so the machine's
+   other GPUs do not count. */
 static enum gm_status device_suit(struct gm_draft *draft, const struct gm_devices *devices,
                                   bool named, enum gm_draft_fit *fit, struct gm_error *err)
 {
@@ -86,7 +87,7 @@ static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_err
                         draft->cost[0] != '\0' ? " only " : "", draft->cost);
 }
 
-/* The device is the one that `train` takes with the same options. */
+/* Chooses the device that `train` would take with the same options, and adapts the draft to it. */
 static enum gm_status device_choose(struct init *init, struct gm_devices *devices,
                                     struct gm_error *err)
 {
@@ -178,7 +179,8 @@ static enum gm_status supply_ask(struct gm_market *market,
     return GM_OK;
 }
 
-/* A job that fits none of the devices is written all the same, since a larger one may join. */
+/* Adapts the draft to the broker's devices, and gets a price quote. A job that fits none of them is
+   still written, since a larger device may join. */
 static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct init *init = buyer->ctx;
@@ -203,7 +205,7 @@ static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- for hosts ---- */
+/* ---- for SSH hosts ---- */
 
 static void warning_log(void *call, const char *line)
 {
@@ -211,8 +213,8 @@ static void warning_log(void *call, const char *line)
     gm_call_log(call, GM_LOG_WARN, "%s", warning != NULL ? warning : line);
 }
 
-/* Every host that is paid for should be able to work, so the least memory stands for all. Beside
-   GPUs, CPUs are left out. */
+/* Lists the hosts' devices, each with the memory of the smallest, since every rented host should be
+   able to run the job. Hosts without a GPU are left out if any host has one. */
 static size_t cards_list(const struct gm_host_devices *hosts, size_t host_count,
                          struct gm_init_card *out)
 {
@@ -298,7 +300,8 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
     return gm_call_result(init->call, json_incref(init->result), err);
 }
 
-/* Messages about a job ask for changes to its file, which the user does not have yet. */
+/* Adds advice about --set to an error that asks for a change to the job file, which does not exist
+   yet. */
 static void settings_name(const struct gm_draft *draft, struct gm_error *err)
 {
     if (strstr(err->text, "\"columns\"") != NULL)
@@ -310,7 +313,8 @@ static void settings_name(const struct gm_draft *draft, struct gm_error *err)
         gm_text_append(err->text, sizeof err->text, "; no file was written: use --set FIELD=VALUE");
 }
 
-/* Tells a program what it has to do before it calls again. */
+/* Returns a JSON result that tells the calling program to convert the data or pull the model, and
+   then retry. */
 static void remedy_name(const struct gm_draft *draft, const struct gm_error *err)
 {
     json_t *result = NULL;

@@ -5,8 +5,9 @@
 #include "rules/fit.h"
 
 enum {
-    TENSOR_CORE_GAIN = 4, /* over f32, at least */
-    OLDER_PART = 4,       /* of the providers' speed, which a job does not do without */
+    TENSOR_CORE_GAIN = 4, /* Tensor cores are at least this many times as fast as f32. */
+    /* A job stays at an older version if outdated workers have a quarter of the speed. */
+    OLDER_PART = 4,
 };
 
 static double speed_of(const struct gm_init_card *card)
@@ -19,7 +20,7 @@ static bool is_native(const struct gm_init_card *card, enum gm_profile profile)
     return profile == GM_PROFILE_EXACT || card->native == profile;
 }
 
-/* The speed of the cards that compute the profile without emulation. */
+/* Returns the total speed of the GPUs that compute this numerics profile without emulation. */
 static double speed_under(const struct gm_init_cards *cards, enum gm_profile profile)
 {
     double speed = 0;
@@ -43,7 +44,8 @@ static enum gm_profile profile_choose(const struct gm_init_cards *cards)
                : GM_PROFILE_EXACT;
 }
 
-/* In a large market, a few providers are always behind. */
+/* Names who is too old for version 3 of the job file, or returns NULL. A few outdated workers are
+   ignored, since a large market always has some. */
 static const char *too_old(const struct gm_init_cards *cards)
 {
     double all = 0, older = 0;
@@ -86,7 +88,7 @@ static enum gm_status cards_hold(const void *ctx, const struct gm_composed *comp
 struct gm_draft_target gm_init_cards_target(const struct gm_init_cards *cards)
 {
     const double bf16 = speed_under(cards, commonest_bf16(cards));
-    /* int8 is native on all cards, which matters where they are of several kinds. */
+    /* int8 is native on all GPUs, so it gains where only some of them share a bf16 profile. */
     struct gm_draft_target target = {
         .name = cards->name,
         .remote = true,

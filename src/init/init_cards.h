@@ -1,5 +1,5 @@
-/* Makes the target of a draft from the devices of other machines, which are known only by what they
-   offer. */
+/* Describes the devices of other machines as the hardware that `init` writes a job for. They are
+   known only from what their workers advertise. */
 #ifndef GM_INIT_INIT_CARDS_H
 #define GM_INIT_INIT_CARDS_H
 
@@ -7,21 +7,21 @@
 
 struct gm_init_card {
     uint64_t memory_bytes, host_bytes;
-    uint64_t features;      /* of its worker (message/features.h) */
-    double flops_per_s;     /* in f32; 0: unknown */
-    enum gm_profile native; /* as in gm_device */
-    uint32_t group_count;   /* its machine's equal cards, itself included */
+    uint64_t features;      /* The protocol features of the device's worker (message/features.h). */
+    double flops_per_s;     /* The f32 speed, or 0 if it is unknown. */
+    enum gm_profile native; /* The numerics profile of its tensor cores, as in struct gm_device. */
+    uint32_t group_count;   /* The number of equal GPUs in its machine, including this one. */
     bool trusted;
 };
 
 struct gm_init_cards {
-    const char *name; /* of them all, for the explanations */
+    const char *name; /* A name for the whole set of devices, used in explanations to the user. */
     uint64_t broker_features;
     const struct gm_init_card *list;
     size_t count; /* at least 1 */
 };
 
-/* The target refers to `cards`. */
+/* Returns the devices as a target for a draft job. It points to `cards`, which must outlive it. */
 struct gm_draft_target gm_init_cards_target(const struct gm_init_cards *cards);
 
 #endif

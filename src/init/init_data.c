@@ -1,4 +1,4 @@
-/* The choices of a draft that follow from its model and its data. */
+/* Chooses the settings of a new job file that follow from its model and its data. */
 #include "init/init_draft.h"
 
 #include <ctype.h>
@@ -30,7 +30,7 @@ static enum gm_status utf8_refuse(struct gm_error *err)
     return gm_error_set(err, GM_USAGE, "a job file can only name paths that are UTF-8");
 }
 
-/* As JSON for a sentence, which may be cut short. */
+/* Formats a JSON value for a message, and shortens it with "..." if it is too long. */
 static const char *shown(char out[static SHOWN_CHARS], const json_t *value)
 {
     char *text = json_dumps(value, JSON_ENCODE_ANY);
@@ -69,7 +69,7 @@ static const char *path_shorten(const char *whole, const char *folder)
     return below ? whole + length + 1 : whole;
 }
 
-/* A path from the working directory, as the job file has to write it. */
+/* Converts a path from the working directory to the form that the job file needs. */
 static json_t *path_json(const struct places *places, const char *path, bool pattern)
 {
     char parent[GM_PATH_MAX];
@@ -90,7 +90,7 @@ static json_t *path_json(const struct places *places, const char *path, bool pat
     return value;
 }
 
-/* The same for patterns that start from `root`. One alone needs no list. */
+/* Converts file patterns under `root` for the job file: a string for one, or a list for several. */
 static json_t *patterns_json(const struct places *places, const char *root, const json_t *patterns)
 {
     char real[GM_PATH_MAX];
@@ -112,7 +112,8 @@ static json_t *patterns_json(const struct places *places, const char *root, cons
     return done ? value : NULL;
 }
 
-/* The last part of the data's path without its extensions, as far as a job's name can hold it. */
+/* Derives a job's name from the data's file name, up to the first character that a name cannot
+   have. */
 static json_t *name_json(const char *data)
 {
     const char *name = data;
@@ -134,7 +135,8 @@ static json_t *base_json(const struct places *places, const char *base, const ch
     return revision != NULL ? json_sprintf("%s@%s", base, revision) : json_string(base);
 }
 
-/* An adapter in place of a base is continued, over the base that it names. */
+/* Sets the job's base model. If `base` is an adapter, the job continues it on the base that it
+   names. */
 static enum gm_status model_name(struct gm_draft *draft, const struct places *places,
                                  const char *base, struct gm_error *err)
 {
@@ -157,7 +159,8 @@ static enum gm_status model_name(struct gm_draft *draft, const struct places *pl
     return json_object_update_new(draft->job, sections) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Takes `value`, which may be NULL. */
+/* Copies a setting from the adapter that the job continues, unless the user has set it. Takes
+   ownership of `value`, which may be NULL. */
 static enum gm_status setting_keep(struct gm_draft *draft, const char *section, const char *field,
                                    json_t *value, struct gm_error *err)
 {
@@ -170,7 +173,8 @@ static enum gm_status setting_keep(struct gm_draft *draft, const char *section, 
     return gm_draft_set(draft, section, field, value, err);
 }
 
-/* Before version 3, only the model card of `train` says how an adapter was prompted. */
+/* Returns the prompt settings that an adapter was trained with. Before version 3 of the job file,
+   only the model card that `train` wrote has them. */
 static json_t *prompting_find(const char *folder)
 {
     json_t *record = gm_prompting_read(folder);
@@ -182,7 +186,8 @@ static json_t *prompting_find(const char *folder)
     return record;
 }
 
-/* The job itself takes the adapter's shape, template, tokenizer and overrides from its folder. */
+/* Copies the quantization and prompt settings of the adapter that the job continues. Its shape,
+   template, tokenizer and overrides need no copy, since the job reads them from its folder. */
 static enum gm_status adapter_keep(struct gm_draft *draft, const char *folder, struct gm_error *err)
 {
     static const char *const prompting[] = {"chat", "system", "chat_template_kwargs"};
@@ -283,8 +288,9 @@ static enum gm_status splits_explain(struct gm_draft *draft, const struct places
 
 /* ---- records ---- */
 
-/* Such a template writes an empty reasoning before the answers of these samples, but would end a
-   prompt inside an open one, in a state that the training has never seen. */
+/* Sets "enable_thinking" to false if the chat template has it and no record has reasoning.
+   Otherwise training would see only empty reasoning blocks, while a prompt would end inside an open
+   one. */
 static enum gm_status thinking_choose(struct gm_draft *draft, const char *pattern,
                                       const struct gm_text_rules *rules,
                                       const struct gm_survey *survey, struct gm_error *err)
@@ -317,7 +323,7 @@ static enum gm_status job_survey(struct gm_draft *draft, struct gm_composed *par
         GM_TRY(gm_job_base_find_config(partial->job, err));
     GM_TRY(gm_job_model_load(partial->job, &partial->model, err));
     GM_TRY(gm_compose_files_inherit(partial, err));
-    /* Prompts need no tokenizer, and any other job will say what is wrong. */
+    /* A missing tokenizer is ignored: prompts need none, and other jobs report it later. */
     if (gm_compose_rules_open(partial, false, &files, &rules, NULL) != GM_OK) {
         files = (struct gm_model_files){0};
         rules = (struct gm_text_rules){.model = &files, .columns = partial->job->data.columns};
@@ -352,7 +358,8 @@ static enum gm_status records_survey(struct gm_draft *draft, struct gm_survey *o
     return status;
 }
 
-/* Whether a label is to be learned, the data cannot say. */
+/* Suggests how to train a classifier. It is not chosen automatically, since the data cannot show
+   whether its labels are meant to be learned. */
 static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
                                      const struct gm_survey *survey, struct gm_error *err)
 {
@@ -360,8 +367,8 @@ static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
     char columns[SHOWN_CHARS], advice[2 * SHOWN_CHARS];
     (void)snprintf(advice, sizeof advice,
                    "to train a classifier that answers each text with its %s, use", label);
-    /* cmd.exe and Windows PowerShell both take the quotes out of JSON, and only JSON can hide a
-       column. */
+    /* cmd.exe and Windows PowerShell both strip the quotes from JSON, so each column is set
+       separately. Hiding a column is possible only with JSON. */
     if (gm_system_is_windows()) {
         gm_text_append(advice, sizeof advice,
                        " --set data.columns.instruction=%s --set data.columns.output=%s%s",
@@ -381,7 +388,8 @@ static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
     return GM_OK;
 }
 
-/* A guess by the names of columns may leave out the one on which the answers depend. */
+/* Tells the user which text columns the guessed mapping leaves out, since the answers may depend on
+   them. */
 static void left_out_explain(struct gm_draft *draft, const struct gm_survey *survey)
 {
     char names[GM_ERROR_TEXT_SIZE] = "";
@@ -432,7 +440,7 @@ static enum gm_status survey_apply(struct gm_draft *draft, const char *data,
 
 /* ---- the draft ---- */
 
-/* These options are short forms of --set, which goes first if both are given. */
+/* Applies --sample and --columns. They are short forms of --set, which wins if both are given. */
 static enum gm_status options_apply(struct gm_draft *draft, struct gm_error *err)
 {
     const struct gm_args *args = &draft->call->args;
@@ -490,7 +498,8 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
     GM_TRY(settings_apply(draft, err));
     if (!splits->as_given)
         GM_TRY(splits_explain(draft, &places, splits, err));
-    if (gm_draft_get(draft, NULL, "objective") == NULL) /* it is shown before the adapter */
+    /* Reserve the entry, so that the objective is explained before the adapter. */
+    if (gm_draft_get(draft, NULL, "objective") == NULL)
         (void)json_object_set_new(draft->choices, "objective", json_null());
     GM_TRY(adapter_choose(draft, &places, err));
     enum gm_status status = records_survey(draft, &survey, err);

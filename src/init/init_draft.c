@@ -24,7 +24,8 @@ enum gm_status gm_draft_set(struct gm_draft *draft, const char *section, const c
     json_t *object = section != NULL ? json_object_get(draft->job, section) : draft->job;
     if (object == NULL && json_object_set_new(draft->job, section, json_object()) == 0)
         object = json_object_get(draft->job, section);
-    if (object != NULL && !json_is_object(object)) { /* the job's parser will refuse that */
+    /* The section is malformed, which the job's parser will report. */
+    if (object != NULL && !json_is_object(object)) {
         json_decref(value);
         return GM_OK;
     }
@@ -92,8 +93,9 @@ void gm_draft_fini(struct gm_draft *draft)
     gm_mem_free(draft->text);
 }
 
-/* Only a reading of all records shows that they share a system prompt. The samples stay as they
-   are, since a job's system prompt goes only to conversations that have none. */
+/* Moves a system prompt that all conversations share into the job, which is known only after
+   reading all records. The samples do not change, since a job's system prompt is added only to
+   conversations that have none. */
 static enum gm_status system_keep(struct gm_draft *draft, const struct gm_draft_target *target,
                                   enum gm_draft_fit *fit, struct gm_error *err)
 {

@@ -10,12 +10,13 @@
 
 enum {
     SEQ_LEAST = 128,
-    SEQ_UNIT = 16, /* a "seq" is sought in these steps, and to within this part of it */
+    /* The search for a sequence length uses multiples of 16, and stops within a sixteenth. */
+    SEQ_UNIT = 16,
     LOSS_PERCENT = 1,
     TRIALS_KEPT = 64,
 };
 
-/* Changes to the draft; 0: none. */
+/* Changes to try on the draft job. A member that is 0 leaves that setting alone. */
 struct change {
     uint64_t seq;
     uint32_t shards;
@@ -25,16 +26,19 @@ struct change {
 struct trial {
     struct change change;
     enum gm_draft_fit fit;
-    struct gm_init_shards_list more; /* empty if the change has shards */
+    /* Larger numbers of shards to try; empty if the change sets the shards. */
+    struct gm_init_shards_list more;
 };
 
 struct fitting {
     struct gm_draft *draft;
     const struct gm_draft_target *target;
-    json_t *job;          /* before any change */
-    uint32_t shards_unit; /* shards are multiples of it; 0: they stay as they are */
+    json_t *job; /* The job before any change. */
+    /* The number of shards must be a multiple of this; 0 means that it is fixed. */
+    uint32_t shards_unit;
     bool quantizes;
-    struct trial trials[TRIALS_KEPT]; /* each takes a second for a model of 8B parameters */
+    /* A cache, since each trial takes a second for an 8B model. */
+    struct trial trials[TRIALS_KEPT];
     size_t trial_count;
 };
 
@@ -57,7 +61,7 @@ static enum gm_status change_try(const struct fitting *f, struct change change,
     return gm_draft_try(draft, f->target, fit, err);
 }
 
-/* Notes how the draft fits as it is composed now. */
+/* Caches a trial. If the draft does not fit, this also lists the numbers of shards to try next. */
 static enum gm_status trial_keep(struct fitting *f, struct trial *trial, struct gm_error *err)
 {
     if (trial->change.shards == 0 && trial->fit != GM_DRAFT_FITS && f->shards_unit != 0)
@@ -66,7 +70,8 @@ static enum gm_status trial_keep(struct fitting *f, struct trial *trial, struct 
     return GM_OK;
 }
 
-/* A change that makes the job invalid, such as a "seq" that drops all records, is no remedy. */
+/* Tests how the job fits with a change, or finds that in the cache. A change that makes the job
+   invalid, such as a "seq" that drops all records, counts as not fitting. */
 static enum gm_status trial_make(struct fitting *f, struct change change, struct trial *out,
                                  struct gm_error *err)
 {
@@ -83,8 +88,8 @@ static enum gm_status trial_make(struct fitting *f, struct change change, struct
     return status == GM_CANCELLED || status == GM_NO_MEMORY ? status : GM_OK;
 }
 
-/* Completes the change with shards at which it fits as well as `needed`: the fewest, or any unless
-   `fewest`. */
+/* Searches for a number of shards with which the change fits at least as well as `needed`. It finds
+   the smallest if `fewest` is set, and otherwise any. */
 static enum gm_status shards_find(struct fitting *f, enum gm_draft_fit needed, bool fewest,
                                   struct change *change, bool *found, struct gm_error *err)
 {
@@ -106,7 +111,8 @@ static enum gm_status shards_find(struct fitting *f, enum gm_draft_fit needed, b
     return GM_OK;
 }
 
-/* Tries the remedies that cut no record. */
+/* Tries the remedies that truncate no more records, in order: more shards, quantization, and host
+   memory. */
 static enum gm_status mildest_find(struct fitting *f, uint64_t seq, struct change *out, bool *found,
                                    struct gm_error *err)
 {
@@ -126,7 +132,8 @@ static uint64_t lost_at(const struct fitting *f, uint64_t seq)
     return loss.truncated + loss.dropped;
 }
 
-/* The least "seq" from `low` to `high` that cuts no more than so many records. */
+/* Returns the smallest sequence length from `low` to `high` that truncates or drops at most
+   `records` records. */
 static uint64_t seq_losing(const struct fitting *f, uint64_t records, uint64_t low, uint64_t high)
 {
     while (low < high) {
@@ -165,7 +172,9 @@ static enum gm_status seq_find(struct fitting *f, uint64_t first, uint64_t high,
     return GM_OK;
 }
 
-/* Records that are cut in any case do not set the length for all others. */
+/* Looks for a shorter sequence length that fits and truncates few records. If some are truncated
+   anyway, it takes the shortest length that loses no others, so that they do not set the length for
+   all. */
 static enum gm_status seq_choose(struct fitting *f, uint64_t own, struct change *out, bool *found,
                                  struct gm_error *err)
 {
@@ -230,7 +239,8 @@ static enum gm_status change_choose(struct fitting *f, enum gm_draft_fit *fit, s
     return GM_OK;
 }
 
-/* An adapter belongs to the base that it was trained over, so one that is continued keeps that. */
+/* The base is not quantized if the job continues an adapter, which needs the base that it was
+   trained on. */
 enum gm_status gm_draft_shrink(struct gm_draft *draft, const struct gm_draft_target *target,
                                bool shards_open, enum gm_draft_fit *fit, struct gm_error *err)
 {

@@ -11,8 +11,9 @@ static uint32_t divide_up(uint64_t a, uint64_t b)
     return (uint32_t)((a + b - 1) / b);
 }
 
-/* Each shard of a packed job has room for the longest sample, and the packing fills that room.
-   A batch that grows by no more than a tenth counts as kept. */
+/* Finds the batch size of a packed job with this many shards. Each shard has room for the longest
+   sample, and packing fills that room, so more shards can enlarge the batch. Growth of up to a
+   tenth counts as unchanged. */
 static enum gm_status packed_batch_find(const struct gm_composed *composed, uint32_t shards,
                                         uint32_t *batch, struct gm_error *err)
 {
@@ -28,7 +29,7 @@ static enum gm_status packed_batch_find(const struct gm_composed *composed, uint
     return GM_OK;
 }
 
-/* Finds the least batch, from the job's own on, that so many shards can have. */
+/* Finds the smallest batch size, no less than the job's own, that this number of shards allows. */
 static enum gm_status batch_find(const struct gm_composed *composed, uint32_t shards,
                                  uint32_t *batch, struct gm_error *err)
 {

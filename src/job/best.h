@@ -5,30 +5,33 @@
 
 #include "job/recipe.h"
 
-/* The bits in a curve where no loss is known. An evaluation that gives NaN has other bits. */
+/* The bit pattern for a step without a loss in a loss curve. An evaluation that gives NaN has other
+   bits. */
 #define GM_LOSS_UNKNOWN UINT32_MAX
 
-/* Whether these bits are of an evaluation that gave NaN or infinity. */
+/* Returns whether the bits of a loss are those of an evaluation that gave NaN or infinity. */
 bool gm_best_loss_diverged(uint32_t bits);
 
-/* So many of the newest checkpoints of `save_every` are kept. */
+/* The number of newest checkpoints that a job with `save_every` keeps. */
 enum { GM_SAVES_KEPT = 5 };
 
 struct gm_best {
-    uint32_t step; /* 0: there is none yet; the untrained weights do not compete */
+    uint32_t step; /* 0 until a step has been evaluated; the untrained weights do not count. */
     float loss;
 };
 
-/* Takes the evaluations in the order of their steps. True: this one is the best now. Among equal
-   losses the earliest wins, and NaN never does. */
+/* Adds an evaluation, in step order, and returns whether it is the new best. Among equal losses the
+   earliest wins, and NaN never does. */
 bool gm_best_add(struct gm_best *best, uint32_t step, float loss);
-/* The step after which the job ends, unless an evaluation up to there is better. */
+/* Returns the step after which the job ends, unless an evaluation before then improves on
+   `best`. */
 uint32_t gm_best_last_step(const struct gm_recipe *recipe, struct gm_best best);
 
-/* The bits of a step's validation loss in a curve (GM_MOVE_POINT_BYTES a step, job/move.h). */
+/* Returns the bits of a step's validation loss from a loss curve, which has GM_MOVE_POINT_BYTES for
+   each step (job/move.h). */
 uint32_t gm_best_loss_bits(struct gm_bytes curve, uint32_t step);
 float gm_best_loss(struct gm_bytes curve, uint32_t step);
-/* The best of the evaluations up to step `until`. Those after the job's end do not count. */
+/* Finds the best evaluation up to step `until`. Those after the job's early stop do not count. */
 struct gm_best gm_best_find(const struct gm_recipe *recipe, struct gm_bytes curve, uint32_t until);
 
 /* Whether the job asks for checkpoints, which a broker then has to collect from its workers. */

@@ -90,7 +90,8 @@ static json_t *either(const json_t *object, const char *key, const char *other)
     return gm_json_field(object, gm_json_is_filled(json_object_get(object, key)) ? key : other);
 }
 
-/* What follows the value in the text; NULL: it is not there. White space around it may differ. */
+/* Returns the rest of `text` after the first occurrence of `value`, or NULL if there is none. White
+   space around the value is ignored. */
 static const char *text_after(const char *text, json_t *value)
 {
     json_t *string = json_is_number(value) || json_is_boolean(value) ? gm_record_scalar_text(value)

@@ -6,7 +6,8 @@
 
 /* ---- conversations ---- */
 
-/* A text, or a list of parts that are texts. */
+/* Reads a message's "content", which is a string or a list of text parts. The parts of a list are
+   concatenated in `joined`. */
 static enum gm_status content_read(const json_t *content, struct gm_buf *joined,
                                    struct gm_bytes *out, struct gm_error *err)
 {
@@ -50,7 +51,7 @@ static enum gm_status message_read(const json_t *object, bool learns, struct gm_
     return content_read(json_object_get(object, "content"), joined, &out->text, err);
 }
 
-/* Texts of several parts, by message. */
+/* A parsed conversation. joined[i] holds the text of message i if that came in several parts. */
 struct chat {
     struct gm_chat_message *messages;
     struct gm_buf *joined;
@@ -102,7 +103,7 @@ static enum gm_status chat_read(const json_t *asked, const json_t *answer,
     return status;
 }
 
-/* ---- all formats ---- */
+/* ---- reading a record of any format ---- */
 
 static void text_add(struct gm_text_sample *out, const json_t *text, bool learned)
 {
@@ -138,7 +139,7 @@ enum gm_status gm_text_record_site_read(const json_t *record, const struct gm_ch
     return GM_OK;
 }
 
-/* ---- what would be lost ---- */
+/* ---- rejecting fields that a federated site would silently ignore ---- */
 
 static enum gm_status fields_refuse(const json_t *object, const char *const *keys,
                                     struct gm_error *err)

@@ -7,7 +7,7 @@
 #include "text/chat_json.h"
 #include "text/jinja/jinja.h"
 
-/* The variable through which a template reaches columns with any name: row["Answer 1"]. */
+/* A template can read a column of any name through this variable, as in row["Answer 1"]. */
 static const char whole_row[] = "row";
 
 bool gm_column_is_template(const json_t *column)
@@ -32,8 +32,9 @@ bool gm_columns_have_template(const json_t *columns)
 
 struct filling {
     json_t *row, *variables;
-    json_t *sources;      /* the columns that the templates name or have read */
-    const char *not_text; /* such a column that a template has read */
+    json_t *sources; /* The columns that the templates name or have read. */
+    /* The name of a column that a template has read but that holds no text, or NULL. */
+    const char *not_text;
     int failed;
 };
 
@@ -87,7 +88,8 @@ static enum gm_status fields_fill(struct gm_record_templates *templates, struct 
     json_object_foreach((json_t *)templates->columns, field, column)
     {
         struct gm_jinja **parsed = &templates->parsed[entry++];
-        /* A column may really have braces in its name, and has then given the field its value. */
+        /* If the field already has a value, the braces were part of a real column's name, and there
+           is no template to render. */
         if (!gm_column_is_template(column) || json_object_get(record, field) != NULL)
             continue;
         enum gm_status status =
@@ -136,7 +138,7 @@ void gm_record_templates_fini(struct gm_record_templates *templates)
         gm_jinja_free(templates->parsed[i]);
 }
 
-/* ---- values ---- */
+/* ---- parsing cells and restoring columns ---- */
 
 static bool spells(struct gm_bytes cell, const char *word)
 {

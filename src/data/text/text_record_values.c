@@ -8,7 +8,7 @@
 #include "base/json/json_decode.h"
 #include "text/chat_json.h"
 
-/* ---- lists ---- */
+/* ---- lists that are stored as strings ---- */
 
 static bool has_key(const char *text, const char *key)
 {
@@ -23,7 +23,8 @@ static bool is_list_of_objects(const char *text)
     return text[0] == '[' && text[1 + strspn(text + 1, " \n")] == '{';
 }
 
-/* As in a prompt that quotes a conversation and then asks about it. */
+/* Returns whether more text follows the JSON list at the start of `text`, as in a prompt that
+   quotes a conversation and then asks about it. */
 static bool goes_on_after_list(const char *text)
 {
     size_t size = strlen(text);
@@ -127,7 +128,7 @@ void gm_record_value_note(const json_t *value, bool noted[GM_NOTE_COUNT])
     noted[GM_NOTE_PLACEHOLDER] |= strcmp(text, "<not text>") == 0;
 }
 
-/* ---- marks ---- */
+/* ---- labels and weights that mark a record as not to be learned ---- */
 
 static bool says(const json_t *value, const char *word)
 {
@@ -144,7 +145,7 @@ static bool is_false(const json_t *value)
     return json_is_false(value) || says(value, "false");
 }
 
-/* A number, a boolean, or a cell with either; NaN for anything else. */
+/* Converts a number, a boolean, or a string that spells either. Returns NaN for anything else. */
 static double number_of(const json_t *value)
 {
     const char *text = json_string_value(value);
@@ -166,8 +167,9 @@ enum gm_status gm_record_mark_refuse(const char *field, const char *value, struc
         field, value, field);
 }
 
-/* Beside a finished text a label is usually its class, and beside a pair the index of the winner.
- */
+/* Checks whether a "label" marks the record as a bad example. Only a record with a prompt and an
+   answer is refused: on plain text a label is usually a class, and on a preference pair it is the
+   index of the winner. */
 static enum gm_status label_check(const char *field, const json_t *value, bool answered,
                                   bool noted[GM_NOTE_COUNT], struct gm_error *err)
 {

@@ -45,7 +45,7 @@ static void row_pad(struct gm_text_rows *rows, uint64_t end)
         place_fill(rows, rows->padding, GM_TARGET_NONE);
 }
 
-/* A row that teaches nothing is not worth a sample. */
+/* Pads and writes the current row. A row without targets is dropped, since it adds no loss. */
 static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
 {
     const uint64_t targets = rows->targets_open;

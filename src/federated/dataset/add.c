@@ -1,4 +1,4 @@
-/* Takes data in: arrays, or a table. */
+/* Imports a private dataset from arrays, a table or texts. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@
 struct addition {
     const char *private_dir, *name, *path;
     struct gm_site_policy policy;
-    struct gm_key_public key; /* the site's, if its results are hidden */
+    struct gm_key_public key; /* The site's public key, if the dataset uses secure aggregation. */
     struct gm_blob_store *store;
     struct gm_dataset data;
     bool text;
@@ -27,7 +27,7 @@ struct addition {
     struct gm_site_record record;
     struct gm_table_facts {
         uint64_t size_bytes;
-        struct gm_buf header, names; /* gm_site_appended_make */
+        struct gm_buf header, names; /* Kept for gm_site_appended_make. */
     } table;
 };
 
@@ -94,7 +94,7 @@ static enum gm_status people_take(struct addition *add, struct gm_error *err)
 
 /* ---- adding a table ---- */
 
-/* Its columns, row after row. */
+/* The state of a table's import. The buffers grow by one entry for each row. */
 struct reading {
     struct gm_site_table table;
     struct gm_buf inputs, targets, people;
@@ -123,7 +123,8 @@ static enum gm_status lines_take(struct addition *add, struct reading *reading,
             return gm_error_at(err, status, "%s:%llu", add->path, number);
         if (found) {
             row_take(reading);
-        } else if (!gm_csv_row_empty(line)) { /* the header, or "sep=" before it */
+            /* This is the header, or the "sep=" line before it. */
+        } else if (!gm_csv_row_empty(line)) {
             gm_buf_append(header, "\n", header->size_bytes > 0);
             gm_buf_append(header, line.data, line.size_bytes);
         }
@@ -152,7 +153,8 @@ static enum gm_status fields_put(struct addition *add, const struct reading *rea
     return gm_blob_store_put(add->store, gm_buf_view(&reading->targets), &fields[1].root, err);
 }
 
-/* Numbers people, and keeps everybody's name, as a hash, for records that come later. */
+/* Assigns numbers to the people, and keeps the hash of each name to match records appended
+   later. */
 static enum gm_status rows_number(struct addition *add, struct reading *reading,
                                   struct gm_error *err)
 {
@@ -211,7 +213,7 @@ static enum gm_status table_take(struct addition *add, struct gm_error *err)
 
 /* ---- adding texts ---- */
 
-/* Their bytes are kept: what a model reads depends on its tokenizer. */
+/* Stores the raw text, since its tokens depend on each job's tokenizer. */
 static enum gm_status text_put(struct addition *add, struct gm_bytes text, struct gm_error *err)
 {
     const uint64_t size = text.size_bytes;
@@ -254,7 +256,7 @@ static enum gm_status texts_take(struct addition *add, struct gm_error *err)
     return status;
 }
 
-/* ---- keeping what was added ---- */
+/* ---- storing the dataset ---- */
 
 static struct gm_slice slice_of(const struct gm_dataset_field *field)
 {
@@ -265,7 +267,8 @@ static struct gm_slice slice_of(const struct gm_dataset_field *field)
                              .count = 1};
 }
 
-/* A new secret each time, so that two cards of the same data have nothing in common. */
+/* Builds the dataset's metadata and public card, and returns its commitment. The secret is new each
+   time, so that two cards of the same data cannot be linked. */
 static struct gm_hash record_make(struct addition *add)
 {
     struct gm_site_record *record = &add->record;
@@ -307,7 +310,7 @@ static enum gm_status policy_keep(const char *folder, const char *policy_path, s
     return status;
 }
 
-/* The record last: a set is there as soon as it is. */
+/* Writes the dataset's files. The metadata comes last, since it makes the dataset visible. */
 static enum gm_status files_keep(struct addition *add, const char *folder, const char *policy_path,
                                  struct gm_error *err)
 {

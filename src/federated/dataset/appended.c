@@ -5,8 +5,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 
-/* Of the file: the set's commitment and a place. Of a record: a place, whose it is; its inputs and
-   its target follow. */
+/* The file's header has the dataset's commitment and an offset in the source table. A record's
+   header has such an offset and its person's number; its inputs and its target follow. */
 enum { HEAD_BYTES = GM_HASH_SIZE + 8, ROW_HEAD_BYTES = 8 + 4, NUMBER_BYTES = 4 };
 
 static uint64_t row_bytes_of(uint64_t inputs)
@@ -14,7 +14,7 @@ static uint64_t row_bytes_of(uint64_t inputs)
     return ROW_HEAD_BYTES + NUMBER_BYTES * (inputs + 1);
 }
 
-/* ---- beginning and end ---- */
+/* ---- creating and removing the files ---- */
 
 static enum gm_status file_put(const char *folder, const char *name, struct gm_bytes bytes,
                                struct gm_error *err)
@@ -44,7 +44,7 @@ void gm_site_appended_remove(const char *folder)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         char *path = gm_path_join(folder, names[i]);
         if (path != NULL)
-            gm_path_discard(path); /* most sets have none */
+            gm_path_discard(path); /* Most datasets have no such file. */
         gm_mem_free(path);
     }
 }
@@ -61,7 +61,7 @@ const uint8_t *gm_site_appended_row(const struct gm_site_appended *joined, uint3
     return row_at(joined, row) + ROW_HEAD_BYTES;
 }
 
-/* A row that is being written is none yet. */
+/* Groups the appended records by person. A partly written last record is ignored. */
 static enum gm_status rows_order(struct gm_site_appended *joined, uint32_t people, uint64_t most,
                                  struct gm_error *err)
 {
@@ -94,7 +94,7 @@ enum gm_status gm_site_appended_read(const char *folder, const struct gm_hash *c
     enum gm_status status =
         path != NULL ? gm_file_read(path, &out->file, err) : gm_error_no_memory_for(err, folder);
     gm_mem_free(path);
-    /* Those of the set that had this name before are no part of it. */
+    /* Ignore records that belong to an earlier dataset of the same name. */
     const bool own = status == GM_OK && out->file.size_bytes >= HEAD_BYTES &&
                      memcmp(out->file.data, commitment->bytes, GM_HASH_SIZE) == 0;
     if (own)
@@ -114,7 +114,7 @@ void gm_site_appended_fini(struct gm_site_appended *joined)
 
 /* ---- writing ---- */
 
-/* Goes on behind the last whole record. */
+/* Truncates the file after its last whole record, and positions it there for appending. */
 static enum gm_status end_find(struct gm_site_appender *joiner, struct gm_error *err)
 {
     const uint64_t row_bytes = row_bytes_of(joiner->input_count);
@@ -175,7 +175,7 @@ void gm_site_appender_add(struct gm_site_appender *joiner, uint32_t person,
 {
     uint8_t *row = gm_buf_extend(&joiner->rows, row_bytes_of(joiner->input_count));
     if (row == NULL)
-        return; /* said when it is written */
+        return; /* gm_site_appender_write reports the failed allocation. */
     gm_store_u64(row, joiner->at_bytes);
     gm_store_u32(row + 8, person);
     memcpy(row + ROW_HEAD_BYTES, record->inputs, NUMBER_BYTES * joiner->input_count);

@@ -16,7 +16,7 @@ char *gm_site_path(const char *private_dir, const char *kind, const char *name)
     return path;
 }
 
-/* ---- all of them ---- */
+/* ---- listing, removing and keys ---- */
 
 static enum gm_status names_list(const char *private_dir, const char *kind, gm_site_take *take,
                                  void *ctx, struct gm_error *err)
@@ -75,7 +75,7 @@ static enum gm_status set_hold(void *ctx, const char *name, struct gm_error *err
                                 name);
 }
 
-/* Leaves what a set needs. */
+/* Takes a reference to each dataset's blobs, so that the sweep deletes only the others. */
 enum gm_status gm_site_sweep(const char *private_dir, struct gm_error *err)
 {
     struct holding holding = {.private_dir = private_dir};
@@ -161,7 +161,8 @@ enum gm_status gm_site_dataset_upgrade(const char *private_dir, const char *name
 bool gm_site_dataset_warning(const struct gm_site_dataset *set, const char *dir,
                              char out[static GM_SITE_WARNING_SIZE])
 {
-    /* The line is pasted into a shell, so a folder with special characters is not spelled out. */
+    /* The user pastes this command into a shell, so a folder with special characters is shown as
+       DIR. */
     static const char plain[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
     const bool spelled = dir[strspn(dir, plain)] == '\0' && strlen(dir) <= 200;
@@ -173,7 +174,7 @@ bool gm_site_dataset_warning(const struct gm_site_dataset *set, const char *dir,
     return set->card.hides && set->card.sum_version == GM_SECAGG_V1;
 }
 
-/* ---- using ---- */
+/* ---- opening a dataset ---- */
 
 static enum gm_status people_open(struct gm_site_dataset *set, const struct gm_hash *root,
                                   struct gm_error *err)
@@ -188,7 +189,7 @@ static enum gm_status people_open(struct gm_site_dataset *set, const struct gm_h
                     : gm_error_no_memory_for(err, set->card.name);
     for (uint64_t i = 0; i < rows && status == GM_OK; i++) {
         set->people = who[i] >= set->people ? who[i] + 1 : set->people;
-        if (who[i] > i) /* they are numbered as they come */
+        if (who[i] > i) /* People are numbered in order of first appearance. */
             status = gm_error_set(err, GM_INVALID, "its list of people is damaged: add it again");
     }
     if (status == GM_OK && !gm_people_order(who, rows, set->people, &set->first, &set->order))

@@ -1,9 +1,10 @@
-/* A site's private datasets. In the folder of a worker:
-     private/blobs          their bytes, which no task can name and nobody else is sent
-     private/sets/NAME      what belongs to one: its policy, a secret that its noise comes from, and
-                            what has joined it since (federated/dataset/appended.h)
-     private/budgets/NAME   what was spent (federated/privacy/budget_log.h)
-     private/key            the site's, where its results are hidden (federated/privacy/secagg.h) */
+/* Manages the private datasets of a federated site. They are stored in the worker's folder:
+
+     private/blobs: the data, which no task can name and which is never sent to anybody
+     private/sets/NAME: one dataset's policy, the secret that seeds its noise, and its appended
+         records (federated/dataset/appended.h)
+     private/budgets/NAME: the log of a privacy budget (federated/privacy/budget_log.h)
+     private/key: the site's key for secure aggregation (federated/privacy/secagg.h) */
 #ifndef GM_FEDERATED_DATASET_DATASET_H
 #define GM_FEDERATED_DATASET_DATASET_H
 
@@ -16,12 +17,12 @@ enum { GM_SITE_SECRET_BYTES = 32 };
 struct gm_site_dataset {
     char *folder;
     struct gm_card card;
-    struct gm_hash root; /* gm_card_root */
+    struct gm_hash root; /* The hash by which tasks refer to the dataset (gm_card_root). */
     struct gm_site_policy policy;
     uint8_t secret[GM_SITE_SECRET_BYTES];
     struct gm_dataset data;
     uint32_t people;
-    uint32_t *first, *order; /* rows by person (gm_people_order) */
+    uint32_t *first, *order; /* The rows grouped by person, as gm_people_order returns them. */
 };
 
 /* Takes what is in the folder `path`: x.npy and y.npy, a row for each record, and people.txt, which
@@ -34,7 +35,7 @@ enum gm_status gm_site_dataset_open(const char *private_dir, const char *name,
                                     struct gm_blob_store *store, struct gm_site_dataset *out,
                                     struct gm_error *err) GM_MUST_USE;
 void gm_site_dataset_close(struct gm_site_dataset *set);
-/* Its data goes from the disk; what was spent stays. */
+/* Deletes a dataset's data from the disk. The log of its spent privacy budget is kept. */
 enum gm_status gm_site_dataset_remove(const char *private_dir, const char *name,
                                       struct gm_error *err) GM_MUST_USE;
 
@@ -42,29 +43,32 @@ enum gm_status gm_site_dataset_remove(const char *private_dir, const char *name,
    budget stay as they are. */
 enum gm_status gm_site_dataset_upgrade(const char *private_dir, const char *name,
                                        struct gm_error *err) GM_MUST_USE;
-/* Whether it still allows that version; then `out` says how to end it. `dir` is the worker's. */
+/* gm_site_dataset_warning returns whether the dataset still allows version 1 of secure aggregation.
+   If so, `out` says how to disable that. `dir` is the worker's folder. */
 enum { GM_SITE_WARNING_SIZE = 1024 };
 bool gm_site_dataset_warning(const struct gm_site_dataset *set, const char *dir,
                              char out[static GM_SITE_WARNING_SIZE]);
 
-/* Names each dataset that there is, sorted; what `take` returns but GM_OK ends it. */
+/* gm_site_datasets_list calls this with each dataset's name, in sorted order. Any status other than
+   GM_OK ends the listing. */
 typedef enum gm_status gm_site_take(void *ctx, const char *name, struct gm_error *err);
 enum gm_status gm_site_datasets_list(const char *private_dir, gm_site_take *take, void *ctx,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* The same for each budget that the folder ever had. */
+/* Calls `take` with the name of each privacy budget that the folder has ever had. */
 enum gm_status gm_site_budgets_list(const char *private_dir, gm_site_take *take, void *ctx,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* The site's key; makes it if need be. */
+/* Loads the site's key for secure aggregation, and generates it if there is none. */
 enum gm_status gm_site_key(const char *private_dir, struct gm_key *out,
                            struct gm_error *err) GM_MUST_USE;
 
-/* "private_dir/kind/name"; NULL without memory. */
+/* Returns the allocated path "private_dir/kind/name", or NULL if memory runs out. */
 char *gm_site_path(const char *private_dir, const char *kind, const char *name) GM_MUST_USE;
 
-/* Why a task failed is told to the broker, and a fault in reading data names blobs, sizes and rows.
-   So it goes to the site's own log, and `err` says no more than that `what` cannot be read. */
+/* Keeps the details of a read error private. A task's error is sent to the broker, but `fault` may
+   name blobs, sizes and rows. It therefore goes to the site's own log, and `err` says only that
+   `what` cannot be read. */
 enum gm_status gm_site_fault_keep(const struct gm_log *log, enum gm_status status,
                                   const struct gm_error *fault, const char *what,
                                   struct gm_error *err) GM_MUST_USE;

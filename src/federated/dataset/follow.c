@@ -15,14 +15,14 @@ enum { NAP_MS = 200, PIECE_BYTES = 1 << 16, QUOTED_BYTES_MAX = 1 << 16, LINE_BYT
 struct follower {
     const char *path;
     struct gm_file *file;
-    bool grows;  /* a file: its end is not the last word */
-    bool midway; /* what comes first is the rest of a line that was taken */
+    bool grows;  /* The source is a regular file, so more data may appear after its end. */
+    bool midway; /* Reading resumes inside a line that was already imported; its rest is skipped. */
     struct gm_site_dataset set;
     struct gm_site_table table;
     struct gm_site_appender joiner;
     uint64_t people_count;
-    struct gm_person_row *people; /* sorted by who; `row` is the number */
-    struct gm_buf text;           /* read, not yet taken */
+    struct gm_person_row *people; /* Sorted by name hash; here `row` holds the person's number. */
+    struct gm_buf text;           /* Bytes that were read but not yet parsed. */
     gm_site_tell *tell;
     void *ctx;
     struct gm_site_followed *out;
@@ -93,8 +93,9 @@ static void line_take(struct follower *f, struct gm_bytes line)
     f->out->joined++;
 }
 
-/* Whole lines; at the end of a pipe the last one may lack its end. A quote that stays open for
-   long is a mistake, and must not hold up the lines after it. */
+/* Takes the next complete line; at the end of a pipe, the last one may lack its line ending. A
+   quote that stays open for QUOTED_BYTES_MAX is treated as a mistake, so that it does not hold up
+   the lines after it. */
 static bool line_next(const struct follower *f, struct gm_bytes *rest, bool ended,
                       struct gm_bytes *line)
 {
@@ -125,7 +126,7 @@ static void lines_take(struct follower *f, bool ended)
 
 /* ---- reading ---- */
 
-/* *more: something came. */
+/* Reads the next chunk of the source. *more says whether any bytes arrived. */
 static enum gm_status piece_read(struct follower *f, bool *more, struct gm_error *err)
 {
     uint8_t *room = gm_buf_extend(&f->text, PIECE_BYTES);
@@ -139,7 +140,7 @@ static enum gm_status piece_read(struct follower *f, bool *more, struct gm_error
     return status;
 }
 
-/* A file that got shorter was begun anew, as logs are. */
+/* Starts again from the beginning if the file has shrunk, as a rotated log does. */
 static enum gm_status place_check(struct follower *f, struct gm_error *err)
 {
     struct gm_file_info info;
@@ -167,7 +168,7 @@ static enum gm_status lines_follow(struct follower *f, struct gm_error *err)
     }
 }
 
-/* ---- beginning ---- */
+/* ---- opening ---- */
 
 static enum gm_status source_open(struct follower *f, struct gm_error *err)
 {
@@ -192,7 +193,7 @@ static enum gm_status source_open(struct follower *f, struct gm_error *err)
     return GM_OK;
 }
 
-/* The table may go on without its first line. */
+/* Loads the header that was saved with the dataset, since the new lines may come without one. */
 static enum gm_status header_read(struct follower *f, const char *folder, struct gm_error *err)
 {
     struct gm_buf header;

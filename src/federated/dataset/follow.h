@@ -6,16 +6,17 @@
 
 struct gm_site_followed {
     uint64_t joined;
-    uint64_t strange; /* records of people whom the dataset does not have */
-    uint64_t wrong;   /* lines that are no records */
+    uint64_t strange; /* Records that were skipped because their person is not in the dataset. */
+    uint64_t wrong;   /* Lines that could not be parsed as records. */
 };
 
-/* Something worth saying, in a sentence. */
+/* Receives a one-sentence message for the user. */
 typedef void gm_site_tell(void *ctx, const char *text);
 
-/* `path`: the table that the set was added from, which is read from where that ended and then as it
-   grows, or anything else that gives such lines: a pipe, until it ends. "-" is the standard input.
-   What is joined is on the disk when the next line is waited for. */
+/* Appends the records from `path` to the dataset. If that is the table that the dataset was added
+   from, reading resumes where it ended, and continues as the file grows. Any other source of such
+   lines, such as a pipe or "-" for the standard input, is read until it ends. Appended records are
+   on the disk before the function waits for more input. */
 enum gm_status gm_site_follow(const char *private_dir, const char *name, const char *path,
                               gm_site_tell *tell, void *ctx, struct gm_site_followed *out,
                               struct gm_error *err) GM_MUST_USE;

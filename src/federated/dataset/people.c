@@ -35,8 +35,8 @@ static int row_compare(const void *a, const void *b)
     return order != 0 ? order : (first->row > second->row) - (first->row < second->row);
 }
 
-/* Sorted, equal ones are neighbours; numbered by their first row, so that the order of hashes,
-   which says nothing, decides nothing. */
+/* Sorting by hash brings each person's rows together. People are then numbered by their first row,
+   so the numbering does not depend on the arbitrary order of the hashes. */
 uint32_t gm_people_number(struct gm_person_row *rows, uint64_t count, uint32_t *out)
 {
     uint32_t people = 0;
@@ -45,12 +45,13 @@ uint32_t gm_people_number(struct gm_person_row *rows, uint64_t count, uint32_t *
         const bool same = i > 0 && gm_hash_equal(&rows[i].who, &rows[i - 1].who);
         out[rows[i].row] = same ? out[rows[i - 1].row] : rows[i].row;
     }
-    for (uint64_t i = 0; i < count; i++) /* the first row of each comes before its others */
+    /* A person's first row gets a new number, and later rows copy it. */
+    for (uint64_t i = 0; i < count; i++)
         out[i] = out[i] == i ? people++ : out[out[i]];
     return people;
 }
 
-/* Counts, adds up, and fills. */
+/* This is a counting sort of the rows by person. */
 bool gm_people_order(const uint32_t *who, uint64_t rows, uint32_t people, uint32_t **first,
                      uint32_t **order)
 {

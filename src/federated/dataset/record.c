@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "trust/cbor/cbor.h"
 
-/* Version 2 differs only in that its card ends in ":v2". A release that would not enforce this
-   refuses the record by its version. */
+/* Version 2 differs only in that the dataset's card ends in ":v2", which requires version 2 of
+   secure aggregation. A release that would not enforce this rejects the file's version. */
 enum { VERSION = 2, RECORD_BYTES_MAX = 4096 };
 
 enum gm_status gm_site_record_write(const struct gm_site_record *record, const char *folder,

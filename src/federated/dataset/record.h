@@ -1,4 +1,5 @@
-/* A dataset's metadata, in the file "set" of its folder. Inside the site. */
+/* A private dataset's metadata, in the file "set" of its folder. This header is internal to the
+   site. */
 #ifndef GM_FEDERATED_DATASET_RECORD_H
 #define GM_FEDERATED_DATASET_RECORD_H
 
@@ -7,7 +8,7 @@
 struct gm_site_record {
     uint8_t secret[GM_SITE_SECRET_BYTES];
     char card[GM_CARD_TEXT_SIZE];
-    struct gm_slice x, y; /* all of it */
+    struct gm_slice x, y; /* Slices that cover all inputs and all targets. */
     struct gm_hash people;
 };
 
@@ -15,7 +16,7 @@ enum gm_status gm_site_record_write(const struct gm_site_record *record, const c
                                     struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_site_record_read(const char *folder, struct gm_site_record *out,
                                    struct gm_error *err) GM_MUST_USE;
-/* Removes what no dataset needs. */
+/* Deletes the private blobs that no dataset refers to. */
 enum gm_status gm_site_sweep(const char *private_dir, struct gm_error *err) GM_MUST_USE;
 
 #endif

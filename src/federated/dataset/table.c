@@ -43,8 +43,8 @@ static const char *role_name(const struct gm_site_columns *columns, uint32_t rol
                                  : columns->inputs[role].name;
 }
 
-/* Where cells are parted by ";" a comma may be the decimal point. If both come, one of them parts
-   thousands, and nothing says which. */
+/* Parses a number. If cells are separated by ";", a comma may be the decimal point. A table with
+   both commas and points is refused, since nothing says which separates thousands. */
 static enum gm_status number_read(struct gm_site_table *table, const char *text, double *out,
                                   struct gm_error *err)
 {
@@ -152,8 +152,8 @@ static enum gm_status object_take(struct gm_site_table *table, struct gm_bytes l
 
 /* ---- CSV ---- */
 
-/* Gives the columns of the header, which was just split, their roles. *lacks: the name of one
-   that is needed and not there, or NULL. */
+/* Assigns roles to the columns of the header, which was just split. *lacks becomes the name of a
+   required column that is missing, or NULL. */
 static enum gm_status roles_find(const struct gm_site_table *table, uint32_t *roles,
                                  const char **lacks, struct gm_error *err)
 {
@@ -217,12 +217,13 @@ static enum gm_status cells_take(struct gm_site_table *table, struct gm_bytes li
     return GM_OK;
 }
 
-/* ---- both ---- */
+/* ---- lines of either format ---- */
 
 bool gm_site_table_next(const struct gm_site_table *table, struct gm_bytes *rest, bool last,
                         struct gm_bytes *line)
 {
-    /* With a line feed for a separator, an object is one cell whose quotes mean nothing. */
+    /* With a line feed as separator, the CSV reader takes a JSON line as one cell and ignores its
+       quotes. */
     static const struct gm_csv objects = {.separator = '\n'};
     const bool json = rest->size_bytes > 0 && rest->data[0] == '{';
     return gm_csv_row_next(json ? &objects : &table->csv, rest, last, line);

@@ -1,5 +1,5 @@
-/* Records of a table: a CSV file whose first line names its columns, or JSON objects, one on each
-   line. Row by row, so that a file that grows is read as one that does not. */
+/* Parses the records of a table: a CSV file with a header, or JSON Lines. It works row by row, so
+   that a growing file is read in the same way as a finished one. */
 #ifndef GM_FEDERATED_DATASET_TABLE_H
 #define GM_FEDERATED_DATASET_TABLE_H
 
@@ -8,18 +8,19 @@
 
 enum { GM_SITE_COLUMNS_MAX = 1024 };
 
-/* A column that a model reads: from `low` to `high` it becomes -1 to 1, what lies beyond is cut
-   off, and a missing value is 0. So it is the same at all sites, whatever each has measured. */
+/* An input column of the model. The range from `low` to `high` is mapped to [-1, 1] with clamping,
+   and a missing value becomes 0. Fixed ranges give all sites the same scale, whatever data each
+   has. */
 struct gm_site_column {
     const char *name;
     double low, high;
 };
 
-/* What the columns mean; others are left alone. */
+/* The roles of a table's columns. Columns that are not listed are ignored. */
 struct gm_site_columns {
     const char *person, *target;
-    uint64_t classes; /* 0: targets are numbers */
-    size_t count;     /* 0: it is no table of numbers */
+    uint64_t classes; /* The number of classes, or 0 for regression. */
+    size_t count;     /* The number of input columns, or 0 if the dataset is not a numeric table. */
     struct gm_site_column *inputs;
 };
 
@@ -27,14 +28,15 @@ struct gm_site_table {
     const struct gm_site_columns *columns;
     struct gm_csv csv;
     char hint;         /* the separator that a "sep=" line has named, or 0 */
-    char point;        /* the decimal one, once a number has shown it */
-    bool begun;        /* a header may no longer come */
-    size_t cell_count; /* of the header; 0: none was read */
-    uint32_t *roles;   /* by cell: an input's number, or what table.c says */
-    uint8_t *met;      /* by input: what records have had of it so far */
-    float *inputs;     /* of the last record */
+    char point;        /* The decimal separator, once a number has revealed it. */
+    bool begun;        /* It is too late for a header line. */
+    size_t cell_count; /* The header's number of cells, or 0 if no header was read. */
+    /* For each cell, the index of its input column, or a special role from table.c. */
+    uint32_t *roles;
+    uint8_t *met;  /* For each input column, flags for the kinds of value seen so far. */
+    float *inputs; /* The input values of the last record. */
     struct gm_hash who;
-    uint32_t target; /* a class, or the bits of an f32 */
+    uint32_t target; /* A class index, or the bits of an f32. */
 };
 
 enum gm_status gm_site_table_open(struct gm_site_table *table,
@@ -44,12 +46,12 @@ void gm_site_table_close(struct gm_site_table *table);
 /* Takes the first line off the text, as gm_csv_row_next does; a row of CSV may span several. */
 bool gm_site_table_next(const struct gm_site_table *table, struct gm_bytes *rest, bool last,
                         struct gm_bytes *line);
-/* *found: the line is a record, which is in `table` until the next one; else a header, or empty.
-   GM_INVALID names the column. */
+/* Parses one line. *found is true for a record, which stays in `table` until the next line, and
+   false for a header or an empty line. A GM_INVALID error names the column. */
 enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes line, bool *found,
                                   struct gm_error *err) GM_MUST_USE;
-/* After all lines. GM_INVALID: a model would read the same in every record of some column, as it is
-   misspelt or in another unit. */
+/* Call this after the last line. Returns GM_INVALID if the model would read the same value in every
+   record of some column, which suggests a misspelled name or a wrong unit. */
 enum gm_status gm_site_table_check(const struct gm_site_table *table,
                                    struct gm_error *err) GM_MUST_USE;
 

@@ -14,7 +14,7 @@
 #include "text/model_files.h"
 #include "train/result/result_files.h"
 
-/* ---- taking them in ---- */
+/* ---- importing texts ---- */
 
 static enum gm_status person_read(const json_t *record, const char *person, struct gm_buf *who,
                                   struct gm_error *err)
@@ -65,9 +65,9 @@ enum gm_status gm_site_texts_read(const char *path, const char *person, struct g
     return status == GM_OK ? gm_lines_read(path, text, &size_bytes, err) : status;
 }
 
-/* ---- using them ---- */
+/* ---- tokenizing texts for a job ---- */
 
-/* Puts rows behind those of their people: `records` says which record each row is of. */
+/* Groups the tokenized rows by person. `records` has the index of each row's record. */
 static enum gm_status rows_order(const struct gm_site_dataset *set, const struct gm_buf *records,
                                  struct gm_site_texts *out, struct gm_error *err)
 {
@@ -78,7 +78,8 @@ static enum gm_status rows_order(const struct gm_site_dataset *set, const struct
         return gm_error_no_memory_for(err, set->card.name);
     for (uint32_t person = 0; person < set->people; person++) {
         for (uint32_t i = set->first[person]; i < set->first[person + 1]; i++) {
-            /* Few records give more rows than one, and rows come in the order of records. */
+            /* Rows are sorted by record, so binary search finds this record's rows, usually just
+               one. */
             uint64_t low = 0, high = rows;
             while (low < high) {
                 const uint64_t middle = (low + high) / 2;
@@ -94,7 +95,7 @@ static enum gm_status rows_order(const struct gm_site_dataset *set, const struct
     return done ? GM_OK : gm_error_no_memory_for(err, set->card.name);
 }
 
-/* The text as a file again, for as long as it takes. */
+/* Writes the stored text to a temporary file, which the dataset importer can read. */
 static enum gm_status text_write(const struct gm_site_dataset *set, const char *path,
                                  struct gm_error *err)
 {
@@ -111,8 +112,9 @@ static enum gm_status text_write(const struct gm_site_dataset *set, const char *
     return status;
 }
 
-/* The tokenizer is the requester's, and could be made to fail on one person's record or to fit no
-   other. So what does not fit counts as nobody, and the site's owner alone hears of it. */
+/* Tokenizes the records. The tokenizer comes from the buyer, and could be crafted to fail on one
+   person's record, or on all others. A record that fails is therefore skipped, and only the site's
+   owner is told. */
 static enum gm_status rows_make(const struct gm_site_dataset *set,
                                 const struct gm_model_files *voice, const char *path,
                                 const struct gm_log *log, struct gm_site_texts *out,
@@ -142,7 +144,7 @@ static enum gm_status rows_make(const struct gm_site_dataset *set,
     return status;
 }
 
-/* What result files may be called, and the text. */
+/* Removes the temporary folder, which holds the text and any of the job's model files. */
 static void folder_remove(const char *folder)
 {
     static const char *const names[] = {"texts.jsonl",
@@ -169,7 +171,7 @@ static void folder_remove(const char *folder)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         char *path = gm_path_join(folder, names[i]);
         if (path != NULL)
-            gm_path_discard(path); /* few are there */
+            gm_path_discard(path); /* Most of these files do not exist. */
         gm_mem_free(path);
     }
     (void)gm_dir_remove(folder, NULL);

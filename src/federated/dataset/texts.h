@@ -1,5 +1,5 @@
-/* A dataset of texts as the rows that a job's model reads: made when the job's first task comes,
-   with the tokenizer that the job brings, and kept for the next ones. */
+/* Tokenizes a private text dataset into the rows that a job's model reads. This is done with the
+   job's tokenizer when its first task arrives, and is cached for later tasks. */
 #ifndef GM_FEDERATED_DATASET_TEXTS_H
 #define GM_FEDERATED_DATASET_TEXTS_H
 
@@ -8,19 +8,20 @@
 struct gm_site_texts {
     struct gm_hash set, reader;
     uint64_t seq;
-    uint32_t users; /* who have it now; guarded as the list that it is in */
+    uint32_t users; /* The reference count, guarded by the site's `texts_lock`. */
     struct gm_dataset data;
-    uint32_t *first, *order; /* rows by person (gm_people_order) */
+    uint32_t *first, *order; /* The rows grouped by person, as gm_people_order returns them. */
 };
 
-/* `files`: a result's files with the tokenizer inside (train/result/result_files.h). */
+/* Tokenizes the dataset. `files` is the job's bundle of model files, which contains the tokenizer
+   (train/result/result_files.h). */
 enum gm_status gm_site_texts_make(const struct gm_site_dataset *set, struct gm_bytes files,
                                   uint64_t seq, const struct gm_log *log, struct gm_site_texts *out,
                                   struct gm_error *err) GM_MUST_USE;
 void gm_site_texts_fini(struct gm_site_texts *texts);
 
-/* Reads a file of JSON objects: whose each is, into `who`, and the file's text. `person`: the field
-   that says so. */
+/* Reads a JSON Lines file into `text`, and each record's person into `who`. `person` is the name of
+   the field that identifies the person. */
 enum gm_status gm_site_texts_read(const char *path, const char *person, struct gm_buf *who,
                                   struct gm_buf *text, struct gm_error *err) GM_MUST_USE;
 #endif

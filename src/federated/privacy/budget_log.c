@@ -8,7 +8,7 @@
 #include "tlog/scan.h"
 #include "trust/cbor/cbor.h"
 
-/* Keys of an entry's map. Stable. */
+/* The keys of an entry's CBOR map. They are stored on disk, so their values must not change. */
 enum { KEY_VERSION, KEY_STEP, KEY_SET, KEY_RATE, KEY_NOISE, KEY_LOST, KEY_TIME, KEY_COUNT };
 enum { VERSION = 1, ENTRY_BYTES_MAX = 256 };
 

@@ -3,9 +3,9 @@
 #include <math.h>
 
 enum { RATIO_BITS = 30 };
-/* One number may be 4,096 times the clip before it is shortened: products stay below 2^63. */
+/* Each element is clamped to 4,096 times the clipping norm, so that products stay below 2^63. */
 static const double WHOLE_MAX = (double)(INT64_C(1) << 32);
-/* More than the length of 2^30 numbers can be too short by rounding. */
+/* The computed norm is enlarged by more than the rounding error of a sum of 2^30 squares. */
 static const double LENGTH_SLACK = 1 + 1e-6;
 
 static int64_t whole(float value, double scale)
@@ -28,7 +28,8 @@ void gm_clip_add(int64_t *sums, const float *gradient, uint64_t count, double cl
     const int64_t ratio =
         length <= GM_CLIP_UNIT ? one : (int64_t)floor(GM_CLIP_UNIT / length * (double)one);
     for (uint64_t i = 0; i < count; i++)
-        sums[i] += whole(gradient[i], scale) * ratio / one; /* towards 0: never longer */
+        /* Division rounds towards 0, so the norm never exceeds the limit. */
+        sums[i] += whole(gradient[i], scale) * ratio / one;
 }
 
 float gm_clip_value(int64_t sum, double clip)

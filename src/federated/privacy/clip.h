@@ -7,10 +7,10 @@
 
 enum { GM_CLIP_UNIT = 1 << 20 };
 
-/* Adds one person's gradient to the sums: divided by `clip`, rounded to parts of the unit, and then
-   shortened to it. What is not finite counts as 0. */
+/* Adds one person's gradient to the sums. It is rounded to integers in which `clip` is
+   GM_CLIP_UNIT, and then clipped to that L2 norm. Values that are not finite count as 0. */
 void gm_clip_add(int64_t *sums, const float *gradient, uint64_t count, double clip);
-/* What a sum stands for. */
+/* Converts an integer sum back to the gradient's scale. */
 float gm_clip_value(int64_t sum, double clip);
 
 #endif

@@ -25,8 +25,8 @@ uint64_t gm_uniform_draw(struct gm_stream *stream, uint64_t limit)
     return (uint64_t)below(stream, limit);
 }
 
-/* True with the chance exp(-top / bottom), where top is at most bottom: the alternating series of
-   the exponential, one lot for each of its terms. */
+/* Returns true with probability exp(-top / bottom), where top is at most bottom. It makes one
+   random draw for each term of the exponential's alternating series. */
 static bool decays_once(struct gm_stream *stream, wide top, wide bottom)
 {
     unsigned term = 1;
@@ -44,7 +44,8 @@ static bool decays(struct gm_stream *stream, wide top, wide bottom)
     return decays_once(stream, top, bottom);
 }
 
-/* Falls with exp(-|x| / scale). */
+/* Draws from the discrete Laplace distribution, with probability proportional to exp(-|x| /
+   scale). */
 static int64_t laplace_draw(struct gm_stream *stream, uint64_t scale)
 {
     for (;;) {
@@ -54,7 +55,7 @@ static int64_t laplace_draw(struct gm_stream *stream, uint64_t scale)
         while (decays_once(stream, 1, 1))
             size += scale;
         const bool negative = gm_stream_u64(stream) & 1;
-        if (negative && size == 0) /* or zero would come twice as often */
+        if (negative && size == 0) /* Reject -0, or zero would be drawn twice as often. */
             continue;
         return negative ? -(int64_t)size : (int64_t)size;
     }

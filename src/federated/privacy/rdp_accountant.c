@@ -3,7 +3,7 @@
 #include <math.h>
 #include <pthread.h>
 
-/* That more people are drawn than there is room for, in one step. */
+/* The largest accepted probability that a step samples more people than its batch holds. */
 static const double LOST_MAX = 1e-18;
 
 /* log(exp(a) + exp(b)) */
@@ -28,7 +28,7 @@ static double log_choose(int n, int k)
     return log_factorial(n) - log_factorial(k) - log_factorial(n - k);
 }
 
-/* Of one step, at a whole order. */
+/* Returns the RDP cost of one step at an integer Renyi order. */
 static double cost_of(const struct gm_rdp_step *step, int order)
 {
     const double variance = step->noise * step->noise;
@@ -43,7 +43,7 @@ static double cost_of(const struct gm_rdp_step *step, int order)
 
 void gm_rdp_add(struct gm_rdp *budget, const struct gm_rdp_step *step)
 {
-    if (step->rate <= 0) /* an entry that tells nothing of anybody */
+    if (step->rate <= 0) /* An entry that samples nobody costs no privacy. */
         return;
     const struct gm_rdp_step *last = &budget->last;
     const int known = last->noise > 0 && last->rate == step->rate && last->noise == step->noise;
@@ -78,7 +78,7 @@ uint64_t gm_rdp_slots(uint64_t expected, uint64_t people, double *lost)
 {
     const double mean = (double)expected;
     for (uint64_t slots = expected + 1; slots < people; slots++) {
-        const double count = (double)slots + 1; /* that many would be one too many */
+        const double count = (double)slots + 1; /* The smallest sample that overflows the batch. */
         const double chance = exp(count - mean - count * log(count / mean)); /* Chernoff's bound */
         *lost = chance;
         if (chance <= LOST_MAX)

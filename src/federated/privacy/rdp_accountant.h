@@ -7,32 +7,33 @@
 
 enum { GM_RDP_ORDER_MIN = 2, GM_RDP_ORDER_MAX = 256 };
 
-/* One sum with noise. */
+/* The privacy parameters of one DP-SGD step. */
 struct gm_rdp_step {
-    double rate;  /* the chance that a person takes part, 0 to 1 */
-    double noise; /* its deviation, in lengths of what one person adds at most */
-    double lost;  /* the chance that somebody was left out for want of room */
+    double rate;  /* The probability that a person is sampled, from 0 to 1. */
+    double noise; /* The noise multiplier: the standard deviation over the clipping norm. */
+    double lost;  /* The probability that the sample overflows the fixed batch size. */
 };
 
-/* Begins as zeros. */
+/* The privacy cost that has accumulated over all steps. Initialize this struct to zeros. */
 struct gm_rdp {
     uint64_t steps;
     double lost;
-    double spent[GM_RDP_ORDER_MAX + 1]; /* by order */
-    struct gm_rdp_step last;            /* what its cost is remembered of */
+    double spent[GM_RDP_ORDER_MAX + 1]; /* The total RDP cost at each Renyi order. */
+    struct gm_rdp_step last;            /* The step whose cost at each order is cached in `cost`. */
     double cost[GM_RDP_ORDER_MAX + 1];
 };
 
 void gm_rdp_add(struct gm_rdp *budget, const struct gm_rdp_step *step);
-/* The least epsilon that holds with this delta; infinity: none does. `limit`: the epsilon that it
-   will be compared with, which what was lost counts for. */
+/* Returns the smallest epsilon that holds with this delta, or infinity if none does. `limit` is the
+   epsilon that the result will be compared with; it determines how much of delta the probability of
+   overflow uses up. */
 double gm_rdp_epsilon(const struct gm_rdp *budget, double delta, double limit);
 
-/* e^epsilon, rounded up to hundredths: for people. */
+/* Returns e^epsilon, rounded up to hundredths for display. */
 double gm_rdp_factor(double epsilon);
 
-/* Runs that a step takes so that hardly ever more people are drawn, when so many are expected; and
-   the chance that they are. */
+/* Returns the fixed batch size that a Poisson sample with the mean `expected` almost never exceeds.
+ *lost gets the probability that it does. */
 uint64_t gm_rdp_slots(uint64_t expected, uint64_t people, double *lost);
 
 #endif

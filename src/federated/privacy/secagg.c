@@ -11,9 +11,10 @@
 
 static const uint8_t nothing[GM_HASH_SIZE];
 
-/* ---- the tensors' rows ---- */
+/* ---- the layout of the tensors ---- */
 
-/* Which secret a site has of another one, or of itself: row after row a hash of it. */
+/* Returns the stored hash of the seed that a site shares with site number `secret`, or of its
+   self-mask's seed if that is its own number. Each row of `shares` ends with one such hash. */
 static const uint8_t *print_at(const struct gm_task_secagg *sum, const uint8_t *shares,
                                uint32_t secret)
 {
@@ -45,9 +46,9 @@ static uint32_t came_count(const struct gm_task_secagg *sum, const uint8_t *cons
     return count;
 }
 
-/* ---- hiding ---- */
+/* ---- masking ---- */
 
-/* Adds the seed's numbers, or takes them away. */
+/* Adds or subtracts the pseudorandom mask that `seed` generates. */
 static void numbers_move(uint32_t *numbers, uint64_t count, const uint8_t *seed, bool add)
 {
     struct gm_stream stream;
@@ -60,7 +61,8 @@ static void numbers_move(uint32_t *numbers, uint64_t count, const uint8_t *seed,
     gm_stream_wipe(&stream);
 }
 
-/* Of two sites the one before the other adds what both have; each adds its own. */
+/* Of two sites, the one with the lower index adds their shared mask, and the other subtracts it. A
+   self-mask is always added. */
 static bool adds(uint32_t site, uint32_t secret)
 {
     return secret >= site;
@@ -72,7 +74,7 @@ static void bytes_draw(struct gm_stream *stream, uint8_t *out, size_t size_bytes
         gm_store_u64(out + i, gm_stream_u64(stream));
 }
 
-/* One share for each site. */
+/* Splits a seed into one Shamir share for each site, and stores its hash. */
 static void secret_share(const struct gm_task_secagg *sum, uint32_t number, const uint8_t *secret,
                          struct gm_stream *own, uint8_t *shares)
 {
@@ -87,8 +89,8 @@ static void secret_share(const struct gm_task_secagg *sum, uint32_t number, cons
     memcpy((uint8_t *)print_at(sum, shares, number), print.bytes, GM_HASH_SIZE);
 }
 
-/* What belongs to one site and one round only it can read. The hash of the sender's own seed makes
-   each key one that is used once. */
+/* Encrypts each site's row of shares so that only that site can read it, and only in this round.
+   The key depends on the hash of the sender's self-mask seed, so it is used only once. */
 static bool shares_seal(const struct gm_task_secagg *sum, const struct gm_key *key, uint8_t *shares)
 {
     const struct gm_bytes round = {sum->round.bytes, GM_HASH_SIZE};
@@ -128,9 +130,9 @@ bool gm_secagg_mask(const struct gm_task_secagg *sum, const struct gm_key *key,
     return whole && shares_seal(sum, key, shares);
 }
 
-/* ---- helping ---- */
+/* ---- revealing shares ---- */
 
-/* The share that another participant has given this site; false: it was altered. */
+/* Decrypts the shares that site `from` has sent this site. Returns false if they were altered. */
 static bool shares_open(const struct gm_task_secagg *sum, const struct gm_key *key,
                         const uint8_t *shares, uint32_t from, uint8_t *out)
 {
@@ -180,9 +182,9 @@ enum gm_status gm_secagg_help(const struct gm_task_secagg *sum, const struct gm_
                : gm_error_set(err, GM_INVALID, "secure aggregation: a site's key is not valid");
 }
 
-/* ---- showing ---- */
+/* ---- unmasking ---- */
 
-/* From the first who have said something about it. */
+/* Reconstructs a seed from the first sites that revealed a share of it, and checks its hash. */
 static bool secret_find(const struct gm_task_secagg *sum, uint32_t site, uint32_t secret,
                         uint8_t *const *help, const uint8_t *print, uint8_t *out)
 {
@@ -223,10 +225,11 @@ bool gm_secagg_unmask(const struct gm_task_secagg *sum, const uint8_t *const *sh
     return true;
 }
 
-/* ---- integers ---- */
+/* ---- fixed point ---- */
 
-/* A step moves a weight by its rate times so many people's length at most, but for noise: the
-   strongest that a policy can ask for hardly ever reaches 1,024 (federated/policy.h). */
+/* A local step moves a weight by at most the learning rate times the clipping norm for each sampled
+   person, plus noise. The strongest noise that a policy allows (federated/policy.h) almost never
+   reaches 1,024 clipping norms. */
 enum { NOISE_PEOPLE = 1024 };
 
 double gm_secagg_unit(const struct gm_task *task)

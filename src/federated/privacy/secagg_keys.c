@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "trust/blake3/blake3.h"
 
-/* The task without what differs between sites or between their two tasks: the site's position, its
-   dataset, and the shares that a HELP task reads first. */
+/* Hashes the task without the parts that differ between sites, or between a site's MASK and HELP
+   tasks: the site's position, its dataset, and the shares that a HELP task reads first. */
 static enum gm_status common_hash(const struct gm_task *task, struct gm_hash *out)
 {
     const uint32_t skipped = task->sum.part == GM_SECAGG_HELP ? task->sum.count : 0;
@@ -37,8 +37,9 @@ enum gm_status gm_secagg_bind(const struct gm_task *task, struct gm_task_secagg 
     return gm_error_set(err, GM_NO_MEMORY, "secure aggregation: not enough memory");
 }
 
-/* Version 2 starts from the cipher half of the pair. The seed half is not secret: in version 1 a
-   site that shares this key reveals it for any round that the broker names. */
+/* Derives a version 2 secret from the cipher half of the two sites' shared pair. The seed half is
+   not safe to use: a site with the same key in version 1 reveals it for any round that the broker
+   names. */
 static bool derive(const struct gm_task_secagg *sum, const struct gm_key *key, const char *use,
                    uint32_t from, uint32_t to, const uint8_t detail[static GM_HASH_SIZE],
                    struct gm_pair *out)

@@ -4,7 +4,7 @@
 #include "federated/privacy/secagg.h"
 #include "trust/blake3/blake3.h"
 
-/* ---- which sites ---- */
+/* ---- which sites may take part ---- */
 
 static bool is_among(const struct gm_key_public *key, const struct gm_key_public *keys,
                      size_t count)
@@ -26,8 +26,9 @@ uint32_t gm_site_federation_size(const struct gm_site_policy *policy,
     return size;
 }
 
-/* By default two thirds of the federation, so that the broker cannot choose a few sites among which
-   its accomplices are a third. Running jobs of version 1 were never held to that. */
+/* Returns the fewest sites that a job must name. The default is two thirds of the federation, so
+   that the broker cannot choose a few sites of which a third collude with it. That default does not
+   apply to version 1, whose running jobs would break. */
 static uint32_t sites_min(const struct gm_site_dataset *set, enum gm_secagg_version version)
 {
     const struct gm_site_policy *policy = &set->policy;
@@ -87,9 +88,10 @@ enum gm_status gm_site_secagg_check(const struct gm_site_dataset *set,
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "dataset \"%s\"", set->card.name);
 }
 
-/* ---- helping once ---- */
+/* ---- unmasking only once in a round ---- */
 
-/* All datasets of a folder have one key, so every budget counts. */
+/* Finds an earlier unmasking of this round. All of a site's datasets share one key, so every budget
+   log is searched. */
 static const struct gm_spending *help_find(const struct gm_site *site, const struct gm_hash *name)
 {
     const struct gm_spending *found = NULL;
@@ -100,7 +102,8 @@ static const struct gm_spending *help_find(const struct gm_site *site, const str
     return found;
 }
 
-/* A log that was restored from a backup may have lost help that was given for another dataset. */
+/* Fails if a witness shows that any budget log was restored from a backup, since it may have lost
+   the record of an unmasking for another dataset. */
 static enum gm_status rollback_check(struct gm_site *site, struct gm_error *err)
 {
     for (size_t i = 0; i < site->set_count; i++) {
@@ -113,7 +116,7 @@ static enum gm_status rollback_check(struct gm_site *site, struct gm_error *err)
     return GM_OK;
 }
 
-/* Under the lock. */
+/* Logs the unmasking, unless another task of this round was unmasked. The caller holds the lock. */
 static enum gm_status help_add(struct gm_site *site, const struct gm_site_dataset *set,
                                const struct gm_spending *help, struct gm_error *err)
 {
@@ -134,7 +137,8 @@ enum gm_status gm_site_help_note(struct gm_site *site, const struct gm_site_data
                                  const struct gm_task *task, const struct gm_hash *round,
                                  struct gm_error *err)
 {
-    struct gm_spending help = {.unix_s = gm_clock_unix_s()}; /* costs nothing */
+    /* This entry costs no privacy budget. */
+    struct gm_spending help = {.unix_s = gm_clock_unix_s()};
     help.step = gm_blake3_derive(task->sum.version == GM_SECAGG_V1
                                      ? "gradmill 2026-12-24 help with a sum 1"
                                      : "gradmill 2026-12-26 secure aggregation help 2",

@@ -1,4 +1,5 @@
-/* What follows the sites' results, where these are hidden: a site's help, and their sum. */
+/* Runs the two tasks of secure aggregation that follow the sites' masked results: HELP, in which a
+   site reveals its shares, and TAKE, which adds up the results and unmasks the sum. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -13,13 +14,13 @@
 struct sum_run {
     const struct gm_site_place *place;
     const struct gm_task *task;
-    struct gm_program *program; /* job/secagg.h */
+    struct gm_program *program; /* Describes the task's inputs and outputs (job/secagg.h). */
     uint8_t *shares[GM_SECAGG_SITES_MAX], *help[GM_SECAGG_SITES_MAX];
-    uint64_t size; /* numbers of all gradients */
+    uint64_t size; /* The total number of elements in all gradients. */
     uint32_t *numbers;
 };
 
-/* ---- what goes in ---- */
+/* ---- inputs ---- */
 
 static enum gm_status program_make(struct sum_run *run, struct gm_error *err)
 {
@@ -50,7 +51,8 @@ static enum gm_status input_read(const struct sum_run *run, uint32_t input, void
     return status;
 }
 
-/* The tensor of each site, `apart` inputs from one to the next. */
+/* Reads one tensor for each site, from the inputs first, first + apart, first + 2 apart, and so
+   on. */
 static enum gm_status rows_read(const struct sum_run *run, uint32_t first, uint32_t apart,
                                 uint8_t **out, struct gm_error *err)
 {
@@ -64,7 +66,7 @@ static enum gm_status rows_read(const struct sum_run *run, uint32_t first, uint3
     return GM_OK;
 }
 
-/* ---- what comes out ---- */
+/* ---- outputs ---- */
 
 static enum gm_status output_put(const struct sum_run *run, void *data, struct gm_task_result *out,
                                  struct gm_error *err)
@@ -102,7 +104,7 @@ static enum gm_status help_put(struct gm_site *site, const struct gm_site_datase
     return status;
 }
 
-/* Adds up the numbers of the site whose inputs begin there. */
+/* Adds one site's masked gradients, whose inputs begin at `first`, to the sum. */
 static enum gm_status numbers_add(struct sum_run *run, uint32_t first, uint32_t *one,
                                   struct gm_error *err)
 {
@@ -133,7 +135,8 @@ static enum gm_status sum_read(struct sum_run *run, uint32_t *people, struct gm_
     return status;
 }
 
-/* Where the sum can't be seen it is one of nobody: the job goes on, as if no site had come. */
+/* Unmasks the sum and outputs it. If that fails, the output is zeros with a count of 0, and the job
+   goes on as if no site had responded. */
 static enum gm_status sum_put(struct sum_run *run, struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_task_secagg *sum = &run->task->sum;

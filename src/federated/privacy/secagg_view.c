@@ -9,13 +9,14 @@
 
 enum { SECRET = GM_SECAGG_SECRET_BYTES };
 
-/* Where the site's help has the padded share of its key that is meant for site `to`. */
+/* Returns the offset, in a site's help tensor, of the padded share of its key for site `to`. */
 static size_t key_share_at(const struct gm_task_secagg *sum, uint32_t to)
 {
     return sum->count * gm_secagg_help_bytes(sum->count) + (size_t)to * SECRET;
 }
 
-/* Where it has the pad that uncovers its share of the key of site `from`. */
+/* Returns the offset, in a site's help tensor, of the pad for its share of the key of site
+   `from`. */
 static size_t pad_at(const struct gm_task_secagg *sum, uint32_t from)
 {
     return key_share_at(sum, from) + gm_secagg_help_bytes(sum->count);
@@ -50,7 +51,8 @@ bool gm_secagg_view_lock(const struct gm_task_secagg *sum, const struct gm_key *
 {
     const struct gm_hash view = view_hash(sum, shares);
     const uint32_t least = gm_secagg_threshold(sum->count);
-    uint8_t polynomial[GM_SECAGG_SITES_MAX * SECRET] = {0}; /* its first coefficient is the key */
+    /* Its first coefficient is the encryption key. */
+    uint8_t polynomial[GM_SECAGG_SITES_MAX * SECRET] = {0};
     struct gm_pair sent = {0}, received = {0};
     bool valid = gm_secagg_view_seed(sum, key, &view, &sent);
     stream_xor(sent.seed, polynomial, (size_t)least * SECRET);

@@ -1,25 +1,27 @@
 /* The consistency check of secure aggregation, version 2. A site's view is what the broker showed
-   it of a round: who came, and with which shares. A broker that combines help for different views
-   sees a sum of fewer sites than the threshold.
+   it of a round: which sites responded, and with which shares. Its "help" is the shares that it
+   reveals to unmask the sum. A broker that could combine help for different views would see a sum
+   of fewer sites than the threshold.
 
-   In Bonawitz and others the sites sign their view and wait for enough signatures, which takes one
-   more round trip. Here a site encrypts its help instead, and splits the key into a Shamir share
-   for each site. It publishes each share under a one-time pad that depends on the view and on a
-   secret of the two sites, and it publishes its own pad for everybody's key. So its help can be
-   read only if a threshold of sites published pads for the same view.
+   In Bonawitz et al. the sites sign their view and wait for enough signatures, which takes one more
+   round trip. Here a site encrypts its help instead, and splits the key into a Shamir share for
+   each site. It publishes each share under a one-time pad that depends on the view and on a secret
+   of the two sites, and it publishes its own pad for everybody's key. So its help can be read only
+   if a threshold of sites published pads for the same view.
 
-   Behind the rows of shares, the help tensor has a row with the padded shares of the site's key and
-   a row with its pads. Pure functions. */
+   After the rows of shares, the help tensor has a row with the padded shares of the site's key and
+   a row with its pads. These functions are pure. */
 #ifndef GM_FEDERATED_PRIVACY_SECAGG_VIEW_H
 #define GM_FEDERATED_PRIVACY_SECAGG_VIEW_H
 
 #include "core/task.h"
 
-/* Encrypts the rows of shares in `help` and fills the other two. False: a key is not valid. */
+/* Encrypts the revealed shares in `help`, and fills its last two rows with the key's padded shares
+   and this site's pads. Returns false if a key is not valid. */
 bool gm_secagg_view_lock(const struct gm_task_secagg *sum, const struct gm_key *key,
                          const uint8_t *const *shares, uint8_t *help) GM_MUST_USE;
-/* Decrypts the help of all sites in place. False: too few helped. Help for different views becomes
-   random bytes. */
+/* Decrypts all sites' revealed shares in place. Returns false if too few sites revealed any. Shares
+   that were revealed for different views decrypt to random bytes. */
 bool gm_secagg_view_unlock(const struct gm_task_secagg *sum, uint8_t *const *help) GM_MUST_USE;
 
 #endif
