@@ -23,7 +23,8 @@ bool gm_card_name_valid(const char *name)
 
 uint64_t gm_card_round(uint64_t people)
 {
-    uint64_t unit = 10; /* or a small site would tell of everybody who comes */
+    /* Without rounding to tens, a small site's card would reveal each person who is added. */
+    uint64_t unit = 10;
     while (people / unit >= 100)
         unit *= 10;
     return (people + unit - 1) / unit * unit;
@@ -34,7 +35,7 @@ uint64_t gm_card_people(const struct gm_card *card)
     return card->x.dims[0];
 }
 
-/* "u8[1,28,28]": without the first dimension. */
+/* Writes a tensor's type and shape without the first dimension, for example "u8[1,28,28]". */
 static void desc_put(char *out, size_t size, const struct gm_tensor_desc *desc)
 {
     size_t length = (size_t)snprintf(out, size, "%s[", gm_dtype_name(desc->dtype));
@@ -84,7 +85,8 @@ char *gm_card_schema(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card)
     return out;
 }
 
-/* Loosely: what the card says again must be the same text. */
+/* Parses a type and shape leniently. The caller validates the result by printing the card again and
+   comparing the texts. */
 static void desc_read(const char *text, uint64_t people, struct gm_tensor_desc *out)
 {
     static const enum gm_dtype types[] = {GM_DTYPE_F32, GM_DTYPE_U32, GM_DTYPE_U8};
@@ -106,7 +108,7 @@ static void desc_read(const char *text, uint64_t people, struct gm_tensor_desc *
 
 enum { PARTS = 5, PARTS_MAX = 7, PART_SIZE = 128 };
 
-/* How many there are; 0: no card. */
+/* Splits a card at its colons. Returns the number of fields, or 0 if the text cannot be a card. */
 static int parts_split(const char *text, char parts[PARTS_MAX][PART_SIZE])
 {
     for (int i = 0; i < PARTS_MAX; i++) {

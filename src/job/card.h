@@ -17,25 +17,30 @@ enum { GM_CARD_NAME_SIZE = 33, GM_CARD_TEXT_SIZE = 400, GM_CARD_LAYOUT_BYTES = 4
 
 struct gm_card {
     char name[GM_CARD_NAME_SIZE]; /* letters, digits, "-" and "_" */
-    struct gm_tensor_desc x, y;   /* the first dimension: people */
-    uint64_t classes;             /* 0: y are numbers */
-    bool text;                    /* it is, and becomes what a job's model reads */
+    /* These describe the inputs and the targets. Their first dimension is the number of people. */
+    struct gm_tensor_desc x, y;
+    uint64_t classes; /* The number of classes is 0 if the targets are real numbers. */
+    bool text;        /* The records are text, which each job tokenizes for its own model. */
     struct gm_hash commitment;
     bool hides;
-    struct gm_key_public key;           /* where it does */
-    enum gm_secagg_version sum_version; /* the oldest that the dataset allows */
+    /* The site's public key is set only if `hides` is, which means that it uses secure
+       aggregation. */
+    struct gm_key_public key;
+    /* This is the oldest version of secure aggregation that the dataset allows. */
+    enum gm_secagg_version sum_version;
 };
 
 bool gm_card_name_valid(const char *name);
 char *gm_card_text(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card);
-/* "u8[1,28,28], 10 classes", "f32[5], targets f32[1]" or "text". */
+/* Writes the records' type for display, such as "u8[1,28,28], 10 classes", "f32[5], targets f32[1]"
+   or "text". */
 char *gm_card_schema(char out[GM_CARD_TEXT_SIZE], const struct gm_card *card);
 enum gm_status gm_card_parse(struct gm_card *out, const char *text,
                              struct gm_error *err) GM_MUST_USE;
-/* What tasks call the dataset. It does not depend on `sum_version`. */
+/* Returns the hash by which tasks refer to the dataset. It does not depend on `sum_version`. */
 struct gm_hash gm_card_root(const struct gm_card *card);
 uint64_t gm_card_people(const struct gm_card *card);
-/* Rounded up, to two digits and to tens at least. */
+/* Rounds a number of people up to two significant digits, and to a multiple of ten. */
 uint64_t gm_card_round(uint64_t people);
 
 #endif

@@ -52,7 +52,7 @@ double gm_cost_sums_flops(const struct gm_recipe *recipe, const struct gm_recipe
            trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
 }
 
-/* Replicas and evaluations run in segments. */
+/* Returns the operations of a DiLoCo job, whose replicas and evaluations run in leased segments. */
 static double rounds_flops(const struct gm_recipe *recipe,
                            const struct gm_recipe_programs *programs)
 {
@@ -68,7 +68,8 @@ static double rounds_flops(const struct gm_recipe *recipe,
            trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
-/* At most: every feed is as large as it may be. */
+/* Returns an upper bound on the operations of a job whose buyer feeds it data step by step, by
+   assuming that every feed has the largest size allowed. */
 static double fed_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
     const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);

@@ -27,39 +27,45 @@
 
 enum {
     GM_DILOCO_REPLICAS_MAX = 64,
-    GM_DILOCO_INNER_STEPS_MAX = 1 << 14, /* these two: as much as a segment can have */
+    /* This limit and the next are the most steps and shards that a segment can have. */
+    GM_DILOCO_INNER_STEPS_MAX = 1 << 14,
     GM_DILOCO_SHARDS_MAX = 1024,
-    GM_DILOCO_UPDATES_KEPT = 4, /* a worker that has missed more rounds fetches the weights */
-    GM_DILOCO_COUNTERS = 2,     /* the last tensors of the inner state */
+    /* A worker that has missed more rounds than this fetches the whole weights instead of
+       updates. */
+    GM_DILOCO_UPDATES_KEPT = 4,
+    /* The inner state ends with two counters: the round's steps and the sum of their losses. */
+    GM_DILOCO_COUNTERS = 2,
 };
 enum { GM_REPLICA_LOSS = 0, GM_REPLICA_UPDATE = 1, GM_REPLICA_OUTPUTS = 2 };
 
 bool gm_diloco_is_outer(const struct gm_recipe *recipe);
 bool gm_diloco_is_inner(const struct gm_recipe *recipe);
 
-/* What segments run: the inner recipe of an outer one, and any other recipe itself. Both results
-   are views, which own nothing. */
+/* Segments run the inner recipe of a DiLoCo job. These functions return that recipe and its
+   programs, or a copy of the argument for any other job. Both results are views that own
+   nothing. */
 struct gm_recipe gm_diloco_inner(const struct gm_recipe *recipe);
 struct gm_recipe_programs gm_diloco_inner_programs(const struct gm_recipe_programs *programs);
 
-/* The last round may be shorter than the others. */
+/* Returns the job's number of rounds, the last of which may be shorter than the others. */
 uint32_t gm_diloco_rounds(const struct gm_diloco *diloco);
-/* The inner steps that each replica has taken after so many rounds. */
+/* Returns how many inner steps each replica has taken after `rounds` rounds. */
 uint32_t gm_diloco_steps_after(const struct gm_diloco *diloco, uint32_t rounds);
 
 /* The steps of the inner recipe that make up one task of the outer recipe. */
 struct gm_diloco_run {
-    struct gm_task_id task; /* GRADIENT, whose index is the replica, or EVALUATE */
+    struct gm_task_id task; /* The kind is GRADIENT, with the replica as its index, or EVALUATE. */
     uint32_t first, count;
 };
 struct gm_diloco_run gm_diloco_run_of(const struct gm_diloco *diloco, struct gm_task_id task);
 struct gm_diloco_run gm_diloco_run_at(const struct gm_diloco *diloco, uint32_t inner_step);
 
-/* Of a step of the inner recipe, its number as the job file counts steps; the learning rate follows
-   that. Of any other recipe it is the step itself. */
+/* Converts a step of the inner recipe to the job file's numbering, which the learning rate follows.
+   For any other recipe, it returns `step` unchanged. */
 uint32_t gm_diloco_job_step(const struct gm_recipe *recipe, uint32_t step);
 
-/* The tensors that PACK takes, from the inner state and the round's weights. */
+/* These count and list the inputs of the PACK program, which makes a replica's result from the
+   inner state and the round's weights. */
 uint32_t gm_diloco_pack_count(const struct gm_recipe *inner);
 void gm_diloco_pack_inputs(const struct gm_recipe *inner, const struct gm_hash *state,
                            const struct gm_hash *weights, struct gm_hash *out);

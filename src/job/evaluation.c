@@ -26,8 +26,8 @@ double gm_evaluation_job_operations(const struct gm_recipe *recipe,
            gm_evaluation_count(recipe);
 }
 
-/* The sum is a double, so that many tasks add no visible rounding error. For one task this gives
-   the bits of a division in f32, which older peers compute. */
+/* The sum is a double, so that adding many tasks causes no visible rounding error. For a single
+   task, the result has the same bits as the f32 division that older peers compute. */
 uint32_t gm_evaluation_loss_bits(const struct gm_evaluation_part *parts, uint32_t count)
 {
     assert(count > 0);

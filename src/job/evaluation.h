@@ -6,7 +6,8 @@
 
 #include "job/graph.h"
 
-/* A segment's first step may have two evaluations, and a dispute opens all their traces. */
+/* The tasks of an evaluation are limited, because a dispute opens all traces of a step, and a
+   segment's first step may have two evaluations. */
 enum { GM_EVALUATION_TASKS_MAX = 1024 };
 
 /* The result of one task: the bits of its outputs GM_OUTPUT_LOSS and GM_OUTPUT_COUNT. */

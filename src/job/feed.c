@@ -7,20 +7,22 @@
 #include "kernels/num/prompt_row.h"
 #include "trust/merkle/tile.h"
 
-/* Decoding is bound by memory. It takes about as long as the forward pass for answers of up to so
-   many tokens, and longer in proportion beyond that, where it mostly reads the KV cache. */
+/* Decoding is limited by memory bandwidth. It takes about as long as the forward pass for answers
+   of up to this many tokens, and proportionally longer beyond that, where it mostly reads the KV
+   cache. */
 enum { DECODE_TOKENS = 1024 };
-/* Under GM_TARIFF_ANSWERS, decoding is paid in tokens of the forward pass. On a GPU, one pass
-   through the weights takes as long as so many tokens, and reading DECODE_TOKENS keys as long as
-   one. */
+/* Under GM_TARIFF_ANSWERS, decoding is paid in tokens of the forward pass. On a GPU, one decoding
+   pass through the weights takes as long as this many tokens, and reading DECODE_TOKENS attention
+   keys takes as long as one token. */
 enum { PASS_TOKENS = 64 };
 
-/* Above the share of replays at which a liar breaks even, since not all that are drawn are run. */
+/* The replay rate is this factor above the rate at which a cheater breaks even, because not every
+   replay that is drawn is run. */
 static const double REPLAY_MARGIN = 1.25;
 
 __extension__ typedef unsigned __int128 wide;
 
-/* ---- a feed ---- */
+/* ---- encoding and checking a feed ---- */
 
 bool gm_feed_equal(const struct gm_feed *a, const struct gm_feed *b)
 {
@@ -82,14 +84,15 @@ enum gm_status gm_feed_check(const struct gm_recipe *recipe, const struct gm_fee
     return GM_OK;
 }
 
-/* ---- its step ---- */
+/* ---- the recipe and blob sizes of a feed's step ---- */
 
 uint32_t gm_feed_task_rows(const struct gm_recipe *recipe)
 {
     return recipe->samples_per_step / recipe->shard_count;
 }
 
-/* The blob of rows has one field after the other, in rows of one width. */
+/* Returns the slice of one field (x, y or weights) in the feed's blob of rows. The blob stores the
+   fields one after another, in rows of equal width. */
 static struct gm_slice rows_slice(const struct gm_recipe *recipe, const struct gm_feed *feed,
                                   uint32_t field, enum gm_dtype dtype)
 {
@@ -235,8 +238,9 @@ struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
     return cost;
 }
 
-/* A token is worth what the step's own rollout tasks take for one. Those must confirm the answers,
-   so a buyer cannot lower the pay with a cheap program that never runs. */
+/* Returns the pay for decoding a step's answers. A token is worth what the step's own rollout tasks
+   spend on one. Since those tasks must confirm the answers, a buyer cannot lower the pay with a
+   cheap program that never runs. */
 static wide decoding_flops(const struct gm_feed_cost *cost, const struct gm_feed *feed,
                            wide check_flops, uint64_t check_tokens)
 {

@@ -52,16 +52,17 @@ uint32_t gm_lengths_positions(const struct gm_recipe *step, uint32_t task)
     return class_positions(step, gm_lengths_class(&step->feed, task));
 }
 
-/* ---- counting ---- */
+/* ---- counting the tokens of a step's answers ---- */
 
 struct counting {
     uint32_t seq;
-    const uint8_t *last_prompt; /* It is the row of the answer before. */
+    /* This points to the prompt of the previous answer, or is NULL before the first. */
+    const uint8_t *last_prompt;
     uint32_t answer_tokens;
     struct gm_decoding_counts counts;
 };
 
-/* Answers to the same prompt share its KV cache. */
+/* Returns whether this prompt equals the previous one, in which case both share a KV cache. */
 static bool repeats_prompt(const struct counting *c, const uint8_t *prompt, uint64_t count)
 {
     const size_t at = (size_t)WORD_BYTES * GM_PROMPT_HEAD;
@@ -69,8 +70,9 @@ static bool repeats_prompt(const struct counting *c, const uint8_t *prompt, uint
            memcmp(c->last_prompt + at, prompt + at, WORD_BYTES * count) == 0;
 }
 
-/* Counts an answer, and returns the positions that its check needs. These include the one after its
-   last token. An answer that was cut short would go on there, so the check would not confirm it. */
+/* Adds an answer to the counts, and returns the sequence length needed to verify it. That includes
+   the position after its last token, where verification would continue a truncated answer and so
+   reject it. */
 static uint32_t row_count(struct counting *c, const uint8_t *prompt, const uint8_t *answer)
 {
     const uint32_t prompt_count = (uint32_t)gm_u64_min(gm_load_u32(prompt), c->seq);

@@ -5,14 +5,16 @@
 #include "kernels/num/int8.h"
 
 enum {
-    /* A broker plans for anyone who submits a job, and serves nobody meanwhile. */
+    /* Larger programs get no memory plan, because anyone can submit a job and the broker serves
+       nobody while it plans. */
     NODES_MAX = 16384,
-    /* A device's overhead grows with the largest operand that it packs, and with the values and
-       roots that it has tables of. */
+    /* A device's memory overhead grows with the largest operand that it packs, and with its tables
+       of values and Merkle roots. */
     OVERHEAD_BYTES = 2 << 20,
     OVERHEAD_PART = 32,
     VALUE_OVERHEAD_BYTES = 256,
-    /* A GPU's slices; a quarter of that under a derived plan (backend/steps.c). */
+    /* A GPU computes a large matmul in slices with this much scratch memory, or a quarter of it if
+       the program was rewritten to fit (backend/steps.c). */
     SLICE_BYTES = 256 << 20,
     SLICE_COLUMNS_MIN = 128,
 };
@@ -29,7 +31,8 @@ enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_
     return GM_OK;
 }
 
-/* The logits' bands count, as each of them repeats some nodes. */
+/* Returns whether the program has few enough nodes to plan. The limit also applies after the logits
+   are split into bands, since each band repeats some nodes. */
 static bool plans_quickly(const struct gm_program *program)
 {
     struct gm_derived *whole = NULL, *banded = NULL;
@@ -47,7 +50,8 @@ static uint64_t tables_bytes(const struct gm_program *program)
     return OVERHEAD_BYTES + (uint64_t)program->value_count * VALUE_OVERHEAD_BYTES;
 }
 
-/* Weights that are not f32 are widened, whole or in slices that hold their results, too. */
+/* Returns the scratch memory for converting a matmul's weights `b` to f32. Large weights are
+   converted in slices, which also hold their part of the result `y`. */
 static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
                               uint64_t slice_bytes)
 {
@@ -58,8 +62,8 @@ static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_te
     return 4 * weights <= slice_bytes ? 4 * weights : 4 * columns * (terms + gm_tensor_rows(y));
 }
 
-/* Under int8/1, a and a slice of the weights as codes, of which there are at most nine. A CPU may
-   keep totals of the result instead. */
+/* Returns the scratch memory of an int8/1 matmul: the quantized left operand, and one of at most
+   nine quantized slices of the weights. A CPU may keep running totals of the result instead. */
 static uint64_t codes_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
                             uint64_t slice_bytes)
 {
@@ -70,8 +74,9 @@ static uint64_t codes_bytes(const struct gm_tensor_desc *b, const struct gm_tens
            (blocks > GM_DOT_SEGMENT ? gm_tensor_size_bytes(y) : 0);
 }
 
-/* A GPU's scratch memory holds partial sums, widened weights, and for tensor cores the operands in
-   bf16. Some tensor cores get weights widened first, and others as a whole up to twice a slice. */
+/* Returns the GPU scratch memory of a matmul, which holds partial sums, weights converted to f32,
+   and bf16 operands for tensor cores. For some tensor cores the weights are converted to f32 first.
+   Others get the whole matrix in bf16, if it is at most twice the size of a slice. */
 static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct gm_node *matmul,
                               uint64_t slice_bytes)
 {
@@ -91,7 +96,8 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     return bytes + gm_u64_min(sums_bytes, slice_bytes);
 }
 
-/* The index, checked and sorted, and under int8/1 the codes of a. */
+/* Returns the scratch memory of a mixture-of-experts matmul: a checked and a sorted copy of the
+   expert indices, and under int8/1 the quantized input. */
 static uint64_t experts_bytes(const struct gm_tensor_desc *values, const struct gm_node *node)
 {
     const struct gm_tensor_desc *a = &values[node->inputs[0]];
@@ -132,7 +138,7 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
 {
     const enum gm_trace trace = gm_profile_is_exact(profile) ? GM_TRACE_ROOTS : GM_TRACE_NONE;
     struct gm_plan *plan;
-    /* A site runs a program of its own making. */
+    /* Federated jobs are not planned, because each site builds its own program. */
     if (profile == GM_PROFILE_PRIVATE || memory->plain_bytes <= OVERHEAD_BYTES ||
         !plans_quickly(program))
         return GM_OK;
@@ -150,10 +156,12 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
                                                    gm_tensor_size_bytes(&plan->program->values[v]));
     }
     gm_plan_free(plan);
-    /* The planner's choices depend on its limit, and a worker may have no more than this. */
+    /* Plan again with just the host memory found above. A worker may have no more than that, and
+       the planner's choices depend on its limit. */
     GM_TRY(gm_plan_least(program, trace, memory->host_bytes, &plan, err));
     bytes = gm_u64_max(bytes, gm_u64_max(with_overhead(plan), with_scratch(plan)));
-    /* gm_task_memory_needed counts up from here for a worker with less host memory. */
+    /* Keep the figure high enough for a worker with less host memory, for which
+       gm_task_memory_needed adds the shortfall to it. */
     bytes = gm_u64_max(bytes, gpu_bytes - gm_u64_min(gpu_bytes, memory->host_bytes));
     memory->offloaded_bytes = gm_u64_min(memory->least_bytes, bytes);
     gm_plan_free(plan);
@@ -169,7 +177,8 @@ void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_mem
     memory->host_tensor_bytes = gm_u64_max(memory->host_tensor_bytes, other->host_tensor_bytes);
 }
 
-/* What host memory has no room for stays on the device, and it is filled by whole tensors. */
+/* Whatever does not fit in the worker's host memory stays on the device. Only whole tensors are
+   offloaded, so up to one tensor's worth of host memory may stay unused. */
 uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_task_room room)
 {
     if (!room.recomputes)

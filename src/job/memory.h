@@ -1,22 +1,24 @@
-/* The device memory that a worker needs for a task: what the broker schedules by, and what a buyer
-   is told. Pure. */
+/* Estimates the device memory that a worker needs for a task. The broker schedules by these
+   figures, and shows them to buyers. The code is pure. */
 #ifndef GM_JOB_MEMORY_H
 #define GM_JOB_MEMORY_H
 
 #include "job/graph.h"
 
 struct gm_task_memory {
-    uint64_t plain_bytes; /* without recomputation */
-    /* With it, and room for the trace and a device's overhead. */
+    uint64_t plain_bytes; /* The task needs this much if no activation is recomputed. */
+    /* The task needs this much with recomputation, including its trace and the device's
+       overhead. */
     uint64_t least_bytes;
-    /* The same when `host_bytes` of host memory take all that they can. */
+    /* With recomputation, and as much as possible offloaded to host memory, the task needs
+       `offloaded_bytes` on the device and `host_bytes` on the host. */
     uint64_t offloaded_bytes, host_bytes;
     uint64_t host_tensor_bytes; /* the largest tensor in host memory */
 };
 
-/* What a worker's device offers. */
+/* The ways in which a worker can save device memory. */
 struct gm_task_room {
-    bool recomputes; /* it knows GM_FEATURE_RECOMPUTE */
+    bool recomputes; /* The worker can recompute activations (GM_FEATURE_RECOMPUTE). */
     uint64_t host_bytes;
 };
 
@@ -25,17 +27,19 @@ static inline uint64_t gm_task_outputs_bytes(const struct gm_program *program)
     return gm_program_outputs_bytes(program, 0, program->output_count);
 }
 
-/* As if nothing could be recomputed. Takes time close to linear in the program. */
+/* Estimates the memory without recomputation or offloading, in time close to linear in the
+   program's size. */
 enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_task_memory *out,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* Lowers the figures of gm_task_memory_plain, in some tenths of a second for a model of 8B
-   parameters. They stay as they are for a program that would take much longer to plan. */
+/* Lowers the estimates of gm_task_memory_plain by planning recomputation and offloading, which
+   takes some tenths of a second for a model of 8B parameters. The estimates stay unchanged for a
+   program that would take much longer to plan. */
 enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_profile profile,
                                     struct gm_task_memory *memory,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* Makes `memory` suffice for the other task, too. */
+/* Raises each figure in `memory` so that it also suffices for the task that `other` describes. */
 void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_memory *other);
 
 uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_task_room room);

@@ -35,7 +35,7 @@ static void pending_put(const struct gm_move *move, struct gm_buf *out)
     }
 }
 
-/* Writes the oldest version that holds everything. */
+/* Writes the oldest version of the format that can hold all of `move`. */
 enum gm_status gm_move_encode(const struct gm_move *move, struct gm_buf *out)
 {
     static const struct {
@@ -66,7 +66,8 @@ enum gm_status gm_move_encode(const struct gm_move *move, struct gm_buf *out)
     return out->status;
 }
 
-/* A recipe has a number there. */
+/* Reads the format's name and returns the version at its end. This fails for a recipe, whose first
+   field is a number. */
 static enum gm_status format_read(struct gm_cbor_reader *reader, struct gm_bytes *version)
 {
     const size_t size = sizeof FORMAT - 1;

@@ -1,6 +1,7 @@
-/* Migration of a job from one broker to another: which job it is, its step and its state. Its bytes
-   are a blob. Submitted in place of the recipe's name they make a broker go on from there;
-   docs/internals/format-move.md has the folder that holds them with all other blobs. */
+/* The checkpoint with which a job migrates from one broker to another. It names the job, its step
+   and its state, and is stored as a blob. Submitting that blob's hash in place of the recipe's
+   makes a broker resume the job there. docs/internals/format-move.md describes the folder that
+   holds it with all other blobs. */
 #ifndef GM_JOB_MOVE_H
 #define GM_JOB_MOVE_H
 
@@ -11,19 +12,22 @@
 
 enum {
     GM_MOVE_ENCODED_MAX = 16 << 20,
-    GM_MOVE_POINT_BYTES = 8, /* the loss of a step, and the validation loss, as f32 */
+    /* A point of the loss curve holds a step's training loss and validation loss, each as f32. */
+    GM_MOVE_POINT_BYTES = 8,
     GM_MOVE_PENDING_MAX = 32,
 };
 
 struct gm_move {
     struct gm_hash recipe;
-    uint32_t step;         /* so many are done */
-    struct gm_bytes state; /* the roots of its tensors, one after the other */
+    uint32_t step;         /* This many steps are complete. */
+    struct gm_bytes state; /* These are the Merkle roots of the state's tensors, concatenated. */
     struct gm_bytes losses;
-    /* An earlier state that has the lowest validation loss; step 0: none. It needs version 2. */
+    /* These hold the earlier state with the lowest validation loss, which needs version 2 of the
+       format. `best_step` is 0 if there is none. */
     uint32_t best_step;
     struct gm_bytes best;
-    /* Earlier states whose evaluations had not ended, newest first. They need version 3. */
+    /* These are earlier states whose evaluations had not ended, newest first. They need version 3
+       of the format. */
     uint32_t pending_count;
     struct gm_move_pending {
         uint32_t step;
@@ -31,16 +35,18 @@ struct gm_move {
     } pending[GM_MOVE_PENDING_MAX];
 };
 
-/* Whether such a job takes pending evaluations along. One of a single task rarely lags, and its job
-   must be able to move to an older broker. A round of DiLoCo waits for its evaluation. */
+/* gm_move_takes_pending says whether a job's unfinished evaluations migrate with it. An evaluation
+   of a single task stays behind, because it rarely lags and its job must be able to move to an
+   older broker. DiLoCo has none, since each round waits for its evaluation. */
 struct gm_recipe;
 bool gm_move_takes_pending(const struct gm_recipe *recipe);
 
 enum gm_status gm_move_encode(const struct gm_move *move, struct gm_buf *out) GM_MUST_USE;
-/* Views point into `bytes`. GM_UNSUPPORTED: a newer version. */
+/* The views in `out` point into `bytes`. Returns GM_UNSUPPORTED for a newer version of the
+   format. */
 enum gm_status gm_move_decode(struct gm_bytes bytes, struct gm_move *out,
                               struct gm_error *err) GM_MUST_USE;
-/* Of bytes that are this or a recipe: whether they are this, of whatever version. */
+/* Returns whether the bytes are a migration checkpoint of any version, rather than a recipe. */
 bool gm_move_is(struct gm_bytes bytes);
 
 #endif

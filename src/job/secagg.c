@@ -81,7 +81,8 @@ static void outputs_make(struct gm_builder *builder, const struct gm_program *gr
         gm_builder_output(builder, "help", filled(builder, &help));
         return;
     }
-    /* Any loss is a number, and a count behind it. */
+    /* Every loss operation outputs a number followed by a count, so a dummy MSE node supplies
+       both. */
     const gm_value both[2] = {filled(builder, &single), filled(builder, &single)};
     const gm_value loss = gm_builder_node(builder, GM_OP_MSE, 2, both, NULL, 0, NULL);
     if (part == GM_SECAGG_MASK)

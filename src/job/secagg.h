@@ -1,12 +1,16 @@
-/* The inputs and outputs of secure aggregation's tasks, as programs that nobody runs: sites and
-   trusted workers know what to do (federated/privacy/secagg.h). They follow from the job's
-   gradient program.
+/* Describes the inputs and outputs of secure aggregation's tasks, as programs derived from the
+   job's gradient program. These programs are never executed, since sites and trusted workers
+   implement the tasks themselves (federated/privacy/secagg.h).
 
-     HIDE   takes what the gradient program does; gives "shares" f32 (sites, words), "count", and
-            in place of gradients integers that look like chance, as many bytes
-     HELP   "0.shares", "1.shares", ..., then the same as HIDE; gives "help" f32 (rows, words)
-     TAKE   "0.shares", "0.count", "0.<gradients>", "1.shares", ..., then "0.help", "1.help", ...;
-            gives what the gradient program does: loss 0, how many people, their sum */
+   MASK takes the gradient program's inputs. It outputs "shares" f32 (sites, words), "count", and
+   masked integers of the same size in place of the gradients.
+
+   HELP takes "0.shares", "1.shares", ..., and then the inputs of MASK. It outputs "help" f32 (rows,
+   words), which is needed to unmask the sum.
+
+   TAKE takes "0.shares", "0.count", "0.<gradients>", "1.shares", ..., and then "0.help", "1.help",
+   and so on. It has the gradient program's outputs: a loss of 0, the number of people, and the sum
+   of their gradients. */
 #ifndef GM_JOB_SECAGG_H
 #define GM_JOB_SECAGG_H
 
@@ -18,15 +22,15 @@ static inline uint32_t gm_secagg_threshold(uint32_t sites)
     return sites - sites / 3;
 }
 
-/* Of tensors that hold bytes, one row for each site. */
+/* Returns the shape of the "shares" tensor, which has one row of raw bytes for each site. */
 struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites);
 /* Version 2 has two more rows, for the consistency check (federated/privacy/secagg_view.h). */
 static inline uint32_t gm_secagg_help_rows(uint32_t sites, enum gm_secagg_version version)
 {
     return version == GM_SECAGG_V1 ? sites : sites + 2;
 }
-/* Bytes of a row: a secret's share for each site, sealed for one of them, and a hash of a secret;
-   and as many shares as they are. */
+/* The functions below give row sizes. A "help" row has one secret share for each site. A "shares"
+   row has as many, encrypted and authenticated for one site, followed by the hash of a secret. */
 enum { GM_SECAGG_SECRET_BYTES = 32, GM_SECAGG_SEAL_BYTES = 16 };
 static inline size_t gm_secagg_help_bytes(uint32_t sites)
 {
@@ -41,11 +45,11 @@ static inline size_t gm_secagg_shares_bytes(uint32_t sites)
     return gm_secagg_sealed_bytes(sites) + GM_HASH_SIZE;
 }
 
-/* By the part, version and count of `sum`. */
+/* Builds the program for the part of the protocol, the version and the number of sites in `sum`. */
 enum gm_status gm_secagg_program(const struct gm_program *gradient,
                                  const struct gm_task_secagg *sum, struct gm_program **out,
                                  struct gm_error *err) GM_MUST_USE;
-/* Makes all of them, where the recipe has such sums. */
+/* Builds the programs of all three parts, if the recipe uses secure aggregation. */
 enum gm_status gm_secagg_programs(const struct gm_recipe *recipe,
                                   struct gm_recipe_programs *programs,
                                   struct gm_error *err) GM_MUST_USE;

@@ -6,7 +6,7 @@ enum { DAY_MINUTES = 24 * 60, DAYS = 7 };
 
 struct span {
     uint32_t first_day, last_day;
-    uint32_t from, to; /* minutes of a day */
+    uint32_t from, to; /* minutes since midnight */
 };
 
 static void blanks_skip(const char **at)
@@ -28,7 +28,7 @@ static bool day_read(const char **at, uint32_t *out)
     return false;
 }
 
-/* Two digits, below `end`. */
+/* Reads two decimal digits, and fails unless their value is below `end`. */
 static bool pair_read(const char **at, uint32_t end, uint32_t *out)
 {
     for (int i = 0; i < 2; i++) {
@@ -49,7 +49,7 @@ static bool time_read(const char **at, uint32_t *out)
     return *out <= DAY_MINUTES;
 }
 
-/* Days, hours, or both. */
+/* Reads one span of a schedule: days ("Mon-Fri"), hours ("22:00-07:00"), or both. */
 static bool span_read(const char **at, struct span *out)
 {
     *out = (struct span){.last_day = DAYS - 1, .to = DAY_MINUTES};
@@ -127,7 +127,8 @@ uint32_t gm_hours_minutes(const struct gm_hours *hours, uint32_t minute, bool *o
     return count;
 }
 
-/* Clocks change at whole minutes, and no day has more than 26 hours. */
+/* Searches minute by minute for up to two days, since clocks change only at whole minutes and no
+   day has more than 26 hours. */
 uint64_t gm_hours_until_s(uint32_t day_s, uint64_t unix_s, uint32_t (*week_s)(uint64_t unix_s))
 {
     enum { DAY_S = 24 * 3600 };

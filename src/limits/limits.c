@@ -6,18 +6,19 @@
 #include "base/text.h"
 
 enum {
-    KEEP_MS = 60000,       /* the task and its memory, after computing stopped */
-    COOLER_MC = 3000,      /* than the limit, before a hot device goes on */
-    POWER_MEAN = 10,       /* readings */
-    POWER_EVERY_MS = 1000, /* one reading */
-    GIVING_BACK_MS = 3000, /* takes the broker's answer */
-    PACE_MS = 300000,      /* so long is looked back for how much it rests */
-    PACE_PERCENT = 10,     /* a smaller change is not worth telling */
+    KEEP_MS = 60000,  /* A task and its memory are kept this long after computing stops. */
+    COOLER_MC = 3000, /* A hot device resumes once it is this many millidegrees below its limit. */
+    POWER_MEAN = 10,  /* The power draw is averaged over about this many readings. */
+    POWER_EVERY_MS = 1000, /* The average takes one power reading per interval. */
+    GIVING_BACK_MS = 3000, /* Returning a lease and getting the broker's reply takes this long. */
+    PACE_MS = 300000,      /* The share of time spent in breaks is averaged over this period. */
+    PACE_PERCENT = 10,     /* A smaller change in the share of breaks is not reported. */
     PPM_PER_CENT = 10000,
-    BREAK_PPM = 990000, /* what a break counts for: something is left of every device */
+    /* A break counts as 99 % rest, so that no device is reported to have no speed at all. */
+    BREAK_PPM = 990000,
 };
 
-/* The first reason is the one that is told. */
+/* Formats a reason into `why` unless it already holds one, so the first reason is reported. */
 GM_PRINTF(2, 3) static void because(char *why, const char *format, ...)
 {
     va_list args;
@@ -28,7 +29,7 @@ GM_PRINTF(2, 3) static void because(char *why, const char *format, ...)
     va_end(args);
 }
 
-/* ---- what the owner says ---- */
+/* ---- the owner's commands ---- */
 
 static void end_begin(struct gm_limits_state *state, const char *why)
 {
@@ -70,7 +71,7 @@ static void heard(struct gm_limits_state *state, const struct gm_limits_event *e
         state->paused = false;
 }
 
-/* ---- what the owner allows ---- */
+/* ---- the owner's limits ---- */
 
 static bool idle_holds(const struct gm_limits_state *state,
                        const struct gm_limits_readings *readings, char *why)
@@ -130,7 +131,8 @@ static bool answer_holds(bool limit, enum gm_limits_answer answer, const char *y
     return true;
 }
 
-/* These limits need none of the device's sensors. */
+/* Returns whether a pause or a machine-wide limit stops the work. None of these needs the device's
+   sensors. */
 static bool machine_stops(const struct gm_limits_state *state,
                           const struct gm_limits_readings *readings, struct gm_limits_order *out)
 {
@@ -182,7 +184,7 @@ bool gm_limits_waits_anyway(const struct gm_limits_state *state,
     return machine_stops(&next, readings, &(struct gm_limits_order){.word = GM_LIMITS_WORK});
 }
 
-/* ---- heat and power: it works on, with breaks ---- */
+/* ---- heat and power, which are limited by taking breaks ---- */
 
 static bool too_hot(struct gm_limits_state *state, const struct gm_limits_readings *readings,
                     char *why)
@@ -215,7 +217,8 @@ static bool too_strong(struct gm_limits_state *state, const struct gm_limits_rea
     return state->power_mw > most_mw;
 }
 
-/* The share of breaks in the time in which it had work. */
+/* Updates the moving average of the share of working time that is spent in breaks for heat and
+   power. */
 static void pace_note(struct gm_limits_state *state, uint64_t now_ms, bool works, bool breaks)
 {
     const int64_t seen_ppm = breaks ? BREAK_PPM : 0;
@@ -231,15 +234,16 @@ static void pace_note(struct gm_limits_state *state, uint64_t now_ms, bool works
         state->rests_percent = (uint32_t)percent;
 }
 
-/* ---- time ---- */
+/* ---- deadlines ---- */
 
-/* Whether a lease that is asked for now would be over by then; half as much again for chance. */
+/* Returns whether a lease requested now would end within `left_ms`, with a margin of 50 %. */
 static bool has_time(const struct gm_limits_readings *readings, uint64_t left_ms)
 {
     return left_ms > readings->lease_ms + readings->lease_ms / 2;
 }
 
-/* A running task that has outlasted all earlier ones may end at any moment. */
+/* Returns whether the running task can be expected to end within `left_ms`. One that has already
+   outlasted the estimate may end at any moment. */
 static bool ends_in_time(const struct gm_limits_readings *readings, uint64_t left_ms)
 {
     const uint64_t rest_ms =
@@ -258,7 +262,8 @@ static uint64_t open_for_ms(const struct gm_limits_state *state,
                                       : ((uint64_t)minutes * 60 - readings->week_s % 60) * 1000;
 }
 
-/* The end of the worker or of its hours, whichever is first, less the time to hand a lease in. */
+/* Returns the time by which a lease must be finished: when the worker exits or its scheduled hours
+   end, less the time to return the lease. 0 means no deadline. */
 static uint64_t due_ms(const struct gm_limits_state *state,
                        const struct gm_limits_readings *readings, bool stopped)
 {
@@ -276,7 +281,8 @@ static void end_decide(struct gm_limits_state *state, const struct gm_limits_rea
     uint64_t left_ms = UINT64_MAX;
     if (limits->end_ms != 0)
         left_ms = limits->end_ms > readings->now_ms ? limits->end_ms - readings->now_ms : 0;
-    /* The end gives an unfinished replica back, so it waits for one that will be whole in time. */
+    /* Exiting discards a DiLoCo replica's unfinished round, so the exit waits for a round that will
+       finish in time. */
     const bool late = !has_time(readings, left_ms);
     const bool waits = late && readings->in_replica && ends_in_time(readings, left_ms);
     if (waits && out->word < GM_LIMITS_LAST)
@@ -295,7 +301,8 @@ static void end_decide(struct gm_limits_state *state, const struct gm_limits_rea
     out->end_why = state->end_why;
     out->preempted = state->preempted;
     out->workless = state->workless;
-    /* Nobody waits for a task that stands still; and who waits to compute must come to its end. */
+    /* An exiting worker does not wait for a stopped task. It drops the lease, and unblocks the
+       threads that wait to compute so that they can end. */
     if (state->ending && stopped) {
         out->word = GM_LIMITS_GONE;
         out->still = false;
@@ -304,9 +311,10 @@ static void end_decide(struct gm_limits_state *state, const struct gm_limits_rea
         out->word = GM_LIMITS_REST;
 }
 
-/* ---- the order ---- */
+/* ---- the resulting order to the worker ---- */
 
-/* The next lease usually follows within moments, and a desktop would sleep in that gap. */
+/* Returns whether to keep the machine awake. That includes a minute after a lease, since the next
+   one usually follows within moments and a desktop would sleep in the gap. */
 static bool keeps_awake(struct gm_limits_state *state, const struct gm_limits_readings *readings,
                         enum gm_limits_word word)
 {
@@ -344,9 +352,11 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
     if (stopped || closes || capped)
         out->word = GM_LIMITS_LAST;
     if (capped && readings->workless_ms >= KEEP_MS)
-        out->word = GM_LIMITS_REST; /* it may be for weeks: the owner gets the memory back */
+        /* The traffic cap may hold for weeks, so the owner gets the memory back. */
+        out->word = GM_LIMITS_REST;
     if (capped && readings->in_replica)
-        out->word = GM_LIMITS_REST; /* its audits would exceed the cap */
+        /* The audits of a whole DiLoCo round would exceed the traffic cap. */
+        out->word = GM_LIMITS_REST;
     if (state->given_back || readings->sleeps) {
         because(out->why, "%s",
                 state->given_back ? "its owner wants the machine" : "the machine goes to sleep");
@@ -354,12 +364,14 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
     }
     if (out->still && readings->now_ms - state->stopped_ms >= KEEP_MS)
         out->word = GM_LIMITS_GONE;
-    /* A step's time for an audit saves half an hour of work; the worker begins no other step. */
+    /* Computing stays allowed for the audits of finished steps, since one step's time can save half
+       an hour of work. The worker begins no new step. */
     if (out->word == GM_LIMITS_GONE && readings->has_steps && !breaks)
         out->still = false;
     out->due_ms = due_ms(state, readings, stopped);
     end_decide(state, readings, stopped, out);
-    /* The worker itself begins nothing more there. For a minute it may answer an open audit. */
+    /* A worker that yields its device starts nothing new on it, but may answer an open audit for up
+       to a minute. */
     if (yields) {
         out->word = GM_LIMITS_YIELD;
         out->still = !state->ending && (breaks || readings->leased_ms == 0 ||

@@ -8,7 +8,8 @@
 
 enum { WORD_SIZE = GM_POLICY_COMMAND_SIZE };
 
-/* The next word of a line that ends with "\n", "#" or the text; false: there is none. */
+/* Takes the next word of the current line, which ends at "\n", "#" or the end of the text. Returns
+   false if there is none. */
 static bool word_take(struct gm_bytes *text, char word[WORD_SIZE], bool *fits)
 {
     static const char ends[] = {' ', '\t', '\r', '\n', '#'};
@@ -65,7 +66,8 @@ static bool begins_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* All conditions of a line must hold, so a second value may only lengthen the first. */
+/* Sets a condition's value. All conditions of a line must hold, so of two values for the same
+   condition one must be a prefix of the other, and the longer is kept. */
 static enum gm_status value_set(const char *value, char *out, size_t size, struct gm_error *err)
 {
     if (begins_with(value, out))
@@ -76,8 +78,8 @@ static enum gm_status value_set(const char *value, char *out, size_t size, struc
     return GM_OK;
 }
 
-/* Copies hex digits in lower case, as deals have them. Returns false unless there are from 1 to
-   size - 1 of them and nothing else. */
+/* Copies hex digits in lower case, as they appear in offers. Returns false unless there are from 1
+   to size - 1 of them and nothing else. */
 static bool hex_copy(const char *text, char *out, size_t size)
 {
     const size_t length = strlen(text);

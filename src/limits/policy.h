@@ -43,7 +43,7 @@ struct gm_policy {
     struct gm_policy_line lines[GM_POLICY_LINES_MAX];
 };
 
-/* A deal describes the lease that the broker offers. */
+/* The terms of a lease that the broker offers, against which the rules are matched. */
 struct gm_policy_deal {
     uint64_t price;
     /* The task's deadline is this far away, which allows eight times its expected duration. */
@@ -60,7 +60,8 @@ typedef enum gm_status gm_policy_key_load(struct gm_key_public *key, const char 
    `owner=`, which may name a file, so that this module itself reads nothing. */
 enum gm_status gm_policy_parse(const char *what, struct gm_bytes text, gm_policy_key_load *key_load,
                                struct gm_policy *out, struct gm_error *err) GM_MUST_USE;
-/* Returns the first rule that matches the deal, or NULL, which means that the deal is taken. */
+/* Returns the first rule that matches the offer, or NULL, which means that the offer is
+   accepted. */
 const struct gm_policy_line *gm_policy_find(const struct gm_policy *policy,
                                             const struct gm_policy_deal *deal);
 

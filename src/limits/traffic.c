@@ -11,14 +11,16 @@ enum {
     OVERHEAD_PART = 20,             /* TCP/IP adds about 5 % */
     UPLOAD_BYTES_PER_S_MIN = 32000, /* the slowest upload that brokers wait for */
     DECLINES_MAX = 3,
-    DECLINED_REST_MS = 3600000, /* then the broker may have smaller jobs */
+    /* After this pause, the worker asks again, since the broker may have smaller jobs by then. */
+    DECLINED_REST_MS = 3600000,
 };
 
 static const double BYTES_MAX = 1e18;
 
 /* ---- units ---- */
 
-/* "2.5 Mi" and the like; *rest is what follows. Negative: the text is not of that form. */
+/* Parses a number with an optional unit prefix, such as "2.5 Mi", and points *rest at what follows.
+   Returns a negative value if the text is not of that form. */
 static double amount_read(const char *text, const char **rest)
 {
     static const char prefixes[] = "kKmMgGtT";
@@ -95,7 +97,7 @@ char *gm_traffic_rate_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes_per
     return decimal_text(out, (double)bytes_per_s * 8, "bit/s");
 }
 
-/* ---- the month ---- */
+/* ---- the billing month ---- */
 
 enum { CLOCK_SET_S = 1798761600 }; /* 2027-01-01; no working clock shows an earlier time */
 enum { DAY_S = 86400, MONTH_S = 31 * DAY_S, DATE_CHARS = sizeof "2027-01-01" - 1 };
@@ -128,7 +130,8 @@ uint64_t gm_traffic_reset_s(uint32_t reset_day, uint64_t unix_s)
 void gm_traffic_count(struct gm_traffic_month *month, uint32_t reset_day, uint64_t unix_s,
                       uint64_t up_bytes, uint64_t down_bytes)
 {
-    /* A date more than a month ahead came from a wrong clock, unless today's clock is unset. */
+    /* A stored date more than a month in the future came from a wrong clock and is replaced, unless
+       the current clock is itself unset. */
     if (unix_s >= CLOCK_SET_S && month->counted_s > unix_s + MONTH_S)
         month->counted_s = unix_s;
     if (unix_s > month->counted_s) {

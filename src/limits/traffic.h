@@ -50,17 +50,19 @@ uint64_t gm_traffic_billed_bytes(uint64_t bytes);
 uint64_t gm_traffic_left_bytes(const struct gm_traffic_caps *caps,
                                const struct gm_traffic_month *month);
 
-/* The demand is the payload that the worker's leases need. */
+/* The network payload that the worker's leases need, to be compared with the monthly cap. */
 struct gm_traffic_demand {
-    uint64_t least_bytes; /* With less left, running segments must end and no lease can begin. */
+    /* With less than this left under the cap, running work must end and no lease can begin. */
+    uint64_t least_bytes;
     /* This many leases in a row did not fit the cap. The last of them needed `declined_bytes`, and
        was declined `declined_ms` ago. */
     uint32_t declined_count;
     uint64_t declined_bytes, declined_ms;
 };
-/* Whether `declined_count` includes a lease of the last hour. */
+/* Returns whether a lease was declined within the last hour because it did not fit the cap. */
 bool gm_traffic_has_declined(const struct gm_traffic_demand *demand);
-/* Whether at least three leases in a row were declined, the last within the hour. */
+/* Returns whether at least three leases in a row were declined for the cap, the last within the
+   hour. */
 bool gm_traffic_declines(const struct gm_traffic_demand *demand);
 /* Returns `declined_count` after one more declined lease. A gap of an hour starts a new series. */
 uint32_t gm_traffic_declined_count(const struct gm_traffic_demand *demand);

@@ -5,8 +5,10 @@
 #include "base/mem.h"
 
 enum {
-    LOOK_MAX_MS = 1200, /* One look counts for at most this long, so a spike needs three. */
-    GAP_MS = 10000,     /* After this long without a look, earlier ones say nothing. */
+    /* One sample of GPU use counts for at most this long, so yielding takes at least three
+       samples. */
+    LOOK_MAX_MS = 1200,
+    GAP_MS = 10000, /* After this long without a sample, the earlier ones are discarded. */
     SOON_MS = 2500,
 };
 
@@ -21,8 +23,8 @@ static const struct {
     [GM_YIELD_DESKTOP] = {6144, 45, 20000},
 };
 
-/* Returns the program of this kind that is furthest above its limits, or NULL if none is. A card
-   that has been given back has lower limits, so that use near a limit does not make it flap. */
+/* Returns the program of this kind that is furthest above its limits, or NULL if none is. Once the
+   GPU is yielded the limits are lower, so that use near a limit does not make the decision flap. */
 static const struct gm_yield_use *heaviest_find(const struct gm_yield_look *look,
                                                 enum gm_yield_kind kind, bool given_back)
 {
@@ -48,12 +50,13 @@ enum gm_limits_answer gm_yield_step(struct gm_yield_state *state, const struct g
     const bool given_back = look->now_ms < state->calm_ms;
     const struct gm_yield_use *rival = NULL, *suspect = NULL;
     state->looked_ms = look->now_ms;
-    /* The kinds with the better names come last, and so prevail. */
+    /* Named programs are checked last, so that their names are reported in preference to the
+       desktop's. */
     for (int kind = GM_YIELD_KINDS - 1; kind >= 0; kind--) {
         const struct gm_yield_use *use = heaviest_find(look, (enum gm_yield_kind)kind, given_back);
         const uint64_t lasts_ms = LIMITS[kind].lasts_ms;
         uint64_t pressure_ms = first ? 0 : state->pressure_ms[kind];
-        /* It shrinks more slowly than it grows, since a game's load has dips. */
+        /* The pressure shrinks more slowly than it grows, since a game's load has dips. */
         pressure_ms = use != NULL ? gm_u64_min(pressure_ms + passed_ms, lasts_ms)
                                   : pressure_ms - gm_u64_min(pressure_ms, passed_ms * 2 / 3);
         state->pressure_ms[kind] = pressure_ms;
@@ -62,8 +65,8 @@ enum gm_limits_answer gm_yield_step(struct gm_yield_state *state, const struct g
         if (use != NULL && kind != GM_YIELD_DESKTOP)
             suspect = use;
     }
-    /* A game that is there at the first look is given the benefit of the doubt. Otherwise the
-       worker would open the card and take a lease, only to give both back two seconds later. */
+    /* A game that is already running at the first sample gets the GPU at once. Otherwise the worker
+       would open the card and take a lease, only to give both back two seconds later. */
     state->unproven = (first || state->unproven) && suspect != NULL;
     if (rival != NULL)
         state->calm_ms = look->now_ms + GM_YIELD_CALM_MS;

@@ -2,14 +2,14 @@
 #ifndef GM_MESSAGE_ACTIVITY_H
 #define GM_MESSAGE_ACTIVITY_H
 
-/* Numbers are stable. Of several devices, the one with the lowest number speaks for all. */
+/* The numbers are stable. A machine with several devices reports the lowest of their activities. */
 enum gm_activity {
     GM_ACTIVITY_UNKNOWN = 0,
     GM_ACTIVITY_COMPUTING = 1,
     GM_ACTIVITY_IDLE = 2,
-    GM_ACTIVITY_RESTING = 3,   /* for heat or power, or after failures */
-    GM_ACTIVITY_PAUSED = 4,    /* by its owner's command or limits */
-    GM_ACTIVITY_OFF_HOURS = 5, /* outside its --schedule */
+    GM_ACTIVITY_RESTING = 3,   /* It takes a break for heat or power, or after failures. */
+    GM_ACTIVITY_PAUSED = 4,    /* Its owner's command or limits have paused it. */
+    GM_ACTIVITY_OFF_HOURS = 5, /* The time is outside its --schedule. */
     GM_ACTIVITY_GONE = 6,
 };
 

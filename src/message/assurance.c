@@ -7,7 +7,8 @@ static const char *unit_of(const struct gm_assurance *known)
     return known->rounds ? "round" : "step";
 }
 
-/* Puts "all 8 steps" or "3 of 8 steps" between the words, or says nothing about no step. */
+/* Appends a sentence with "all 8 steps" or "3 of 8 steps" between `before` and `after`, or nothing
+   if `count` is 0. */
 static void share_add(const struct gm_assurance *known, const char *before, uint64_t count,
                       const char *after, char *out)
 {
@@ -99,7 +100,7 @@ void gm_unreached_append(const struct gm_unreached *unreached, char out[static G
             percent(unreached->replay_ppm));
 }
 
-/* The weakest steps come first. */
+/* The least verified steps are reported first. */
 void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS])
 {
     if (known->stored == 0)

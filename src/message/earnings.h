@@ -4,8 +4,8 @@
 
 #include "message/limits.h"
 
-/* Pay over time, before the fee: by minute, then by hour, then by day of the Unix clock. Each
-   series begins with the period that is running, and goes back in time. */
+/* A worker's pay before the fee is reported in three series: by minute, by hour and by day of Unix
+   time. Each series begins with the current period, and goes back in time. */
 enum {
     GM_INCOME_MINUTES = 60,
     GM_INCOME_HOURS = 24,
@@ -23,29 +23,32 @@ static const struct gm_income_series gm_income_series[GM_INCOME_SERIES] = {
 };
 
 struct gm_msg_earnings_ask {
-    uint8_t key[GM_KEY_BYTES]; /* as in ACCOUNT_ASK */
+    uint8_t key[GM_KEY_BYTES]; /* The key names the account, as in ACCOUNT_ASK. */
 };
 struct gm_msg_earnings {
-    uint64_t earned_nano, held_nano; /* as in ACCOUNT */
-    uint64_t fee_nano;               /* taken so far; that on held pay is still to come */
+    /* These are the lifetime earnings and the pay in escrow, as in ACCOUNT. */
+    uint64_t earned_nano, held_nano;
+    /* This is the fee taken so far. The fee on pay in escrow is still to come. */
+    uint64_t fee_nano;
     uint64_t fee_ppm;
     struct gm_bytes currency; /* text */
-    uint64_t unix_s;          /* the time of the series */
+    uint64_t unix_s;          /* The series in `periods` go back from this time. */
     struct gm_bytes periods;  /* GM_INCOME_PERIODS amounts of 8 bytes, little endian */
-    /* Open disputes hold this pay, which is not earned yet. The first of them is decided without
-       the key unless it answers by the deadline. */
+    /* Open disputes hold back `disputed_nano` of pay, which is not earned yet. Unless the worker
+       answers the first dispute by the deadline, it is decided without the worker. */
     uint64_t disputes, disputed_nano, deadline_unix_s;
 };
 
 struct gm_msg_load_ask {
     char unused;
 };
-/* Providers' devices only. The operations cover about the last day, or the broker's uptime. */
+/* How busy the providers' devices are, not counting trusted workers. The totals cover about the
+   last day, or the broker's uptime if that is shorter. */
 struct gm_msg_load {
-    uint64_t devices, devices_busy, jobs; /* now */
-    uint64_t busy_ms, idle_ms;            /* of all devices together */
-    /* What they were paid for, in millionths of what their benchmarks allow in the time that they
-       were busy; 0: not known. */
+    uint64_t devices, devices_busy, jobs; /* These are the current counts. */
+    uint64_t busy_ms, idle_ms;            /* These times are summed over all devices. */
+    /* This is the work that the devices were paid for, in millionths of what their benchmarks
+       predict for the time that they were busy. 0 means unknown. */
     uint64_t yield_ppm;
 };
 

@@ -4,8 +4,8 @@
 
 #define GM_DEFAULT_HEARTBEAT_S 2
 
-/* After an outage, workers get up to so long to connect again. They retry less often the longer it
-   has lasted, and a laptop has to find its network. */
+/* After a broker's outage, workers get up to this long to reconnect. They retry less often the
+   longer it has lasted, and a laptop first has to find its network. */
 enum { GM_BROKER_RETURN_MS = 60000 };
 
 #endif

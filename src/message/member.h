@@ -5,11 +5,12 @@
 #include "message/limits.h"
 
 enum {
-    GM_MEMBER_NAME_SIZE = 64,    /* of a member or a group, with its terminator */
-    GM_MEMBER_GROUPS_SIZE = 256, /* of a member's groups, the same */
+    GM_MEMBER_NAME_SIZE = 64,    /* This holds a member's or a group's name, with its NUL. */
+    GM_MEMBER_GROUPS_SIZE = 256, /* This holds the list of a member's groups, with its NUL. */
     GM_MEMBER_WEIGHT_MAX = 1000000,
     GM_INVITATION_CODE_BYTES = 16,
-    GM_ADMITTED_BYTES_MAX = 16 << 10, /* of the list of workers that a job is restricted to */
+    /* This limits the list of workers that a job is restricted to. */
+    GM_ADMITTED_BYTES_MAX = 16 << 10,
     GM_LISTING_BYTES_MAX = 256 << 10,
 };
 
@@ -37,19 +38,20 @@ enum gm_member_action {
     GM_MEMBER_UNBAN,
     GM_MEMBER_REMOVE,
 };
-/* Repeating it changes nothing. An empty text and GM_AS_IT_IS leave a field as it is, and the text
-   "none" clears it. */
+/* Adds, changes, bans or removes a member, and is idempotent. An empty text or GM_AS_IT_IS leaves a
+   field unchanged, and the text "none" clears it. */
 struct gm_msg_member_set {
     uint64_t action;
-    struct gm_bytes who; /* text: a name, a key in hex, or the start of one */
+    struct gm_bytes who; /* This text is a member's name, its key in hex, or a prefix of the key. */
     struct gm_bytes name, groups;
     uint64_t roles, weight, jobs_max, stage_bytes_max, requests_per_s;
 };
 struct gm_msg_members_ask {
-    uint8_t first[GM_KEY_BYTES]; /* zeros, or `next` of the previous listing */
+    /* The listing starts here: all zeros, or `next` of the previous listing. */
+    uint8_t first[GM_KEY_BYTES];
 };
 struct gm_msg_invite {
-    uint8_t code[GM_INVITATION_CODE_BYTES]; /* drawn by the operator */
+    uint8_t code[GM_INVITATION_CODE_BYTES]; /* The operator chooses the code at random. */
     struct gm_bytes name, groups;
     uint64_t roles, uses, valid_ms;
 };
@@ -60,18 +62,21 @@ struct gm_msg_revoke {
     struct gm_bytes which; /* text: an invitation's id or code */
 };
 struct gm_msg_listing {
-    struct gm_bytes rows;       /* a JSON array of objects (docs/reference/members.md) */
-    uint8_t next[GM_KEY_BYTES]; /* zeros: there are no more */
-    uint64_t closed;            /* 1: the broker serves only members */
+    struct gm_bytes rows; /* a JSON array of objects (docs/reference/members.md) */
+    /* The next page starts at this key, which is all zeros after the last page. */
+    uint8_t next[GM_KEY_BYTES];
+    uint64_t closed; /* 1: the broker serves only members */
 };
 
-/* Asks what a list of workers stands for, or with an empty list, to whom a job is restricted. */
+/* Asks the broker to resolve a list of workers to groups and keys. With an empty list, it asks
+   which workers `job` is restricted to. */
 struct gm_msg_admitted_ask {
     struct gm_bytes workers; /* names, groups and keys, separated by commas */
     uint8_t job[GM_ID_BYTES];
 };
 struct gm_msg_admitted {
-    struct gm_bytes workers; /* groups and whole keys; empty: anybody */
+    /* The list has groups and full keys. Empty means that anybody is admitted. */
+    struct gm_bytes workers;
 };
 
 #endif

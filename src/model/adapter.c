@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "model/families/family.h"
 
-/* Of the layer's name in that of its weight or bias. */
+/* Returns the length of the layer's name, which is the parameter's without ".weight" or ".bias". */
 static int layer_size(const struct gm_param *param)
 {
     return (int)(strrchr(param->name, '.') - param->name);
@@ -73,7 +73,8 @@ bool gm_adapter_names(const struct gm_param *param, const char *module)
 {
     const size_t whole = (size_t)layer_size(param), size = strlen(module);
     if (strcmp(param->name + whole, ".weight") != 0 && strcmp(param->name + whole, ".bias") != 0)
-        return false; /* it belongs to a module of several layers, as Qwen3.5's A_log does */
+        /* The parameter belongs to a module of several layers, as Qwen3.5's A_log does. */
+        return false;
     if (size == 0 || size > whole || memcmp(param->name + whole - size, module, size) != 0)
         return false;
     return size == whole || param->name[whole - size - 1] == '.';
@@ -193,7 +194,8 @@ enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *ad
 uint32_t gm_adapter_find(const struct gm_model *adapted, const struct gm_param *param)
 {
     char name[GM_PARAM_NAME_MAX + 1];
-    if (param->desc.rank != 2) /* a bias has its layer's name, too */
+    /* A bias has no LoRA matrices, but would match those of its layer by name. */
+    if (param->desc.rank != 2)
         return UINT32_MAX;
     return gm_model_param_find(adapted, gm_adapter_name(name, adapted, param, GM_ADAPTER_A));
 }

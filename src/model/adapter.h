@@ -1,16 +1,14 @@
-/* A LoRA adapter, as PEFT has it. Beside a linear layer of a model that stays as it is stand A
-   (rank, in) and B (out, rank), and what they give is added to what the layer gives:
-
+/* LoRA adapters in PEFT's format. A frozen linear layer gets a pair of matrices, A (rank, in) and B
+   (out, rank), whose product is added to the layer's output:
        x W^T + scale (x A^T) B^T      scale = alpha / rank; with rslora alpha / sqrt(rank)
-
    A starts at random and B with zeros. Their names are PEFT's: "base_model.model.", the layer's
-   name, ".lora_A.weight" and ".lora_B.weight". A model made by gm_model_adapt trains and writes
-   these alone.
+   name, and ".lora_A.weight" or ".lora_B.weight". A model made by gm_model_adapt trains and writes
+   only the adapter's parameters.
 
    The embeddings may have such a pair as well, ".lora_embedding_A" (rank, vocab), which starts with
-   zeros, and ".lora_embedding_B". And an adapter may train a copy of a parameter, which takes its
-   place (PEFT's "modules_to_save"). Where a base's embeddings are its head, too, the adapter treats
-   them as two layers unless it is `tied`. */
+   zeros, and ".lora_embedding_B". An adapter may also train a full copy of a parameter, which takes
+   its place (PEFT's "modules_to_save"). If the base model ties its embeddings to its output head,
+   the adapter treats them as two layers unless it is `tied`. */
 #ifndef GM_MODEL_ADAPTER_H
 #define GM_MODEL_ADAPTER_H
 
@@ -20,75 +18,84 @@ struct gm_adapter {
     uint64_t rank;
     double alpha;
     bool rslora;
-    bool tied;    /* the head shares the pair or the copy of the embeddings */
-    bool *beside; /* per target: the layer whose weight it is has a pair */
-    bool *saved;  /* per target: a copy of it is trained */
+    bool tied;    /* The output head shares the embeddings' LoRA matrices or trained copy. */
+    bool *beside; /* For each gm_adapter_target, this says whether its layer gets LoRA matrices. */
+    bool *saved;  /* For each gm_adapter_target, this says whether a full copy of it is trained. */
 };
 
-/* No layer is chosen yet. gm_adapter_fini frees it. */
+/* Initializes an adapter with no layers selected. gm_adapter_fini frees it. */
 enum gm_status gm_adapter_init(struct gm_adapter *adapter, const struct gm_model *base,
                                struct gm_error *err) GM_MUST_USE;
 void gm_adapter_fini(struct gm_adapter *adapter);
 
-/* The targets are the base's parameters, and behind them a tied head. NULL: there are fewer. */
+/* Returns the `index`th parameter that an adapter can target, or NULL past the last. The targets
+   are the base model's parameters, followed by its output head if that is tied to the
+   embeddings. */
 const struct gm_param *gm_adapter_target(const struct gm_model *base, uint32_t index);
-/* Whether the parameter is the embeddings; whether it is they or the head. */
+/* The first returns whether the parameter is the embeddings, and the second whether it is the
+   embeddings or the output head. */
 bool gm_adapter_is_table(const struct gm_model *base, const struct gm_param *param);
 bool gm_adapter_is_end(const struct gm_model *base, const struct gm_param *param);
-/* Whether A and B go with the rows and the columns of this weight, and not the other way round. */
+/* Returns whether this weight is stored as (in, out), so that A matches its rows and B its
+   columns. */
 bool gm_adapter_is_in_out(const struct gm_model *base, const struct gm_param *param);
-/* Gives both ends of a tied base what was chosen for either, and ties them. Does nothing to an
-   adapter that leaves them alone, or whose base is not tied. */
+/* If the base model ties its embeddings to its output head, applies what was selected for either to
+   both, and ties them in the adapter. Does nothing if neither was selected. */
 void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base);
 
-/* Kinds of linear layers that the base's family has: "q_proj". False: there are fewer. */
+/* Writes the name of the `index`th kind of linear layer in the base model's family, such as
+   "q_proj". Returns false past the last. */
 bool gm_adapter_kind(const struct gm_model *base, uint32_t index, char name[GM_PARAM_NAME_MAX + 1]);
-/* Whether the parameter is the weight of such a layer. */
+/* Returns whether the parameter is the weight of a linear layer that gm_adapter_kind lists. */
 bool gm_adapter_fits(const struct gm_model *base, const struct gm_param *param);
-/* The layer's name in that of its weight or bias. */
+/* Writes and returns the layer's name, which is the parameter's without ".weight" or ".bias". */
 const char *gm_adapter_layer(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param);
-/* Whether the layer of this parameter is meant by `module`: its name, or the last parts of it. */
+/* Returns whether `module` names this parameter's layer, in full or by its last dotted parts. */
 bool gm_adapter_names(const struct gm_param *param, const char *module);
 
 /* adapter_config.json, adapter_model.safetensors */
 extern const char gm_adapter_config_file[], gm_adapter_weights_file[];
-/* PEFT has no field for how a base was quantized on import, and warns of fields that it does not
-   know. So gm_adapter_write's text has the field `gm_adapter_quant_field`, and an adapter's folder
-   has it alone in `gm_adapter_quant_file`. */
+/* PEFT has no field for how a base model was quantized on import, and warns of fields that it does
+   not know. So gm_adapter_write adds the field `gm_adapter_quant_field` to its text, but an
+   adapter's folder stores that field separately, in `gm_adapter_quant_file`. */
 extern const char gm_adapter_quant_field[], gm_adapter_quant_file[];
-/* The type for "nf4" or "q8"; 0 for anything else, also NULL. */
+/* Returns the type for "nf4" or "q8", and 0 for any other name or NULL. */
 enum gm_dtype gm_adapter_quant_find(const char *name);
-/* Sets base->quantize from that file, if the folder has it. */
+/* Sets base->quantize from the folder's `gm_adapter_quant_file`, if there is one. */
 enum gm_status gm_adapter_quant_read(const char *folder, struct gm_model *base,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* An adapter that PEFT or we wrote. What it does that we do not is refused by name. gm_adapter_fini
-   on success. */
+/* Reads an adapter that PEFT or Gradmill wrote. Unsupported settings are refused by name. After
+   success, the caller must call gm_adapter_fini. */
 enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
                                struct gm_adapter *out, struct gm_error *err) GM_MUST_USE;
-/* The text of adapter_config.json, on the heap; `base_name` and `revision`, which may be NULL, are
- * how PEFT finds the base. */
+/* Makes the text of adapter_config.json, which the caller frees. `base_name` and `revision`, which
+   may be NULL, tell PEFT where to find the base model. */
 enum gm_status gm_adapter_write(const struct gm_adapter *adapter, const struct gm_model *base,
                                 const char *base_name, const char *revision, char **text,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* The adapter as a model: it takes `base` over, and `config_text`, on success. */
+/* Makes a model whose trainable parameters are the adapter's. On success it takes ownership of
+   `base` and `config_text`. */
 enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *adapter,
                               char *config_text, struct gm_model **out,
                               struct gm_error *err) GM_MUST_USE;
 
 enum gm_adapter_part { GM_ADAPTER_A, GM_ADAPTER_B, GM_ADAPTER_COPY, GM_ADAPTER_FROZEN };
-/* What that part of a target is called in an adapter's file. FROZEN: the base's own weight, which
-   PEFT saves with the pair of the embeddings or the head. */
+/* Writes and returns the tensor name that this part of a parameter's adapter has in PEFT's file.
+   GM_ADAPTER_FROZEN is the base model's own weight, which PEFT saves when the embeddings or the
+   head have LoRA matrices. */
 const char *gm_adapter_name(char name[GM_PARAM_NAME_MAX + 1], const struct gm_model *base,
                             const struct gm_param *param, enum gm_adapter_part part);
-/* The index of A among the adapter's parameters; B is the next one. UINT32_MAX: there is none. */
+/* Returns the index of the parameter's LoRA matrix A in the adapter, or UINT32_MAX if it has none.
+   B has the next index. */
 uint32_t gm_adapter_find(const struct gm_model *adapted, const struct gm_param *param);
-/* The same for the copy. */
+/* Returns the index of the parameter's trained copy in the adapter, or UINT32_MAX. */
 uint32_t gm_adapter_find_copy(const struct gm_model *adapted, const struct gm_param *param);
-/* The index of the base's parameter that holds a target's values. */
+/* Returns the index of the base model's parameter that holds this one's values, which for a tied
+   head is the embeddings. */
 uint32_t gm_adapter_origin(const struct gm_model *base, const struct gm_param *param);
-/* Whether the adapter makes the ends of a tied base differ. */
+/* Returns whether the adapter makes a base model's tied embeddings and output head differ. */
 bool gm_adapter_unties(const struct gm_model *adapted);
 
 #endif

@@ -17,8 +17,9 @@ enum { RANK_MAX = 1 << 16 };
 
 /* ---- reading ---- */
 
-/* What says nothing about the numbers, or what the weights say as well. Every other field must be
-   off: PEFT writes all that it knows, and knows more with every version. */
+/* Returns whether a config field is handled here, does not affect the numbers, or only repeats what
+   the weights show. Every other field must be turned off, which is checked since PEFT writes all of
+   its options and adds more with every version. */
 static bool is_known(const char *name)
 {
     static const char *const known[] = {
@@ -61,7 +62,8 @@ static bool is_off(const json_t *value)
            (text != NULL && strcmp(text, "none") == 0);
 }
 
-/* Some ways to begin change the base, too, and the adapter is then one of another model. */
+/* Some values of "init_lora_weights" also modify the base model, so that the adapter no longer fits
+   the published one. Returns whether this value is safe. */
 static bool start_keeps_base(const json_t *start)
 {
     static const char *const keeping[] = {"gaussian", "orthogonal", "eva"};
@@ -126,9 +128,10 @@ static bool is_listed(const json_t *config, const char *field, const struct gm_p
     return false;
 }
 
-/* PEFT saves a tied head beside the embeddings. It ties nothing where it does not know their name,
-   and a change of type can part them, so the file decides. Until gm_adapter_head_write has run,
-   ours has no head, but its config names it. */
+/* Decides whether the adapter's output head is tied to its embeddings, by comparing them in the
+   file. The config is not enough, because PEFT ties nothing if it does not know the embeddings'
+   name, and a change of type can untie them. Gradmill's own files lack the head until
+   gm_adapter_head_write has run, and then the config decides. */
 static enum gm_status tie_read(const json_t *config, const struct gm_safetensors *file,
                                const struct gm_model *base, struct gm_adapter *adapter,
                                struct gm_error *err)
@@ -143,8 +146,8 @@ static enum gm_status tie_read(const json_t *config, const struct gm_safetensors
     return GM_OK;
 }
 
-/* The layers are those that the weights are of, whatever pattern chose them. The embeddings and the
-   head may be in the file without having been trained. */
+/* Finds the adapted layers from the tensors in the file, whatever pattern the config used to select
+   them. The embeddings and the head may be in the file without having been trained. */
 static enum gm_status layers_find(const json_t *config, const struct gm_safetensors *file,
                                   const struct gm_model *base, struct gm_adapter *adapter,
                                   struct gm_error *err)
@@ -208,8 +211,8 @@ enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
 
 /* ---- writing ---- */
 
-/* Appends the names of the chosen targets' layers, each once; with `ends`, only the embeddings and
-   the head, by the short names that PEFT's tools look for. False: no memory. */
+/* Appends the name of each chosen layer once. With `ends`, it appends only the embeddings and the
+   head, by the short names that PEFT's tools look for. Returns false if out of memory. */
 static bool layers_append(json_t *names, const struct gm_model *base, const bool *chosen, bool ends)
 {
     char name[GM_PARAM_NAME_MAX + 1], last[GM_PARAM_NAME_MAX + 1] = "";
@@ -226,8 +229,8 @@ static bool layers_append(json_t *names, const struct gm_model *base, const bool
     return true;
 }
 
-/* "mlp.down_proj" for a layer of the kind "down_proj", which PEFT would take for the experts' too.
- */
+/* Returns a name such as "mlp.down_proj" for a dense layer, since PEFT would match a bare
+   "down_proj" to the experts' layers too. */
 static const char *kind_qualify(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param)
 {
     const char *at = strrchr(gm_adapter_layer(name, param), '.'), *kind = at + 1;
@@ -236,8 +239,8 @@ static const char *kind_qualify(char name[GM_PARAM_NAME_MAX + 1], const struct g
     return strstr(at, "mlp.") == at || strstr(at, "shared_expert.") == at ? at : kind;
 }
 
-/* A kind of layers by its name, "q_proj", where all of it or none has an adapter; else the names of
-   all layers that have one. */
+/* Makes PEFT's "target_modules". If each kind of layer is adapted either everywhere or nowhere, it
+   lists the kinds, such as "q_proj". Otherwise it lists every adapted layer by name. */
 static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_model *base)
 {
     char name[GM_PARAM_NAME_MAX + 1];
@@ -266,10 +269,11 @@ static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_mo
     return NULL;
 }
 
-/* These fields are left out where they are off: the text is part of the job's hash. */
+/* Adds the optional fields. They are left out when unused, because the config's text is part of the
+   job's hash. */
 static bool extras_add(json_t *root, const struct gm_adapter *adapter, const struct gm_model *base)
 {
-    /* PEFT would also adapt the layers of a vision tower that have the same names. */
+    /* Exclude the vision tower, or PEFT would also adapt its layers of the same names. */
     const char *tower = base->family->tower_modules != NULL ? base->family->tower_modules
                                                             : "(.*\\.)?(visual|vision_tower)\\..*";
     json_t *saved = json_array();

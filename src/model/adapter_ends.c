@@ -34,7 +34,8 @@ bool gm_adapter_is_extra(const struct gm_model *adapted, const struct gm_safeten
     return false;
 }
 
-/* The whole matrix of an end, trained or not; NULL: the file has none, or `param` is no end. */
+/* Returns the file's full matrix of the embeddings or the output head, trained or frozen. Returns
+   NULL if the file has none, or `param` is neither. */
 static const struct gm_safetensors_entry *matrix_find(const struct gm_safetensors *file,
                                                       const struct gm_model *base,
                                                       const struct gm_param *param)
@@ -62,8 +63,8 @@ enum gm_status gm_adapter_rows_check(const struct gm_safetensors *file, const st
     return GM_OK;
 }
 
-/* Whether the tensors are equal; with `rounded`, up to a rounding to 16 bits and the noise that
-   transformers adds to new rows. */
+/* Sets *same to whether the tensors are equal. `rounded` tolerates rounding to 16 bits, and the
+   noise that transformers adds to new rows. */
 static enum gm_status weights_compare(const struct gm_weight *left, const struct gm_weight *right,
                                       bool rounded, bool *same, struct gm_error *err)
 {
@@ -103,9 +104,9 @@ enum gm_status gm_adapter_frozen_check(const struct gm_weights *adapter,
     return GM_OK;
 }
 
-/* ---- a tied head ---- */
+/* ---- an output head that is tied to the embeddings ---- */
 
-/* The transpose of a small matrix, on the heap. */
+/* Reads the transpose of a small matrix into *out, which the caller frees. */
 static enum gm_status transpose_read(const struct gm_safetensors *file,
                                      const struct gm_safetensors_entry *entry, float **out,
                                      struct gm_error *err)
@@ -159,7 +160,8 @@ enum gm_status gm_adapter_head_compare(const struct gm_safetensors *file,
                              gm_adapter_entry(file, base, table, GM_ADAPTER_A), same, err);
 }
 
-/* The head's tensors, which come before all others, and how the names of their origins end. */
+/* Each tensor of a tied output head repeats one of the embeddings, whose name ends in `origin`. The
+   head's tensors are written before all others. */
 static const struct repeat {
     const char *name, *origin;
     bool transposed;

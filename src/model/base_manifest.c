@@ -15,9 +15,11 @@ enum {
     VERSION = 1,
     VERSION_CONFIG = 2,
     CONFIG_ITEMS = 5,
-    TOKENIZER_BYTES_MIN = 64 << 10, /* a smaller one is uploaded sooner than fetched */
+    /* Uploading a smaller tokenizer is faster than fetching it from the Hub. */
+    TOKENIZER_BYTES_MIN = 64 << 10,
 };
-#define TENSOR_BYTES_MAX (UINT64_C(1) << 40) /* so that no sum overflows */
+/* This limit keeps the sum of all tensors' sizes from overflowing. */
+#define TENSOR_BYTES_MAX (UINT64_C(1) << 40)
 
 const char gm_base_tokenizer_file[] = "tokenizer.json";
 
@@ -39,7 +41,8 @@ static const struct gm_schema_field tensor_fields[] = {
     GM_SCHEMA_END,
 };
 
-/* Any weight can be read as f32. */
+/* Returns the weight's shape and type. The type is f32 if `dtype` asks for that, since any weight
+   can be read as f32. */
 static struct gm_tensor_desc desc_as(const struct gm_weight *weight, enum gm_dtype dtype)
 {
     struct gm_tensor_desc desc = gm_weight_desc(weight);
@@ -70,8 +73,8 @@ enum gm_status gm_base_manifest_add(struct gm_base_manifest *manifest,
     return GM_OK;
 }
 
-/* The tokenizer's string, with its quotation marks. Inside other strings those are escaped, so the
-   key cannot occur there. */
+/* Finds the JSON string that holds tokenizer.json in a job's config, with its quotation marks. The
+   key cannot match inside another string, where quotation marks are escaped. */
 static struct gm_bytes tokenizer_find(struct gm_bytes config)
 {
     static const char key[] = "\"tokenizer.json\":\"";
@@ -117,7 +120,8 @@ void gm_base_config_make(const struct gm_base_manifest *manifest, struct gm_byte
     json_t *string = json_stringn((const char *)tokenizer.data, tokenizer.size_bytes);
     char *text = json_dumps(string, JSON_ENCODE_ANY);
     gm_buf_append(out, manifest->around[0].data, manifest->around[0].size_bytes);
-    if (text != NULL) /* otherwise the config has another root */
+    /* If encoding failed, the config comes out with the wrong hash and is not used. */
+    if (text != NULL)
         gm_buf_append(out, text, strlen(text));
     gm_buf_append(out, manifest->around[1].data, manifest->around[1].size_bytes);
     gm_mem_free(text);

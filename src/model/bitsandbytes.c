@@ -51,7 +51,7 @@ enum gm_status gm_bnb_config_read(const struct gm_json *config, bool *quantized,
     return GM_OK;
 }
 
-/* Whether `module` is one or more whole parts of the dotted name. */
+/* Returns whether `module` matches one or more whole parts of the dotted name. */
 static bool name_has(const char *name, const char *module)
 {
     const size_t size = strlen(module);
@@ -104,7 +104,7 @@ static enum gm_status sibling_take(const struct gm_safetensors *file,
                         bytes ? "U8" : "F32");
 }
 
-/* 0 for anything but a whole number from 1 to 2^24. */
+/* Returns a JSON integer from 1 to 2^24, or 0 for any other value. */
 static uint64_t size_of(const json_t *value)
 {
     const json_int_t size = json_integer_value(value);
@@ -167,7 +167,8 @@ static enum gm_status table_check(const struct gm_safetensors *file, struct gm_b
     return GM_OK;
 }
 
-/* The codes may have any type: bnb_4bit_quant_storage only renames their bytes. */
+/* The tensor of 4-bit codes may have any type, since bnb_4bit_quant_storage only reinterprets its
+   bytes. */
 static enum gm_status tensor_open(const struct gm_safetensors *file, struct gm_bnb_tensor *out,
                                   struct gm_error *err)
 {
@@ -213,7 +214,8 @@ bool gm_bnb_has(const struct gm_bnb_tensor *tensor, const struct gm_safetensors_
 
 /* ---- reading ---- */
 
-/* The file's scales [first, first + count), at most PART_BLOCKS. */
+/* Reads the block scales [first, first + count), undoing double quantization. `count` is at most
+   PART_BLOCKS. */
 static enum gm_status scales_read(const struct gm_safetensors *file,
                                   const struct gm_bnb_tensor *tensor, uint64_t first,
                                   uint64_t count, float *out, struct gm_error *err)
@@ -229,7 +231,7 @@ static enum gm_status scales_read(const struct gm_safetensors *file,
     GM_TRY(gm_safetensors_read_f32(file, tensor->nested_scales, group, groups, scales, err));
     const uint64_t mode = gm_fpmode_enter();
     for (uint64_t i = 0; i < count; i++) {
-        /* Two roundings, as in bitsandbytes. */
+        /* The product and the sum are rounded separately, as in bitsandbytes. */
         const float product =
             table[codes[i]] * scales[((first + i) / tensor->nested_block) - group];
         out[i] = product + tensor->nested_offset;

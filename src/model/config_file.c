@@ -7,7 +7,7 @@
 
 const char gm_model_overrides_file[] = "base_config_overrides.json";
 
-/* False: no memory. */
+/* Applies a JSON merge patch (RFC 7386) to `object`. Returns false if out of memory. */
 static bool patch_apply(json_t *object, const json_t *patch)
 {
     const char *name;
@@ -28,14 +28,15 @@ static bool patch_apply(json_t *object, const json_t *patch)
     return done;
 }
 
-/* The family and the format of the weights are facts, which no override changes. */
+/* A job cannot override the model's type or its quantization, since those describe the weights. */
 static bool is_overridable(const char *field)
 {
     return field[0] != '\0' && strstr(field, "model_type") == NULL &&
            strstr(field, "quantization_config") != field;
 }
 
-/* `field` is a path such as "rope_scaling.factor". */
+/* Appends to the error how a job can override `field`, which is a path such as
+   "rope_scaling.factor". */
 static void advice_append(const char *field, struct gm_error *err)
 {
     char patch[GM_JSON_PATH_CHARS] = "", why[GM_ERROR_TEXT_SIZE];
@@ -53,7 +54,8 @@ static void advice_append(const char *field, struct gm_error *err)
                        why, patch, depth, "}}}");
 }
 
-/* Results are written with the config that they were trained with. */
+/* Replaces the model's config text with the overridden config, so that results are saved with the
+   config that they were trained with. */
 static enum gm_status text_renew(struct gm_model *model, const json_t *config, struct gm_error *err)
 {
     gm_mem_free(model->config_text);

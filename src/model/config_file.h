@@ -5,20 +5,22 @@
 
 #include "model/model.h"
 
-/* Where an adapter's folder has the overrides that it was trained with. */
+/* An adapter's folder stores the config overrides that it was trained with in this file. */
 extern const char gm_model_overrides_file[];
 
 struct gm_model_config_options {
-    const json_t *overrides;      /* NULL: none */
-    bool dropout_off;             /* as for gm_model_new */
-    bool of_base;                 /* a refusal says how the job file can override the field */
-    struct gm_warnings *warnings; /* for the fields that are ignored; may be NULL */
+    const json_t *overrides; /* NULL: none */
+    bool dropout_off;        /* Dropout is turned off, as in gm_model_new. */
+    /* The config is a base model's, so errors say how the job file can override a field. */
+    bool of_base;
+    struct gm_warnings *warnings; /* Ignored fields are reported here, unless it is NULL. */
 };
 
 enum gm_status gm_model_config_load(const char *path, const struct gm_model_config_options *options,
                                     struct gm_model **out, struct gm_error *err) GM_MUST_USE;
 
-/* Fails if no job can train the model, whatever it overrides. Other faults become warnings. */
+/* Fails if no job can train the model, whatever fields it overrides. Other problems become
+   warnings. */
 enum gm_status gm_model_config_check(const char *path, struct gm_warnings *warnings,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -1,14 +1,16 @@
-/* A model as a worker needs it to decode: its config, and what programs do not show of its adapter.
-   The names and types of the parameters come from a program that reads them. */
+/* Serializes what a worker needs to generate text with a model: its config, and the adapter's
+   settings that programs do not reveal. The parameters' names and types come from a program that
+   reads them. */
 #ifndef GM_MODEL_DESCRIPTION_H
 #define GM_MODEL_DESCRIPTION_H
 
 #include "model/model.h"
 
-/* Appends JSON. */
+/* Appends the model's description to `out` as JSON. */
 enum gm_status gm_model_describe(const struct gm_model *model, struct gm_buf *out,
                                  struct gm_error *err) GM_MUST_USE;
-/* GM_INVALID unless the model's values are exactly these inputs. */
+/* Rebuilds a model from its description. Returns GM_INVALID unless its tensors are exactly these
+   program inputs. */
 enum gm_status gm_model_from_description(struct gm_bytes description, const struct gm_input *inputs,
                                          uint32_t count, struct gm_model **out,
                                          struct gm_error *err) GM_MUST_USE;

@@ -11,8 +11,9 @@ const char gm_fingerprint_file[] = "base_fingerprint.json";
 
 enum { PART = 256 };
 
-/* Any full training changes the norms and biases, and quantization leaves them alone. The first
-   values of the matrices change with a merged adapter too, and in a quantized checkpoint. */
+/* A base model is identified by two hashes. That of its norms and biases changes with any full
+   training, but not with quantization. That of each matrix's first values also changes with
+   quantization, or when an adapter is merged. */
 struct fingerprint {
     char norms_and_biases[GM_HASH_HEX_SIZE], matrices[GM_HASH_HEX_SIZE];
 };
@@ -37,7 +38,8 @@ static enum gm_status rank_hash(const struct gm_weights *base, uint32_t rank,
     for (uint32_t i = 0; i < base->model->param_count; i++) {
         const struct gm_tensor_desc *desc = &base->model->params[i].desc;
         const uint64_t count = gm_tensor_count(desc);
-        struct gm_weight published; /* without the job's own "quantize" */
+        /* The published values are hashed, ignoring the job's "quantize". */
+        struct gm_weight published;
         if (desc->rank != rank)
             continue;
         GM_TRY(gm_weight_open(base->file, base->params[i].entry, &published, err));
@@ -72,7 +74,8 @@ enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *a
     return status;
 }
 
-/* Earlier releases noted only the norms and biases. */
+/* A missing field does not count as different, since earlier releases recorded only the norms and
+   biases. */
 static bool differs(const struct gm_json *noted, const char *field, const char *hex)
 {
     const char *text = json_string_value(json_object_get(noted->root, field));

@@ -9,7 +9,8 @@ extern const char gm_fingerprint_file[];
 enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* Warns if the folder `adapter` has the fingerprint of another base than that in `base_folder`. */
+/* Warns if the fingerprint in the folder `adapter` does not match the base model in
+   `base_folder`. */
 enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
                                       const char *adapter, struct gm_warnings *warnings,
                                       struct gm_error *err) GM_MUST_USE;

@@ -8,7 +8,8 @@
 #include "model/weight_read.h"
 #include "trust/blake3/blake3.h"
 
-/* Files leave out the first parts of some names: "h.0.ln_1.bias" is "transformer.h.0.ln_1.bias". */
+/* Also tries the name without its leading parts, since files may store "transformer.h.0.ln_1.bias"
+   as "h.0.ln_1.bias". */
 static const struct gm_safetensors_entry *entry_find(const struct gm_safetensors *file,
                                                      const char *name)
 {
@@ -48,7 +49,8 @@ static bool candidate_read(struct candidate *c, const struct gm_tensor_desc *wan
     return gm_hash_equal(&found, root);
 }
 
-/* A quantized input may have been made from the published matrix, or from its transpose. */
+/* Looks for the input in one file. A quantized input may have been made from the published matrix
+   or from its transpose, so both are tried. */
 static bool entry_read(const struct gm_safetensors *file, const struct gm_input *input,
                        const struct gm_hash *root, const struct gm_tensor_sink *sink)
 {
@@ -80,8 +82,8 @@ static bool file_read(const char *path, const struct gm_input *input, const stru
     return found;
 }
 
-/* Indexes are listed too, because the codes and the scales of a tensor may be in different shards.
- */
+/* Lists the safetensors files under a folder. Index files are listed too, because a quantized
+   tensor's codes and scales may be in different shards. */
 static void folder_list(const char *folder, struct gm_names *files)
 {
     static const char *const below[] = {"*.safetensors",

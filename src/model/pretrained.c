@@ -46,7 +46,8 @@ const char *gm_pretrained_base_named(const char *adapter, const json_t *config)
 
 /* ---- opening ---- */
 
-/* `adapter`: the folder of one that stands beside the model, or NULL. */
+/* Loads the config and opens the weights. `adapter` is the folder of an adapter for this model,
+   whose config overrides and quantization apply, or NULL. */
 static enum gm_status model_open(struct gm_pretrained *out, const char *weights_path,
                                  const char *adapter, struct gm_error *err)
 {
@@ -67,7 +68,7 @@ static enum gm_status model_open(struct gm_pretrained *out, const char *weights_
     return status == GM_OK ? gm_weights_open(out->model, weights_path, &out->weights, err) : status;
 }
 
-/* The base's folder, by the name and the revision that the adapter has for it. */
+/* Finds the base model's folder from the name and the revision in the adapter's config. */
 static enum gm_status base_find(struct gm_pretrained *out, const char *folder, struct gm_error *err)
 {
     struct gm_json *doc;
@@ -81,7 +82,8 @@ static enum gm_status base_find(struct gm_pretrained *out, const char *folder, s
         return status;
     const char *name = json_string_value(json_object_get(doc->root, "base_model_name_or_path"));
     const char *revision = json_string_value(json_object_get(doc->root, "revision"));
-    char pinned[2 * (GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE)]; /* what is cut short is no name */
+    /* The buffer is so large that a truncated name is too long to be valid. */
+    char pinned[2 * (GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE)];
     if (name != NULL)
         (void)snprintf(pinned, sizeof pinned, "%s@%s", name, revision == NULL ? "" : revision);
     if (name == NULL)
@@ -154,7 +156,8 @@ static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bo
     return status;
 }
 
-/* A file of weights beside a config.json may stand for its shards. */
+/* Opens a path that does not exist. A .safetensors name beside a config.json may still work, if the
+   weights are split into shards. */
 static enum gm_status missing_open(struct gm_pretrained *out, const char *path,
                                    struct gm_error *err)
 {
@@ -258,7 +261,8 @@ void gm_pretrained_close(struct gm_pretrained *pretrained)
 
 /* ---- reading ---- */
 
-/* Adds scale B A to a weight (out, in), or its transpose to one that is stored (in, out). */
+/* Merges LoRA matrices by adding scale B A to a weight (out, in), or the transpose of that to a
+   weight stored as (in, out). */
 static enum gm_status product_add(float *weight, const struct gm_tensor_desc *desc, bool in_out,
                                   const float *a, const float *b, uint64_t rank, float scale,
                                   struct gm_error *err)

@@ -6,7 +6,8 @@
 
 #include "core/op.h"
 
-/* How a parameter's name ends, and how it may end instead. */
+/* Each pair has the suffix of a parameter's name, and another suffix that checkpoints use for
+   it. */
 static const struct {
     const char *own, *other;
 } aliases[] = {
@@ -26,7 +27,7 @@ static bool ends_with(const char *name, const char *end)
     return strlen(name) >= strlen(end) && strcmp(name + strlen(name) - strlen(end), end) == 0;
 }
 
-/* ALIAS_COUNT: it has none. */
+/* Returns the index of the alias for this name, or ALIAS_COUNT if it has none. */
 static size_t alias_find(const char *name)
 {
     size_t i = 0;
@@ -49,7 +50,7 @@ static uint32_t members_each(const struct gm_safetensors_entry *first)
     return ends_with(first->name, GATE) ? 2 : 1;
 }
 
-/* Of what stands before the expert's number in a member's name. */
+/* Returns the length of a tensor's name up to the expert's number. */
 static size_t stem_size(const struct gm_safetensors_entry *first)
 {
     return (size_t)(strstr(first->name, FIRST) - first->name) + strlen(FIRST) - strlen("0.");

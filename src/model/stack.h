@@ -1,31 +1,32 @@
-/* A layer's routed experts as one parameter, a *stack*: their matrices one below the other. Files
-   hold it as one tensor of three dimensions, or as a tensor for each expert, or two: gate and up.
-   Those are its *members*. */
+/* A *stack* is one parameter that holds the matrices of a mixture-of-experts layer, one below the
+   other. A checkpoint stores it either as one tensor of three dimensions, or as separate tensors
+   called its *members*: one for each expert, or two (gate and up). */
 #ifndef GM_MODEL_STACK_H
 #define GM_MODEL_STACK_H
 
 #include "model/safetensors/safetensors.h"
 
 struct gm_stack {
-    uint32_t experts; /* 0: the tensor is no stack */
-    uint32_t members; /* 0: it is one tensor */
+    uint32_t experts; /* This is 0 if the tensor is not a stack of experts. */
+    uint32_t members; /* This is 0 if the file stores all experts in one tensor. */
 };
 
-/* The other name that files have for a stack or a router; for a stack in members, its first one's.
-   False: there is none. */
+/* Writes the alternative name that checkpoints use for a stack of experts or a router. For a stack
+   stored as separate tensors, it is the first one's name. Returns false if there is none. */
 bool gm_stack_alias(char out[static GM_SAFETENSORS_NAME_MAX + 1], const char *name);
 
-/* The stack that this tensor is, or is the first member of. */
+/* Describes the stack of experts that this tensor holds whole, or of which it is the first part. */
 struct gm_stack gm_stack_of(const struct gm_safetensors *file,
                             const struct gm_safetensors_entry *entry);
 
-/* `out` gets the member's name. NULL: the file lacks it. */
+/* Returns the `index`th tensor of the stack that begins with `first`, or NULL if the file lacks it.
+   `out` gets its name. */
 const struct gm_safetensors_entry *gm_stack_member(const struct gm_safetensors *file,
                                                    const struct gm_safetensors_entry *first,
                                                    uint32_t index,
                                                    char out[static GM_SAFETENSORS_NAME_MAX + 1]);
 
-/* Whether the name is a member's, or that of a member's quantization state. */
+/* Returns whether the name is that of one of the stack's tensors, or of its quantization state. */
 bool gm_stack_has(const struct gm_stack *stack, const struct gm_safetensors_entry *first,
                   const char *name);
 

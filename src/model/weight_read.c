@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "core/quant.h"
 
-enum { PART = 1 << 18 }; /* weights that are converted at a time */
+enum { PART = 1 << 18 }; /* This many weights are converted at a time. */
 
 static enum gm_status tensor_open(const struct gm_safetensors *file,
                                   const struct gm_safetensors_entry *entry, struct gm_weight *out,
@@ -75,7 +75,8 @@ struct gm_tensor_desc gm_weight_desc(const struct gm_weight *weight)
     return desc;
 }
 
-/* Elements of the transpose are a few neighbouring columns in each row of the file. */
+/* Reads a range of the transposed matrix, which is a few neighbouring columns of each row in the
+   file. */
 static enum gm_status transposed_read(const struct gm_weight *weight, uint64_t first,
                                       uint64_t count, float *out, struct gm_error *err)
 {
@@ -104,7 +105,8 @@ struct scratch {
     uint8_t blocks[2 * PART];
 };
 
-/* Whole blocks; zeros fill up the tensor's last one. */
+/* Reads whole quantization blocks into the scratch buffer. The tensor's last block is padded with
+   zeros. */
 static enum gm_status blocks_read(const struct gm_weight *weight, uint64_t first, uint64_t count,
                                   struct scratch *scratch, struct gm_error *err)
 {

@@ -1,5 +1,5 @@
-/* One parameter in a safetensors file, read in parts: as it is, from bitsandbytes' codes, or
-   quantized on the way. */
+/* Reads ranges of one parameter from a safetensors file: unchanged, decoded from bitsandbytes'
+   format, or quantized while reading. */
 #ifndef GM_MODEL_WEIGHT_READ_H
 #define GM_MODEL_WEIGHT_READ_H
 
@@ -10,32 +10,34 @@ struct gm_weight {
     const struct gm_safetensors *file;
     const struct gm_safetensors_entry *entry;
     struct gm_bnb_tensor bnb;
-    /* Its values are those of this quantized type, in blocks over the row-major (out, in) matrix,
-       whatever type they are read as. 0: they are the file's. */
+    /* The values are rounded to this quantized type, in blocks over the row-major (out, in) matrix,
+       whatever type they are read as. With 0, they are the file's own values. */
     enum gm_dtype quant;
-    bool transpose;        /* the file has it unquantized and (in, out) */
-    struct gm_stack stack; /* with members, `entry` and `bnb` are the first one's */
+    bool transpose; /* The file stores the weight unquantized, as (in, out). */
+    /* If the experts are stored as separate tensors, `entry` and `bnb` describe the first. */
+    struct gm_stack stack;
 };
 
-/* Leaves the values as they are published. */
+/* Opens a weight so that it reads as published, without further quantization. */
 enum gm_status gm_weight_open(const struct gm_safetensors *file,
                               const struct gm_safetensors_entry *entry, struct gm_weight *out,
                               struct gm_error *err) GM_MUST_USE;
 
-/* One member of a stack, with the stack's `quant`. */
+/* Opens one of the tensors that make up a stack of experts, with the stack's `quant`. */
 enum gm_status gm_weight_member(const struct gm_weight *stack, uint32_t index,
                                 struct gm_weight *out, struct gm_error *err) GM_MUST_USE;
 
-/* The shape in which it is read, and the type that holds its values in the least room. Rank 0 is a
-   scalar. */
+/* Returns the shape in which the weight is read, and the smallest type that holds its values. Rank
+   0 is a scalar. */
 struct gm_tensor_desc gm_weight_desc(const struct gm_weight *weight);
 
-/* Elements [first, first + count) as f32 or as the type of gm_weight_desc; whole blocks of a
-   quantized type. Thread-safe. */
+/* Reads the elements [first, first + count) as f32 or as the type of gm_weight_desc. For a
+   quantized type, the range must be whole blocks. It is thread-safe. */
 enum gm_status gm_weight_read(const struct gm_weight *weight, enum gm_dtype dtype, uint64_t first,
                               uint64_t count, void *out, struct gm_error *err) GM_MUST_USE;
 
-/* How a matrix of quantized values is stored: as bf16 if its blocks cross rows. */
+/* Returns the type in which a matrix of quantized values is stored, which is bf16 if its blocks
+   would cross rows. */
 enum gm_dtype gm_weight_storage(enum gm_dtype quant, uint64_t cols);
 
 #endif

@@ -6,17 +6,18 @@
 #include "model/bitsandbytes.h"
 #include "model/families/family.h"
 
-/* How names in the text model and in its head begin. */
+/* The prefixes that checkpoints use for tensors of the text model and of its output head. */
 static const struct spelling {
     const char *text, *head;
 } spellings[] = {
     {"model.language_model.", "lm_head."},
-    {"language_model.model.", "language_model.lm_head."}, /* Gemma 3 as it is published */
-    {"model.", "lm_head."},                               /* the text model loaded alone */
+    /* Gemma 3 is published with these names. */
+    {"language_model.model.", "language_model.lm_head."},
+    {"model.", "lm_head."}, /* A text model that was loaded alone has these. */
 };
 enum { SPELLINGS = sizeof spellings / sizeof *spellings };
 
-/* The size of `start` if the name begins with it, else 0. */
+/* Returns the length of `start` if the name begins with it, and otherwise 0. */
 static size_t start_size(const char *name, const char *start)
 {
     return strncmp(name, start, strlen(start)) == 0 ? strlen(start) : 0;

@@ -1,4 +1,4 @@
-/* The work behind the library's functions for members and invitations. */
+/* Implements the library's public functions for members and invitations. */
 #ifndef GM_POOL_CALLS_H
 #define GM_POOL_CALLS_H
 
@@ -27,7 +27,8 @@ extern const struct gm_option gm_members_options[];
 
 enum gm_status gm_pool_invitation_make(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 
-/* This does what the public function of the same name does, since a pool calls it too. */
+/* Implements gradmill_broker_members. It is declared here because the pool's own code calls it
+   too. */
 gradmill_status gm_broker_members_call(gradmill_context *context, gradmill_broker *broker,
                                        const char *action, const char *who,
                                        gradmill_options options);

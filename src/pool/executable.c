@@ -6,7 +6,7 @@
 
 #include "base/os/process.h"
 
-/* Returns NULL if this code is a part of the program. */
+/* Returns the path of libgradmill, or NULL if this code is linked into the program itself. */
 static const char *library_path(void)
 {
     const char *module = gm_process_module();
@@ -19,7 +19,8 @@ static const char *library_path(void)
 /* PATH is not searched, since a program of another build may be first there. */
 enum gm_status gm_executable_find(char out[static GM_PATH_MAX], struct gm_error *err)
 {
-    /* From the library's folder: in an installation, a multiarch one, a build tree, and a wheel. */
+    /* The program's folder relative to the library's, in an installation, a multiarch one, a build
+       tree and a wheel. */
     static const char *const places[] = {"../bin", "../../bin", "../cli", "../../../../bin"};
     char path[GM_PATH_MAX];
     const char *library = library_path();

@@ -1,4 +1,5 @@
-/* The program `gradmill`, which a pool and the demo start again for their brokers and workers. */
+/* Finds and starts the program `gradmill`, which pools and the demo run as their brokers and
+   workers. */
 #ifndef GM_POOL_EXECUTABLE_H
 #define GM_POOL_EXECUTABLE_H
 
@@ -7,8 +8,8 @@
 
 enum { GM_EXECUTABLE_ARGS_MAX = 128 };
 
-/* Finds its real path: that of this process, or else of the program that was installed with this
-   library. */
+/* Finds the program's real path: that of this process, or else of the program that was installed
+   with this library. */
 enum gm_status gm_executable_find(char out[static GM_PATH_MAX], struct gm_error *err) GM_MUST_USE;
 
 /* Starts `gradmill ARGS...`; `args` ends with NULL and has no program name. Output and errors are

@@ -16,7 +16,7 @@
 #include "verify/verify.h"
 
 struct visit {
-    const char *folder; /* It is as the user gave it. */
+    const char *folder; /* This is the path as the user gave it. */
     gradmill_options options;
     enum gm_status (*work)(struct visit *visit, struct gm_error *err);
     bool only_looks;
@@ -60,8 +60,8 @@ static enum gm_status job_check(const struct visit *visit, struct gm_error *err)
                               visit->out);
 }
 
-/* Hands on the outcome of a call at the pool's broker, which may have a result despite a failure.
- */
+/* Passes the status and the result of a request to the pool's broker on to the outer call. There
+   may be a result even after a failure. */
 static enum gm_status outcome_pass(struct visit *visit, gradmill_status status,
                                    struct gm_error *err)
 {
@@ -71,7 +71,8 @@ static enum gm_status outcome_pass(struct visit *visit, gradmill_status status,
     return gm_private_pool_status(&visit->pool, status, err);
 }
 
-/* The broker explains which workers could take the job, although a stopped run waits for none. */
+/* Replaces a stopped job's status text. The broker would explain which workers it waits for, but it
+   really waits for its train command. */
 static void stop_note(json_t *job)
 {
     if (strcmp(gm_sweep_job_text(job, "state"), "running") == 0 &&
@@ -161,8 +162,9 @@ static enum gm_status hosts_clean(struct visit *visit, struct gm_error *err)
     return status;
 }
 
-/* Without the pool's keys, nobody can clean a host that was only out of reach for a while. A host
-   whose rent has ended never answers, though, so the second attempt is the last. */
+/* Cancels a run. If a host cannot be cleaned, the first attempt keeps the run, because its keys are
+   needed to clean a host that is only briefly unreachable. The second attempt cancels anyway, since
+   a host whose rental has ended never answers. */
 static enum gm_status run_cancel(struct visit *visit, struct gm_error *err)
 {
     char tried[GM_PATH_MAX];

@@ -1,4 +1,5 @@
-/* A host's thread, which carries out the orders of host_life.c and decides nothing. */
+/* The thread that serves one SSH host. It carries out the orders of the state machine in
+   host_life.c, and decides nothing itself. */
 #include <stdio.h>
 #include <string.h>
 
@@ -12,18 +13,20 @@
 enum {
     BEAT_MS = 500,
     LOG_BEATS = 30000 / BEAT_MS,
-    DEAF_BEATS = 60000 / BEAT_MS, /* ssh's keepalives may be answered although beats are not */
+    /* Give up after this many unanswered heartbeats, even if ssh's keepalives still get replies. */
+    DEAF_BEATS = 60000 / BEAT_MS,
     DRAIN_BEATS =
-        600000 / BEAT_MS, /* three times the upload of an 8B adapter's state at 20 Mbit/s */
+        /* This is three times the upload of an 8B adapter's state at 20 Mbit/s. */
+    600000 / BEAT_MS,
     NAP_MS = 20,
     WORDS_CHARS = 64,
     ARGUMENTS_CHARS = 8192,
     KEY_BYTES_MAX = 4096,
 };
 
-/* After a half-open connection, the host's sshd keeps that tunnel's port for minutes or hours. So a
-   host has several ports, which its worker tries in turn as it would try standby brokers. They
-   follow from its key, and lie below those that Linux gives to outgoing connections. */
+/* After a half-open connection, the host's sshd keeps that tunnel's port for minutes or hours. So
+   each host has several ports, which its worker tries in turn as it would try standby brokers. They
+   are derived from the host's key, and lie below Linux's ephemeral ports. */
 enum { PORTS = 8, PORT_FIRST = 20000, PORT_SPAN = 12000 };
 
 static uint64_t now_ms(void)
@@ -36,7 +39,7 @@ static uint32_t port_of(const struct gm_host *host, uint32_t index)
     return PORT_FIRST + gm_load_u32(host->key.bytes) % PORT_SPAN + index;
 }
 
-/* Ends early when the host is no longer wanted. */
+/* Sleeps until `due_ms`. It fails early if the host is banned or the pool stops. */
 static enum gm_status pause_until(const struct gm_host *host, uint64_t due_ms, struct gm_error *err)
 {
     for (;; gm_clock_wait_ms(NAP_MS)) {
@@ -83,7 +86,7 @@ static enum gm_life_task task_parse(const char *word)
     return GM_LIFE_TASK_NONE;
 }
 
-/* Takes the answers of `greet`, `start` and `clean` into an event. */
+/* Stores one line of the replies to host.sh's `greet`, `start` and `clean` in a gm_life_event. */
 static void answer_take(void *ctx, const char *name, const char *value)
 {
     struct gm_life_event *event = ctx;
@@ -103,14 +106,14 @@ static void answer_take(void *ctx, const char *name, const char *value)
     event->is_idle |= strcmp(name, "idle") == 0;
 }
 
-/* ---- the task, which is a pull and then the worker ---- */
+/* ---- the remote task: first the download of the base model, and then the worker ---- */
 
 struct task {
     struct gm_host *host;
     bool runs, is_worker;
     bool has_succeeded, saw_worker;
-    uint32_t unanswered;              /* beats */
-    char log[GM_ERROR_TEXT_SIZE / 2]; /* its last line */
+    uint32_t unanswered;              /* This counts consecutive unanswered heartbeats. */
+    char log[GM_ERROR_TEXT_SIZE / 2]; /* This is the last line of the task's log. */
 };
 
 static void task_take(void *ctx, const char *name, const char *value)
@@ -128,7 +131,8 @@ static void task_take(void *ctx, const char *name, const char *value)
     atomic_store(&task->host->heard_ms, task->runs && task->is_worker ? now_ms() : 0);
 }
 
-/* Beats are counted rather than timed, so a sleep of this machine is not the host's silence. */
+/* Exchanges heartbeats with the host until its task ends. Heartbeats are counted rather than timed,
+   so that a suspend of this machine does not look like silence from the host. */
 static enum gm_status beats_exchange(struct task *task, struct gm_ssh_process *watch, bool stops,
                                      struct gm_error *err)
 {
@@ -150,14 +154,15 @@ static enum gm_status beats_exchange(struct task *task, struct gm_ssh_process *w
             if (!runs)
                 return gm_error_set(err, GM_PEER, "the connection is lost");
         }
-        if (!task->is_worker && task->log[0] != '\0') /* the progress of a pull */
+        if (!task->is_worker && task->log[0] != '\0') /* Show a download's progress. */
             gm_host_log(host, GM_LOG_INFO, "%s", task->log);
         task->log[0] = '\0';
     }
     return gm_error_set(err, GM_LIMIT, "its worker has not handed in its steps in ten minutes");
 }
 
-/* Returns when no task runs on the host any more. With `stops`, the task is first asked to end. */
+/* Waits until neither a worker nor a download runs on the host. With `stops`, it is first asked to
+   end. */
 static enum gm_status task_watch(struct gm_host *host, bool stops, struct task *out,
                                  struct gm_error *err)
 {
@@ -169,7 +174,7 @@ static enum gm_status task_watch(struct gm_host *host, bool stops, struct task *
     return status;
 }
 
-/* `arguments` has a line for each. */
+/* `arguments` has one command-line argument on each line. */
 static enum gm_status task_start(struct gm_host *host, const char *task, const char *arguments,
                                  struct gm_life_event *event, struct gm_error *err)
 {
@@ -202,7 +207,8 @@ static enum gm_status base_pull(struct gm_host *host, struct gm_life_event *even
     return GM_OK;
 }
 
-/* host.sh gives the lines of the key's file to the worker as its descriptor 3. */
+/* Appends the worker's key as KEY= lines, which host.sh passes to the worker on file descriptor
+   3. */
 static enum gm_status key_append(const struct gm_host *host, char arguments[static ARGUMENTS_CHARS],
                                  struct gm_error *err)
 {
@@ -216,7 +222,8 @@ static enum gm_status key_append(const struct gm_host *host, char arguments[stat
     return status;
 }
 
-/* The default of --disk, a quarter of the free space, is for machines that are only lent. */
+/* The worker may use 90 % of the disk, since --disk's default of a quarter of the free space is
+   meant for machines that their owners also use. */
 static enum gm_status worker_start(struct gm_host *host, struct gm_life_event *event,
                                    struct gm_error *err)
 {
@@ -304,7 +311,7 @@ static void world_read(struct gm_host *host, const struct gm_life *life, struct 
     out->end = !life->only_cleans && out->is_ending ? hosts->end : GM_HOSTS_DONE;
 }
 
-/* Lets the other threads know how the host stands. */
+/* Publishes the host's phase and failure to the other threads. */
 static void life_publish(struct gm_host *host, const struct gm_life *life)
 {
     static const atomic_bool never = false;
@@ -321,7 +328,8 @@ static void life_publish(struct gm_host *host, const struct gm_life *life)
     }
 }
 
-/* The first login is the caller's, since it may have needed the terminal. */
+/* Runs the host's state machine to its end. The caller has made the first login, since that may
+   need the terminal. */
 static void life_run(struct gm_host *host, struct gm_life *life)
 {
     struct gm_life_orders orders = {.order = GM_LIFE_NONE};

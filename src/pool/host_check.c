@@ -1,4 +1,4 @@
-/* Finds out whether a host can work, and gives it a program. */
+/* Checks that an SSH host can run a worker, and installs gradmill on it. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,10 +11,12 @@
 enum {
     WORDS_CHARS = 256,
     HOME_UP_BYTES_PER_S = 2500000,
-    GLIBC_MINOR_MIN = 28, /* of a portable build, as in packaging/check-linkage */
+    /* A portable build needs this version 2.x of glibc, as in packaging/check-linkage. */
+    GLIBC_MINOR_MIN = 28,
 };
 
-/* What a login may set for the caches, the way to the Hub, and the GPUs. The last is its PATH. */
+/* These variables of the host's login shell configure caches, access to the Hub, and GPUs. The last
+   one carries the login's PATH. */
 #define VARIABLES                                                                                  \
     "HF_HOME HF_HUB_CACHE HUGGINGFACE_HUB_CACHE XDG_CACHE_HOME HF_ENDPOINT https_proxy "           \
     "HTTPS_PROXY no_proxy NO_PROXY CUDA_VISIBLE_DEVICES CUDA_DEVICE_ORDER LD_LIBRARY_PATH "        \
@@ -22,7 +24,7 @@ enum {
 
 static const struct gm_bytes NO_INPUT = {.size_bytes = 0};
 
-/* Returns 0 for anything but a number. */
+/* Returns the number in the text, or 0 if it is not a number up to `max`. */
 static uint64_t number_read(const char *text, uint64_t max)
 {
     uint64_t number;
@@ -39,7 +41,7 @@ const char *gm_host_upload_time(uint64_t size_bytes, char out[static GM_HOST_WOR
     return out;
 }
 
-/* ---- the argument ---- */
+/* ---- the --ssh argument ---- */
 
 static enum gm_status same_refuse(const struct gm_host *host, const struct gm_host *other,
                                   struct gm_error *err)
@@ -48,8 +50,8 @@ static enum gm_status same_refuse(const struct gm_host *host, const struct gm_ho
                         other->remote.link.name, host->remote.link.name);
 }
 
-/* A gateway may choose the machine by the user, so two users at one address are two hosts until
-   their probes say otherwise. */
+/* An SSH gateway may pick the machine by the user name, so two users at one address count as two
+   hosts until probing shows otherwise. */
 enum gm_status gm_host_open(struct gm_host *host, struct gm_error *err)
 {
     struct gm_ssh_link *link = &host->remote.link;
@@ -88,9 +90,10 @@ enum gm_status gm_host_compare(const struct gm_host *host, const struct gm_host 
     return GM_OK;
 }
 
-/* ---- the login's variables ---- */
+/* ---- the login shell's environment ---- */
 
-/* Only the names that were asked for are taken, and each only as a whole. */
+/* Stores a variable that the host reports, but only if it was asked for and fits without
+   truncation. */
 static void variable_take(void *ctx, const char *name, const char *value)
 {
     struct gm_host *host = ctx;
@@ -122,7 +125,8 @@ static enum gm_status variables_ask(struct gm_host *host, struct gm_error *err)
 
 /* ---- the machine ---- */
 
-/* Takes "8.9, 550.54.14". Only numbers are kept, since they go into a command for the user. */
+/* Parses a GPU's compute capability and driver, as in "8.9, 550.54.14". Only numbers are kept,
+   since they go into a command that the user may run. */
 static void card_take(struct gm_host_facts *facts, const char *card)
 {
     char digits[GM_HOST_WORD_CHARS];
@@ -148,7 +152,8 @@ static void disk_take(struct gm_host_disk *disk, const char *name, const char *v
         gm_host_text_keep(disk->mount, sizeof disk->mount, value);
 }
 
-/* Takes "KIB FOLDER". The folder goes into an argument for the user to paste. */
+/* Parses "KIB FOLDER", and keeps the folder with the most free space. Its name must be plain, since
+   it goes into an argument for the user to paste. */
 static void spare_take(struct gm_host_disk *spare, const char *value)
 {
     char digits[GM_HOST_WORD_CHARS];
@@ -214,7 +219,8 @@ static enum gm_status facts_ask(struct gm_host *host, struct gm_error *err)
     return GM_OK;
 }
 
-/* Adds to the error the whole argument that moves the work to a disk with so much room. */
+/* Appends advice to the error: a complete --ssh argument that moves the work to a disk with
+   `needed_bytes` free. */
 static enum gm_status folder_advise(const struct gm_host *host, uint64_t needed_bytes,
                                     enum gm_status status, struct gm_error *err)
 {
@@ -259,7 +265,8 @@ enum gm_status gm_host_disks_check(const struct gm_host *host, const struct gm_h
     return folder_advise(host, need->work_bytes + need->download_bytes, GM_NO_SPACE, err);
 }
 
-/* A cluster's login node is shared by all of its users, and is not meant for computing. */
+/* Refuses what looks like a cluster's login node, which all users share and which is not meant for
+   computing. */
 static enum gm_status node_check(const struct gm_host *host, struct gm_error *err)
 {
     if (!host->facts.has_scheduler || host->facts.has_gpu || host->hosts->config.devices[0] != '\0')
@@ -270,7 +277,7 @@ static enum gm_status node_check(const struct gm_host *host, struct gm_error *er
                         "If this machine's CPU is yours to use, add --device cpu");
 }
 
-/* ---- the program ---- */
+/* ---- installing gradmill ---- */
 
 void gm_host_build_advise(const struct gm_host *host, char *text, size_t size_bytes)
 {
@@ -286,7 +293,8 @@ static void commit_take(void *out, const char *name, const char *value)
         gm_host_text_keep(out, GM_HOST_WORD_CHARS, value);
 }
 
-/* `commit` is empty if the host has no such program, or if that does not run. */
+/* Asks which commit a gradmill on the host was built from. `commit` is empty if that program is
+   missing or does not run. */
 static enum gm_status program_ask(struct gm_host *host, const char *program,
                                   char commit[static GM_HOST_WORD_CHARS], struct gm_error *err)
 {
@@ -297,7 +305,7 @@ static enum gm_status program_ask(struct gm_host *host, const char *program,
     return gm_remote_run(&host->remote, words, NO_INPUT, &reader, err);
 }
 
-/* `libc` is a text such as "glibc 2.17". A version that cannot be read is given its chance. */
+/* `libc` is a text such as "glibc 2.17". One without a version 2.x is assumed to be new enough. */
 static bool libc_is_old(const char *libc)
 {
     char digits[GM_HOST_WORD_CHARS];
@@ -361,7 +369,7 @@ static enum gm_status program_upload(struct gm_host *host, struct gm_error *err)
                                     : status;
 }
 
-/* The host's own program is taken if it is of this commit, or if there is no other. */
+/* The host's own gradmill is used if it is from this commit, or if none can be uploaded. */
 enum gm_status gm_host_equip(struct gm_host *host, struct gm_error *err)
 {
     const bool is_first = atomic_load(&host->phase) == GM_HOST_CHECKING;

@@ -1,4 +1,5 @@
-/* What a host is and has (host_check.c, host_devices.c). Only this folder includes this header. */
+/* Probes a remote host's system, disks and devices (host_check.c, host_devices.c). This header is
+   private to src/pool. */
 #ifndef GM_POOL_HOST_CHECK_H
 #define GM_POOL_HOST_CHECK_H
 
@@ -11,23 +12,27 @@
 struct gm_host;
 
 struct gm_host_disk {
-    uint64_t free_bytes, held_bytes; /* the second is what the folder has already */
+    /* `held_bytes` is what Gradmill's folder on this disk already holds. */
+    uint64_t free_bytes, held_bytes;
     char mount[GM_SSH_NAME_CHARS];
 };
 
-/* What the host has said of itself. It can lie, and then only harms its own work. */
+/* What the host has reported about itself. A host that lies harms only its own work. */
 struct gm_host_facts {
     char system[GM_HOST_WORD_CHARS], libc[GM_HOST_WORD_CHARS];
-    /* Containers on one machine share its boot id, but not their table of processes. */
+    /* These identify the machine and its PID namespace. Containers on one machine share the boot
+       id, but not their processes. */
     char boot[GM_HOST_WORD_CHARS], processes[GM_SSH_NAME_CHARS];
     bool has_gpu, has_amd, has_scheduler;
-    bool forbids_programs;                 /* the disk of its folder is mounted with noexec */
-    bool hides_variables;                  /* not all of its login's could be read */
-    bool exposes_tunnel;                   /* it listens on more than the loopback */
-    char capabilities[GM_HOST_WORD_CHARS]; /* of NVIDIA's cards, such as "75,89" */
-    uint64_t driver;                       /* NVIDIA's, such as 550 */
+    bool forbids_programs; /* The disk with the work folder is mounted with noexec. */
+    bool hides_variables;  /* Some environment variables of the login shell could not be read. */
+    bool exposes_tunnel;   /* The tunnel's port listens on more than the loopback interface. */
+    /* These are the compute capabilities of its NVIDIA cards, such as "75,89". */
+    char capabilities[GM_HOST_WORD_CHARS];
+    uint64_t driver; /* This is the major version of the NVIDIA driver, such as 550. */
     struct gm_host_disk work, hub;
-    struct gm_host_disk spare; /* the largest that could be named; its `mount` is that folder */
+    /* This is the alternative with the most free space. Its `mount` holds the folder to suggest. */
+    struct gm_host_disk spare;
 };
 
 static inline void gm_host_text_keep(char *out, size_t size_bytes, const char *text)
@@ -35,21 +40,23 @@ static inline void gm_host_text_keep(char *out, size_t size_bytes, const char *t
     gm_plain_copy(out, size_bytes, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
 }
 
-/* Reads the host's `argument` into its link, folder, variables and worker's words, and opens the
-   link. The hosts before it are open already. Nobody is contacted. */
+/* Parses the host's --ssh argument, and prepares its SSH link and folder without contacting it. The
+   hosts before it must be open already. */
 enum gm_status gm_host_open(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
-/* Compares a host with one that comes before it among the arguments. The caller's thread does so
-   once both are checked, so the facts of both stand. A lasting pool does not wait for that. */
+/* Fails if two hosts turn out to be the same machine. `other` comes earlier among the arguments,
+   and both must have been checked, so that their facts are valid. A long-running pool (`up`) does
+   not wait for that, and skips the comparison. */
 enum gm_status gm_host_compare(const struct gm_host *host, const struct gm_host *other,
                                struct gm_error *err) GM_MUST_USE;
 
-/* These two need a login and a greeting (host_check.c). The first also runs after a reconnection,
-   since the host may have lost its disk. */
+/* gm_host_equip makes sure that the host has a gradmill program, and gm_host_inspect lists its
+   devices. Both need a login and host.sh's `greet`. The first also runs after a reconnection, since
+   the host may have lost its disk. */
 enum gm_status gm_host_equip(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_host_inspect(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_host_disks_check(const struct gm_host *host, const struct gm_host_need *need,
                                    struct gm_error *err) GM_MUST_USE;
-/* Appends the command that builds a program for the host's cards. */
+/* Appends advice with the command that builds gradmill for the host's GPUs. */
 void gm_host_build_advise(const struct gm_host *host, char *text, size_t size_bytes);
 
 #endif

@@ -18,11 +18,11 @@ void gm_hosts_device_add(struct gm_hosts_config *config, const char *names)
 }
 
 struct inventory {
-    json_t *said;                  /* as by gradmill_devices */
-    bool left_out[GM_DEVICES_MAX]; /* by --device, for each row */
-    bool wants_cpu, wants_gpu;     /* --device has named one */
+    json_t *said; /* This is the host's device list, as gradmill_devices returns it. */
+    bool left_out[GM_DEVICES_MAX]; /* This marks the devices that --device excludes. */
+    bool wants_cpu, wants_gpu;     /* --device has named a CPU, or a GPU. */
     bool has_cuda;
-    char fault[GM_ERROR_TEXT_SIZE / 2]; /* of a GPU that is listed, but does not work */
+    char fault[GM_ERROR_TEXT_SIZE / 2]; /* This says why a listed GPU does not work. */
 };
 
 static void inventory_take(void *ctx, const char *name, const char *value)
@@ -51,7 +51,8 @@ static void device_note(struct gm_host_devices *devices, const gradmill_record *
     }
 }
 
-/* A GPU that has failed its start-up test is listed too, but without this profile. */
+/* Returns whether a device offers the exact profile. A GPU that failed its start-up test is listed
+   without it. */
 static bool is_exact(const gradmill_record *row)
 {
     return strcmp(gradmill_record_text(row, "profiles.0"), gm_profile_name(GM_PROFILE_EXACT)) == 0;
@@ -71,8 +72,8 @@ static void list_make(const json_t *rows, struct gm_device_list *out)
     }
 }
 
-/* The worker will read --device by the same rule, but a mistake should not wait for its start.
-   "all" alone is the default, as it is for `train`. */
+/* Applies --device to the host's list, so that a mistake shows before the worker starts and applies
+   the same rule. "all" alone means the default, as it does for `train`. */
 static enum gm_status devices_choose(const char *wanted, struct inventory *inventory,
                                      struct gm_error *err)
 {
@@ -112,7 +113,7 @@ static void devices_count(struct inventory *inventory, struct gm_host_devices *o
             out->host_memory_bytes = out->gpu_count == 0 ? out->memory_bytes : cpu.memory_bytes;
         } else if (json_object_get(row.object, "compute_units") == NULL ||
                    (i < GM_DEVICES_MAX && inventory->left_out[i])) {
-            continue; /* A device without compute units is the CPU again, behind OpenCL. */
+            continue; /* A device without compute units is the CPU, listed again through OpenCL. */
         } else if (!is_exact(&row)) {
             gm_host_text_keep(inventory->fault, sizeof inventory->fault,
                               gradmill_record_text(&row, "reason"));
@@ -143,8 +144,9 @@ static void fault_explain(const struct gm_host *host, const struct inventory *in
     gm_host_build_advise(host, out, GM_ERROR_TEXT_SIZE);
 }
 
-/* A worker without the CPU refuses a number of threads. The user may have given one for other hosts
-   of the run, and the host may have one in GRADMILL_THREADS, so such a worker gets 0. */
+/* Writes the worker's --device and --threads arguments. A worker that does not use the CPU refuses
+   a thread count, so it gets 0, which overrides both a count meant for other hosts and the host's
+   GRADMILL_THREADS. */
 static void words_write(struct gm_host *host, const struct inventory *inventory)
 {
     const struct gm_hosts_config *config = &host->hosts->config;

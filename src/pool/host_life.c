@@ -11,12 +11,14 @@
 #include "pool/rules.h"
 
 enum {
-    STEADY_MS = 60000, /* a task that has been watched this long ends a row of failures */
-    FAILURES_MIN = 5,  /* in a row, before a host is given up */
-    /* Servers block those who are refused often, so these waits are longer than a cut link's. */
+    STEADY_MS = 60000, /* A worker that has run for this long resets the count of failures. */
+    FAILURES_MIN = 5,  /* A host is given up only after at least this many consecutive failures. */
+    /* Servers block clients that are refused often, so these retries wait longer than those after a
+       lost connection. */
     FAILURE_WAIT_MS = 1000,
     FAILURE_WAIT_MS_MAX = 30000,
-    /* At the end, a login may turn out to be half-open, or lead to the wrong node. */
+    /* These limit the extra logins during shutdown, when a connection may be half-open or reach the
+       wrong node. */
     LAST_RETRIES_MAX = 1,
     LAST_SEARCHES_MAX = 8,
 };
@@ -52,7 +54,7 @@ static void name_set(char out[static GM_HOST_WORD_CHARS], const char *name)
     (void)snprintf(out, GM_HOST_WORD_CHARS, "%s", name);
 }
 
-/* ---- what has been seen ---- */
+/* ---- recording the outcome of the last order ---- */
 
 static void stray_note(const struct step *step, const char *node)
 {
@@ -108,7 +110,8 @@ static void greeting_note(const struct step *step)
     life->is_idle = life->is_equipped = false;
 }
 
-/* PULL, START and CLEAN first end a task of another node, and may do so although they fail. */
+/* PULL, START and CLEAN first end any worker on another node, even if they then fail. If its end
+   was not confirmed, remember that it may still run. */
 static void eviction_note(const struct step *step)
 {
     struct gm_life *life = step->life;
@@ -152,16 +155,18 @@ static void outcome_note(const struct step *step)
     life->is_idle &= order != GM_LIFE_START;
 }
 
-/* ---- leaving ---- */
+/* ---- shutting the host down ---- */
 
 static void leaving_begin(struct gm_life *life, enum gm_hosts_end end)
 {
     life->is_leaving = true;
     life->end = end;
-    life->is_greeted = false; /* what is said at the end must have been seen at the end */
+    /* Ask the host again, so that the final report rests on its current state. */
+    life->is_greeted = false;
 }
 
-/* A host that is not banned may have a healthy worker, whatever has failed. */
+/* Gives the host up, but drains its worker first, which may be healthy whatever has failed, unless
+   it is banned. */
 static void host_lose(const struct step *step, const struct gm_error *why)
 {
     struct gm_life *life = step->life;
@@ -209,7 +214,8 @@ static void elsewhere_describe(const struct gm_life *life, struct gm_error *out)
                        life->seen.node, life->home);
 }
 
-/* A worker with steps to hand in is either drained or left alone. */
+/* Returns the next order during shutdown. A worker with steps to upload is either drained or left
+   running, never killed. */
 static enum gm_life_order leaving_order(const struct step *step)
 {
     struct gm_life *life = step->life;
@@ -247,7 +253,7 @@ static enum gm_life_order leaving_continue(const struct step *step)
     return leaving_order(step);
 }
 
-/* ---- working ---- */
+/* ---- normal operation ---- */
 
 static void retry_plan(const struct step *step, const struct gm_error *why, uint64_t wait_ms)
 {
@@ -265,8 +271,9 @@ static uint64_t failure_wait_ms(uint32_t count)
     return gm_u64_min((uint64_t)FAILURE_WAIT_MS << gm_u64_min(count, 16), FAILURE_WAIT_MS_MAX);
 }
 
-/* A network may be away for any time. Other troubles get the time that a cut link is allowed, since
-   an agent may be locked or a host still starting, unless the worker has never come up. */
+/* Returns whether to give the host up. Network errors are retried forever. Other errors get as long
+   as a lost connection is excused, since an SSH agent may be locked or the host still booting,
+   unless the worker has never joined. */
 static bool is_final(const struct step *step, const struct gm_error *why)
 {
     const struct gm_life *life = step->life;
@@ -298,8 +305,9 @@ static void trouble_meet(const struct step *step, const struct gm_error *why)
                           : failure_wait_ms(life->failures - 1));
 }
 
-/* The worker can hand in its steps only through a tunnel to its own node, so further logins look
-   for that node as long as the broker waits. An earlier command's worker is not waited for. */
+/* Handles a login that reached another node than the worker's. The worker can upload its steps only
+   through a tunnel to its own node, so further logins look for that node as long as the broker
+   waits. A worker left by an earlier command is replaced at once. */
 static void elsewhere_meet(const struct step *step)
 {
     struct gm_life *life = step->life;
@@ -332,7 +340,8 @@ static void outcome_meet(const struct step *step)
     }
 }
 
-/* A living worker needs only the tunnel, so nothing that could fail comes before that. */
+/* Returns the next order in normal operation. A running worker needs only the tunnel, so that is
+   restored before anything else that could fail. */
 static enum gm_life_order working_order(const struct step *step)
 {
     struct gm_life *life = step->life;

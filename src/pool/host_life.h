@@ -1,66 +1,76 @@
-/* The life of one host of --ssh, as a pure state machine. Each step takes the outcome of the last
-   order and the time, and gives the next order and what to tell the user. host_attend.c carries
-   the orders out, and tests/ssh/test_life.c drives the machine against a model of a host. */
+/* The life cycle of one host of --ssh, as a pure state machine. Each step takes the outcome of the
+   last order and the time, and returns the next order and messages for the user. host_attend.c
+   carries the orders out, and tests/ssh/test_life.c drives the machine against a model of a host.
+
+   A "task" is the process that runs on the host: a download of the base model, or the worker. A
+   host's name may lead to several nodes of a cluster that share one folder. */
 #ifndef GM_POOL_HOST_LIFE_H
 #define GM_POOL_HOST_LIFE_H
 
 #include "pool/hosts.h"
 
 enum gm_life_order {
-    GM_LIFE_NONE,   /* nothing has been ordered yet */
-    GM_LIFE_LOGIN,  /* replaces any earlier login */
-    GM_LIFE_TUNNEL, /* leads a port of the host to the broker */
-    GM_LIFE_GREET,  /* fills the event's greeting */
-    GM_LIFE_CHECK,  /* equips the host, and tests its disks and devices */
-    GM_LIFE_AWAIT,  /* returns when the pool serves */
-    GM_LIFE_WATCH,  /* returns when no task runs on this node */
-    GM_LIFE_EQUIP,  /* gives the host a program again, since it may have lost its disk */
-    GM_LIFE_PULL,   /* has the host fetch the base, and waits for that */
-    GM_LIFE_START,  /* starts the worker, after ending any that another node has in the folder */
-    GM_LIFE_DRAIN,  /* asks the task to hand in its steps, and returns when it has ended */
-    GM_LIFE_CLEAN,  /* kills any task, and removes the folder */
-    GM_LIFE_QUIT,   /* the life is over */
+    GM_LIFE_NONE,   /* Nothing has been ordered yet. */
+    GM_LIFE_LOGIN,  /* Log in, replacing any earlier login. */
+    GM_LIFE_TUNNEL, /* Open a reverse tunnel from a port of the host to the broker. */
+    GM_LIFE_GREET,  /* Ask the host for its state, and fill the event's `greeting`. */
+    GM_LIFE_CHECK,  /* Install gradmill on the host, and test its disks and devices. */
+    GM_LIFE_AWAIT,  /* Wait until the pool is ready for workers. */
+    GM_LIFE_WATCH,  /* Wait until neither a worker nor a download runs on this node. */
+    GM_LIFE_EQUIP, /* Install gradmill again if necessary, since the host may have lost its disk. */
+    GM_LIFE_PULL,  /* Have the host download the base model, and wait for that. */
+    /* Start the worker, after ending any that another node runs in the same folder. */
+    GM_LIFE_START,
+    GM_LIFE_DRAIN, /* Ask the worker to upload its finished steps, and wait until it has ended. */
+    GM_LIFE_CLEAN, /* Kill any worker or download, and remove the host's folder. */
+    GM_LIFE_QUIT,  /* Nothing more is to be done with this host. */
 };
 
-/* What a greeting has found of the folder's last task. */
+/* What has become of the worker or download that was last started in the host's folder. */
 enum gm_life_task {
-    GM_LIFE_TASK_NONE,      /* there was none, or it has ended */
-    GM_LIFE_TASK_RUNS,      /* on this node */
-    GM_LIFE_TASK_ELSEWHERE, /* it shows signs of life from another node that shares the folder */
-    GM_LIFE_TASK_SILENT,    /* it is of another node or boot, and shows no sign of life */
-    GM_LIFE_TASK_KILLED,    /* it is gone with the janitor, although the node has not restarted */
+    GM_LIFE_TASK_NONE,      /* None was started, or it has ended. */
+    GM_LIFE_TASK_RUNS,      /* It runs on this node. */
+    GM_LIFE_TASK_ELSEWHERE, /* It sends heartbeats from another node that shares the folder. */
+    /* It was started on another node or before a reboot, and sends no heartbeats. */
+    GM_LIFE_TASK_SILENT,
+    /* It was killed together with the cleanup timer, although the node has not restarted. */
+    GM_LIFE_TASK_KILLED,
 };
 
-/* The names are the host's own text, and have been made plain. */
+/* What a host reports after a login. The names come from the host, and have been sanitized for
+   display. */
 struct gm_life_greeting {
     char node[GM_HOST_WORD_CHARS], boot[GM_HOST_WORD_CHARS];
     enum gm_life_task task;
-    char origin[GM_HOST_WORD_CHARS]; /* the node on which that task was started, if that is known */
-    uint32_t removed_count;          /* of other runs' folders that had expired */
-    bool logind_kills;               /* logind says that it kills processes at a logout */
+    /* The last worker or download was started on this node. It is empty if unknown. */
+    char origin[GM_HOST_WORD_CHARS];
+    uint32_t removed_count; /* The host removed this many expired folders of other runs. */
+    bool logind_kills;      /* logind is set to kill a user's processes at logout. */
 };
 
 struct gm_life_event {
-    /* The outcome of the last order. Only its status counts if that is GM_OK. */
+    /* This is the outcome of the last order. If its status is GM_OK, its text is meaningless. */
     struct gm_error result;
     struct gm_life_greeting greeting;
-    bool saw_worker;                  /* WATCH: a worker ran */
-    char log[GM_ERROR_TEXT_SIZE / 2]; /* WATCH: the last line of a task that has left one */
-    bool has_evicted;                 /* PULL, START, CLEAN: another node's task was seen to end */
-    bool is_idle;                     /* CLEAN: no task runs on this node any more */
+    bool saw_worker; /* A worker was running during GM_LIFE_WATCH. */
+    /* After GM_LIFE_WATCH, this is the last line of the remote log, if there is one. */
+    char log[GM_ERROR_TEXT_SIZE / 2];
+    bool has_evicted; /* During PULL, START or CLEAN, a process on another node was seen to end. */
+    bool is_idle;     /* After GM_LIFE_CLEAN, no worker or download runs on this node any more. */
 
-    /* How things stand now. */
-    bool is_linked;  /* there is a login that is not known to have ended */
-    bool is_lasting; /* the pool gives a host up only for a ban */
+    /* The remaining members describe the current state of the pool and the host. */
+    bool is_linked;  /* An SSH login exists, and is not known to have ended. */
+    bool is_lasting; /* The pool is long-running, and gives a host up only if it is banned. */
     bool is_serving, has_arrived, is_banned, is_ending;
-    enum gm_hosts_end end; /* with is_ending */
+    enum gm_hosts_end end; /* This is valid only with `is_ending`. */
 };
 
 enum { GM_LIFE_NOTES_MAX = 6 };
 
 struct gm_life_orders {
     enum gm_life_order order;
-    uint64_t due_ms; /* it waits until then, unless the pool ends or the host is banned */
+    /* The order waits until this time, unless the pool ends or the host is banned. */
+    uint64_t due_ms;
     size_t note_count;
     struct gm_life_note {
         enum gm_log_level level;
@@ -68,31 +78,39 @@ struct gm_life_orders {
     } notes[GM_LIFE_NOTES_MAX];
 };
 
-/* The caller sets the first group, zeroes the rest, and may read the second group. */
+/* The state machine's state. The caller sets the first group of members, zeroes the rest, and may
+   read the second group. */
 struct gm_life {
-    bool has_broker;  /* the host needs a tunnel */
-    bool has_base;    /* which the host is to pull */
-    bool only_cleans; /* an earlier command has used the host, and this one begins by ending */
+    bool has_broker;  /* The host needs a tunnel to a broker. */
+    bool has_base;    /* The host is to download a base model. */
+    bool only_cleans; /* Only clean up after an earlier command that used the host. */
 
     bool is_checked;
-    bool is_leaving;         /* its orders are no longer interrupted by the pool's end */
-    bool is_lost;            /* it has been given up */
-    struct gm_error failure; /* why it is lost, or with only_cleans, why it may not be clean */
+    /* The host is shutting down, so the pool's end no longer interrupts its orders. */
+    bool is_leaving;
+    bool is_lost; /* The host has been given up. */
+    /* This says why the host was given up, or with `only_cleans`, why it may not be clean. */
+    struct gm_error failure;
 
-    enum gm_life_order order; /* the last one */
+    enum gm_life_order order; /* This is the last order given. */
     uint64_t ordered_ms;
-    bool is_linked, has_tunnel, is_greeted, is_equipped, is_idle; /* all of the present login */
+    /* These all refer to the current login. */
+    bool is_linked, has_tunnel, is_greeted, is_equipped, is_idle;
     bool has_folder, has_pulled, has_started, was_away;
-    struct gm_life_greeting seen;         /* the last greeting */
-    char home[GM_HOST_WORD_CHARS];        /* the node with a task whose end has not been seen */
-    char stray[GM_HOST_WORD_CHARS];       /* such a node that the host's name no longer leads to */
-    uint64_t elsewhere_until_ms;          /* of the search for the task's node; 0: there is none */
-    uint32_t retries;                     /* after passing troubles */
-    uint32_t failures, crashes;           /* in a row, of all other troubles, and of the worker */
-    uint64_t failing_ms;                  /* since the first of these */
-    char told[GM_ERROR_TEXT_SIZE];        /* the trouble that the user has heard of last */
-    enum gm_hosts_end end;                /* with is_leaving */
-    uint32_t last_retries, last_searches; /* the further logins that leaving has taken */
+    struct gm_life_greeting seen; /* This is the host's last report of its state. */
+    /* A worker or download was started on this node, and has not been seen to end. */
+    char home[GM_HOST_WORD_CHARS];
+    /* A worker may still run on this node, which logins no longer reach. */
+    char stray[GM_HOST_WORD_CHARS];
+    /* Logins keep looking for the worker's node until this time. 0 means no search. */
+    uint64_t elsewhere_until_ms;
+    uint32_t retries; /* This counts the retries after transient errors. */
+    /* These count consecutive non-transient errors, and worker crashes. */
+    uint32_t failures, crashes;
+    uint64_t failing_ms;                  /* The first of those `failures` happened at this time. */
+    char told[GM_ERROR_TEXT_SIZE];        /* This error was reported last, and is not repeated. */
+    enum gm_hosts_end end;                /* This is valid only with `is_leaving`. */
+    uint32_t last_retries, last_searches; /* These count the extra logins during shutdown. */
 };
 
 void gm_life_step(struct gm_life *life, const struct gm_life_event *event, uint64_t now_ms,

@@ -21,7 +21,7 @@ enum {
     LATE_MS = 60000
 };
 
-#define GROUP "ssh-hosts" /* tells their keys from a pool's other members */
+#define GROUP "ssh-hosts" /* This group marks the hosts' keys among a pool's members. */
 
 static uint64_t now_ms(void)
 {
@@ -79,7 +79,7 @@ void gm_hosts_name(struct gm_hosts_config *config, const struct gm_args *args)
     config->threads = gm_args_given(args, "--threads");
 }
 
-/* The file with the name that the user last gave to the host of this key. */
+/* Returns the path of the file that stores the name which the user last gave to this key's host. */
 static const char *name_path(const struct gm_hosts *hosts, const char *key,
                              char out[static GM_PATH_MAX])
 {
@@ -96,7 +96,8 @@ static enum gm_status name_keep(const struct gm_host *host, struct gm_error *err
                          (struct gm_bytes){(const uint8_t *)name, strlen(name)}, err);
 }
 
-/* `user` is empty for the key of all users at the host's address. */
+/* Sets the path of the host's key file. `user` is empty for the key that all users at the host's
+   address share. */
 static void key_path_make(struct gm_host *host, const char *user)
 {
     char place[GM_SSH_PLACE_CHARS + GM_SSH_NAME_CHARS] = "", name[GM_REMOTE_ID_CHARS];
@@ -108,9 +109,10 @@ static void key_path_make(struct gm_host *host, const char *user)
                    host->hosts->config.folder, name);
 }
 
-/* The key is made here, and kept by the address that the name leads to. So a host has no way to a
-   second key, and a ban outlasts its reboot, another alias and another account. Only users that
-   were named together at one address have keys of their own, which they keep when named alone. */
+/* Finds or creates the host's key. It is made on this machine and stored by the host's resolved
+   address, so a host cannot get a second key, and a ban survives a reboot, another alias and
+   another account. Only users that were named together at one address have separate keys, which
+   they keep when named alone. */
 static enum gm_status key_find(struct gm_host *host, struct gm_error *err)
 {
     struct gm_key key;
@@ -119,7 +121,8 @@ static enum gm_status key_find(struct gm_host *host, struct gm_error *err)
         key_path_make(host, host->remote.link.user);
         if (!host->shares_address && !gm_path_exists(host->key_path))
             key_path_make(host, "");
-        /* The worker of an interrupted command may still hold a lease. */
+        /* The worker of an interrupted command may still hold a lease, so its silence counts as an
+           outage. */
         if (!host->hosts->config.tolerant && gm_path_exists(host->key_path))
             atomic_store(&host->heard_ms, 1);
         GM_TRY(gm_join_key_ensure(host->key_path, &key, err));
@@ -136,7 +139,8 @@ static void ssh_line_show(void *host, const char *line)
     gm_host_log(host, GM_LOG_INFO, "%s", line);
 }
 
-/* ssh prompts on the terminal itself, so only a second login shows whether one can do without. */
+/* Warns if logging in again would need a prompt. ssh prompts on the terminal directly, so only a
+   second login can show that. */
 static void reconnection_try(const struct gm_host *host)
 {
     char socket[GM_PATH_MAX] = "";
@@ -166,11 +170,13 @@ enum gm_status gm_hosts_open(const struct gm_hosts_config *config, struct gm_hos
         hosts->all[i].remote.link.stop = config->stop;
         GM_TRY(gm_host_open(&hosts->all[i], err));
     }
-    for (size_t i = 0; i < config->count; i++) /* a later host may share its address */
+    /* Keys are chosen only now, since a later host may share an earlier one's address. */
+    for (size_t i = 0; i < config->count; i++)
         GM_TRY(key_find(&hosts->all[i], err));
     GM_TRY(gm_portable_read(&hosts->portable, err));
     for (struct gm_host *host = hosts->all; host < hosts->all + config->count; host++) {
-        /* A host's thread tries again, and reports it. */
+        /* In a tolerant pool a failed login is ignored here, since the host's thread retries and
+           reports it. */
         const enum gm_status status = gm_ssh_login(&host->remote.link, ssh_line_show, host, err);
         if (!config->tolerant || status == GM_CANCELLED)
             GM_TRY(host_blame(host, status, err));
@@ -266,7 +272,8 @@ static void earlier_host_tell(const struct gm_hosts *hosts, const char *key)
     gm_buf_fini(&name);
 }
 
-/* Notes the bans of today's hosts, and takes the keys of earlier ones out. */
+/* Records which of the current hosts are banned, and removes the keys of hosts that are no longer
+   used. */
 static enum gm_status members_review(struct gm_hosts *hosts, const json_t *rows,
                                      struct gm_error *err)
 {
@@ -304,8 +311,8 @@ static enum gm_status keys_admit(struct gm_hosts *hosts, struct gm_error *err)
     return GM_OK;
 }
 
-/* Returns whether a host has yet to arrive. A liar would not report its ban, so the broker is
-   asked. */
+/* Updates which hosts have joined or are banned, and returns whether one has yet to join. The
+   broker is asked, since a cheating host would not report its own ban. */
 static bool workers_look(struct gm_hosts *hosts, gradmill_context *context)
 {
     bool awaits = false;
@@ -386,7 +393,8 @@ enum gm_status gm_hosts_bans_check(struct gm_hosts *hosts, gradmill_context *con
     return GM_OK;
 }
 
-/* A host that still pulls its base is not heard, and reports its own progress. */
+/* Warns about workers that run but have not joined. A host that is still downloading its base model
+   is skipped, since it reports its own progress. */
 static void late_tell(const struct gm_hosts *hosts)
 {
     for (const struct gm_host *h = hosts->all; h < hosts->all + hosts->config.count; h++) {
@@ -428,7 +436,7 @@ bool gm_hosts_have_outage(struct gm_hosts *hosts, uint64_t now_ms)
     return excused;
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void gm_hosts_close(struct gm_hosts *hosts, enum gm_hosts_end end)
 {

@@ -16,15 +16,16 @@
 #include "train/run/job_options.h"
 
 enum {
-    MARGIN_BYTES = 64 << 20, /* for programs, receipts and logs */
+    MARGIN_BYTES = 64 << 20, /* This much extra disk is reserved for programs, receipts and logs. */
     HOST_STATES = 3,
-    /* The broker has those of a job in segments and its best one, the trusted worker two more, and
-       the result with best/ is less than one. Those for rechecks are given up on a full disk. */
+    /* This machine needs disk for this many copies of the training state. The broker keeps those of
+       a job in segments and its best one, the trusted worker keeps two more, and the result with
+       best/ takes less than one. States kept for rechecks are dropped when the disk is full. */
     OWN_STATES = 10,
-    SWEEP_STATES = 4, /* that each further job of a sweep leaves */
+    SWEEP_STATES = 4, /* Each further job of a sweep adds this many copies of the state. */
 };
 
-/* ---- a base that is not here yet ---- */
+/* ---- a base model that has not been downloaded yet ---- */
 
 struct listing {
     const struct gm_call *call;
@@ -32,7 +33,7 @@ struct listing {
     bool is_known;
 };
 
-/* The pull is ended as soon as it knows its size. */
+/* Records the download's size, and cancels the download, since only the size is wanted. */
 static enum gm_status size_take(void *ctx, uint64_t total_bytes, struct gm_error *err)
 {
     struct listing *listing = ctx;
@@ -43,7 +44,8 @@ static enum gm_status size_take(void *ctx, uint64_t total_bytes, struct gm_error
 
 static enum gm_status config_check(void *ctx, const char *path, struct gm_error *err)
 {
-    struct gm_warnings warnings = {""}; /* the pull itself tells them */
+    /* These warnings are dropped, since the real download reports them. */
+    struct gm_warnings warnings = {""};
     (void)ctx;
     return gm_model_config_check(path, &warnings, err);
 }
@@ -101,7 +103,8 @@ static uint64_t published_bytes(const char *folder)
     return size_bytes;
 }
 
-/* Only frozen weights can come from the Hub. The others are a part of the job's first state. */
+/* Works out a job's needs from its recipe. Hosts can download only frozen weights from the Hub,
+   since trained weights are part of the job's initial state. */
 static enum gm_status composed_measure(const struct gm_composed *composed, struct gm_job_needs *out,
                                        struct gm_error *err)
 {
@@ -128,7 +131,8 @@ static enum gm_status composed_measure(const struct gm_composed *composed, struc
     }
     GM_TRY(gm_hub_model_read(job->model.base, NULL, &host->base, err));
     (void)snprintf(host->base.revision, sizeof host->base.revision, "%s",
-                   gm_path_name(job->base)); /* the commit, by which a snapshot is named */
+                   /* The Hub's cache names a snapshot's folder after its commit. */
+                   gm_path_name(job->base));
     host->download_bytes = published_bytes(job->base);
     return GM_OK;
 }
@@ -150,7 +154,8 @@ static enum gm_status outline_measure(struct gm_call *call, const struct gm_job_
     return status;
 }
 
-/* An outline makes do with a base's config, but training does not. */
+/* Returns whether the job's base model still has to be downloaded. Planning needs only its config,
+   but training needs the weights. */
 static bool base_is_missing(const struct gm_job_source *source)
 {
     struct gm_job *job;
@@ -163,8 +168,8 @@ static bool base_is_missing(const struct gm_job_source *source)
     return missing;
 }
 
-/* A dry run plans with the base's config alone, and asks the Hub what the run would download. It
-   still quotes a time if the Hub is away. */
+/* Adds the base model's download to a dry run, which has planned with its config alone. If the Hub
+   cannot be reached, this only warns, so that the run still quotes a time. */
 static void download_add(struct gm_call *call, const struct gm_job_source *source,
                          struct gm_job_needs *needs)
 {
@@ -178,7 +183,8 @@ static void download_add(struct gm_call *call, const struct gm_job_source *sourc
     needs->pull_bytes = unpulled.pull_bytes;
     if (!unpulled.has_adapter)
         return;
-    if (needs->host.base.name[0] == '\0') /* the plan has sent it through the tunnel */
+    /* The plan assumed that the base model is sent through the tunnel. */
+    if (needs->host.base.name[0] == '\0')
         needs->host.work_bytes -= needs->sizes.frozen_bytes;
     needs->host.base = unpulled.base;
     needs->host.download_bytes = unpulled.pull_bytes;
@@ -199,7 +205,8 @@ static enum gm_status source_measure(struct gm_call *call, const struct gm_job_s
     return status;
 }
 
-/* A host could not fetch a gated or private base, and is not told its name. */
+/* A host cannot download a gated or private base model, so it gets the weights through the tunnel
+   and is not told the model's name. */
 static void private_base_hide(struct gm_call *call, struct gm_host_need *host)
 {
     struct listing listing = {.call = call};
@@ -285,7 +292,8 @@ struct place {
     uint64_t free_bytes;
 };
 
-/* A folder that is yet to be made will lie on the disk of its nearest parent. */
+/* Finds the path's disk and its free space. A folder that does not exist yet will be on the disk of
+   its nearest existing parent. */
 static void place_look(struct place *place)
 {
     char path[GM_PATH_MAX];
@@ -318,7 +326,8 @@ static enum gm_status places_check(struct place *places, size_t count, struct gm
     return GM_OK;
 }
 
-/* Before the pull, the size of the converted weights is unknown, and so they are left out. */
+/* Before the base model is downloaded, the size of its converted weights is unknown and is not
+   counted. */
 enum gm_status gm_run_needs_disks_check(const struct gm_run_needs *run, const char *folder,
                                         struct gm_error *err)
 {

@@ -11,11 +11,14 @@
 struct gm_job_needs {
     struct gm_host_need host;
     bool has_twins, has_adapter;
-    char name[GM_HOST_WORD_CHARS + 1]; /* of a sweep's job, and of its subfolder; else empty */
-    /* The base has to be pulled first. Only its download is known then, and none of the rest. */
+    /* In a sweep, this names the job and its subfolder. Otherwise it is empty. */
+    char name[GM_HOST_WORD_CHARS + 1];
+    /* The base model has to be downloaded first. Only its download size is known then, and none of
+       the other figures. */
     bool lacks_base;
     struct gm_hub_model base;
-    uint64_t pull_bytes; /* that this machine has yet to download; a dry run knows them too */
+    /* This machine still has to download this much. It is also set in a dry run. */
+    uint64_t pull_bytes;
 
     struct gm_job_sizes sizes;
     uint64_t data_bytes, weights_bytes;
@@ -23,21 +26,24 @@ struct gm_job_needs {
     uint32_t save_every;
 };
 
-/* One job, or those of a sweep. */
+/* The needs of a single job, or of all jobs of a sweep. */
 struct gm_run_needs {
     size_t count;
     struct gm_job_needs jobs[GM_SWEEP_JOBS_MAX];
 };
 
-/* Reads the jobs and their data, but no weights. */
+/* Works out the needs by reading the jobs and their data, but no weights. */
 enum gm_status gm_run_needs_find(struct gm_call *call, const char *job_path,
                                  struct gm_run_needs *out, struct gm_error *err) GM_MUST_USE;
-/* The job that needs most of a host's disk, or one whose base has to be pulled. */
+/* Returns the job that needs the most disk on a host, or one whose base model has to be
+   downloaded. */
 const struct gm_job_needs *gm_run_needs_largest(const struct gm_run_needs *run);
-/* GM_NO_SPACE: this machine lacks the room for the run, whose pool is in `folder`. */
+/* Returns GM_NO_SPACE if this machine lacks the disk space for the run, whose pool is in
+   `folder`. */
 enum gm_status gm_run_needs_disks_check(const struct gm_run_needs *run, const char *folder,
                                         struct gm_error *err) GM_MUST_USE;
-/* Whether the job may fit these devices, if they recompute and use half of the host's memory. */
+/* Returns whether the job may fit these devices, if they recompute activations and use half of the
+   host's memory. */
 bool gm_job_needs_fit(const struct gm_job_needs *needs, const struct gm_host_devices *devices);
 
 #endif

@@ -11,7 +11,8 @@
 
 enum { ID_BYTES = 16, ID_CHARS = 2 * ID_BYTES + 1 };
 
-#define MARK_START "keys 1 " /* The number is the version of the mark, and the id follows. */
+/* A pool's marker file has this prefix, with the format's version, and then the pool's id. */
+#define MARK_START "keys 1 "
 
 static const char *path_of(char out[static GM_PATH_MAX], const char *folder, const char *name)
 {
@@ -25,7 +26,7 @@ static bool has_file(const char *folder, const char *name)
     return gm_path_exists(path_of((char[GM_PATH_MAX]){0}, folder, name));
 }
 
-/* `out` is empty if the file cannot be read. */
+/* Reads a small file as a string. `out` is empty if the file cannot be read. */
 static enum gm_status text_read(const char *folder, const char *name, char out[static GM_PATH_MAX],
                                 struct gm_error *err)
 {
@@ -48,7 +49,8 @@ static enum gm_status text_write(const char *place, const char *name, const char
 
 /* ---- the folder of keys ---- */
 
-/* `out` is empty if the user has no state folder. */
+/* Writes the path of the key folder for the pool with this id. `out` is empty if the user has no
+   state folder. */
 static bool place_of(const char *id, char out[static GM_PATH_MAX])
 {
     const bool found = gm_user_folder(GM_USER_STATE, out) == GM_OK && strlen(out) < GM_PATH_MAX / 2;
@@ -59,7 +61,8 @@ static bool place_of(const char *id, char out[static GM_PATH_MAX])
     return found;
 }
 
-/* The keys are removed with their pool, so a copy that used them too would end the original. */
+/* Checks that the key folder exists, and that no other copy of the pool uses it. Keys are removed
+   with their pool, so a copy that shared them would destroy the original's. */
 static enum gm_status place_check(const char *folder, const char *mark, const char *keys,
                                   struct gm_error *err)
 {
@@ -121,7 +124,7 @@ enum gm_status gm_pool_keys_claim(const char *folder, char out[static GM_PATH_MA
     return strcmp(out, folder) != 0 ? text_write(out, "folder", folder, err) : GM_OK;
 }
 
-/* ---- the hosts ---- */
+/* ---- remembering the values of --ssh ---- */
 
 enum gm_status gm_pool_host_remember(const char *keys, const char *argument, struct gm_error *err)
 {
@@ -131,7 +134,8 @@ enum gm_status gm_pool_host_remember(const char *keys, const char *argument, str
     return text_write(folder, gm_hash_hex(name, &hash), argument, err);
 }
 
-/* An earlier release has kept only the name that goes with each host's key. */
+/* For a pool of an earlier release, this falls back to the host names that are stored with the
+   hosts' keys. */
 enum gm_status gm_pool_hosts_recall(const char *keys, struct gm_names *out, struct gm_error *err)
 {
     const bool is_earlier = !has_file(keys, "arguments");

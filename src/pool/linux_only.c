@@ -1,4 +1,5 @@
-/* On Windows, this takes the place of everything here that starts a broker or logs in to a host. */
+/* Windows builds use these stubs in place of the code in src/pool that starts a broker or logs in
+   to a host. */
 #include "base/linux_only.h"
 
 #include "pool/folder.h"
@@ -26,7 +27,7 @@ bool gm_pool_address_find(const struct gm_key_public *broker, char out[static GM
     return false;
 }
 
-/* No folder is a pool's here, so nobody calls the functions that follow. */
+/* On Windows no folder belongs to a pool, so the functions after this one are never called. */
 bool gm_pool_folder_is(const char *folder)
 {
     (void)folder;

@@ -1,4 +1,4 @@
-/* The operator decides who may use a broker: invitations and members. */
+/* The calls with which an operator decides who may use a broker: invitations and members. */
 #include "client/account/members.h"
 
 #include <stdio.h>
@@ -19,8 +19,9 @@ const struct gm_option gm_members_options[] = {GM_MEMBERS_OPTIONS, {NULL, NULL, 
 
 /* ---- options ---- */
 
-/* Only the command line counts: a variable that was set for another verb must not change a member.
-   The values of an option that is repeated are joined by commas. */
+/* Reads an option from the command line only, because an environment variable that was set for
+   another command must not change a member. The values of a repeated option are joined by
+   commas. */
 static enum gm_status given_read(const struct gm_args *args, const char *option,
                                  char out[static GM_WIRE_TEXT_MAX], struct gm_error *err)
 {
@@ -38,7 +39,7 @@ static enum gm_status given_read(const struct gm_args *args, const char *option,
 
 struct traits {
     char name[GM_WIRE_TEXT_MAX], groups[GM_WIRE_TEXT_MAX];
-    uint64_t roles; /* GM_AS_IT_IS: not given */
+    uint64_t roles; /* This is GM_AS_IT_IS if --role was not given. */
 };
 
 static enum gm_status traits_read(const struct gm_args *args, struct traits *out,
@@ -58,7 +59,8 @@ static enum gm_status traits_read(const struct gm_args *args, struct traits *out
     return GM_OK;
 }
 
-/* `max` 0: it is a size. */
+/* Reads a number up to `max`, or a size in bytes if `max` is 0. An absent option gives
+   GM_AS_IT_IS. */
 static enum gm_status limit_read(const struct gm_args *args, const char *option, uint64_t max,
                                  uint64_t *out, struct gm_error *err)
 {
@@ -73,7 +75,8 @@ static enum gm_status limit_read(const struct gm_args *args, const char *option,
 
 /* ---- members ---- */
 
-/* Asks until all "rows" of the result have come. `first` is the request's cursor, or NULL. */
+/* Repeats the request until all pages of the listing are in the "rows" of `out`. `first` is the
+   request's cursor, or NULL. */
 static enum gm_status listing_get(struct gm_market *market, const struct gm_message *request,
                                   uint8_t *first, json_t *out, struct gm_error *err)
 {
@@ -181,7 +184,7 @@ gradmill_status gm_broker_members_call(gradmill_context *context, gradmill_broke
 
 /* ---- invitations ---- */
 
-/* It goes between quotes in a command that people paste. */
+/* Validates the broker's addresses, which go between quotes in a command that people paste. */
 static enum gm_status address_check(struct gm_call *call, const char *list, struct gm_error *err)
 {
     char address[GM_ADDRESS_CHARS], host[GM_ADDRESS_CHARS] = "", port[GM_ADDRESS_CHARS];
@@ -224,7 +227,8 @@ enum gm_status gm_pool_invitation_make(struct gm_buyer *buyer, struct gm_error *
     json_t *listing = json_pack("{s:[]}", "rows");
     GM_TRY(gm_call_result(buyer->call, listing, err));
     GM_TRY(listing_get(market, &request, NULL, listing, err));
-    gm_client_brokers(market->client, known); /* with the standbys that the broker has named */
+    /* The list includes the standby brokers that the broker has named. */
+    gm_client_brokers(market->client, known);
     if (address == NULL)
         address = strpbrk(known, "' \t\n") == NULL ? known : market->address;
     gm_hex_encode(code, invite->code, sizeof invite->code);

@@ -58,7 +58,8 @@ static enum gm_status key_ensure(const struct gm_pool *pool, const char *name,
     return GM_OK;
 }
 
-/* `option` is the way to another file system, for one that gives a new key no privacy. */
+/* Creates the broker's and the trusted worker's keys if they are missing. If the file system cannot
+   keep them private, the error suggests `option` for choosing another. */
 static enum gm_status keys_ensure(struct gm_pool *pool, const char *option, struct gm_error *err)
 {
     char path[GM_PATH_MAX];
@@ -123,7 +124,8 @@ static enum gm_status record_read(struct gm_pool *pool, struct gm_error *err)
     return GM_OK;
 }
 
-/* Paths become absolute, since the next run may start in another folder. */
+/* Converts an option's value for up.json. Paths become absolute, since the next run may start in
+   another folder. */
 static json_t *value_json(const struct gm_option *option, const char *value)
 {
     char here[GM_PATH_MAX];
@@ -136,7 +138,7 @@ static json_t *value_json(const struct gm_option *option, const char *value)
     return json_string(value);
 }
 
-/* A URL is not shown, since it may hold a password. */
+/* Notes a changed option for the user. A URL's value is not shown, since it may hold a password. */
 static void change_note(struct gm_pool *pool, const struct gm_option *option, const char *value)
 {
     gm_text_append(pool->changes, sizeof pool->changes, "%s%s",
@@ -246,7 +248,7 @@ enum gm_status gm_pool_save(const struct gm_pool *pool, struct gm_error *err)
 
 /* ---- the user's own pool ---- */
 
-/* A pool also runs without a home, so a failure is ignored. */
+/* A failure is ignored, since a pool must also run without a home folder. */
 void gm_pool_remember(const struct gm_pool *pool)
 {
     char link[GM_CONFIG_TEXT_SIZE];
@@ -262,7 +264,8 @@ static bool folder_is_pool(struct gm_pool *pool, const char *folder)
            has_file(pool, "up.json");
 }
 
-/* Reads only up.json. The caller closes the pool in any case. */
+/* Finds the user's own pool, and reads only its up.json. The caller closes the pool even after a
+   failure. */
 static bool own_read(struct gm_pool *pool)
 {
     struct gm_config config;

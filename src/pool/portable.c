@@ -22,7 +22,7 @@ static const char *path_make(const char *prefix, const char *name, char out[stat
     return out;
 }
 
-/* Only a portable build has a folder of its own libraries. */
+/* A portable build is recognized by the folder of its bundled libraries. */
 static bool is_portable(const char *prefix)
 {
     char path[GM_PATH_MAX];

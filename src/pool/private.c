@@ -35,8 +35,9 @@ enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out
     return status;
 }
 
-/* The hosts compute the steps even where this machine would be faster, and a job waits for its
-   command for any time. */
+/* Opens the pool's folder and sets its broker's options. Jobs always run in segments, so that the
+   hosts compute the steps even if this machine would be faster. They never expire, so a stopped run
+   can resume at any time. */
 static enum gm_status folder_open(struct gm_private_pool *pool, const char *folder,
                                   struct gm_error *err)
 {
@@ -50,7 +51,8 @@ static enum gm_status folder_open(struct gm_private_pool *pool, const char *fold
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* The processes that this thread has restarted would be killed with it, so it also stops them. */
+/* The supervisor thread also stops the pool's processes, since those that it has restarted would be
+   killed when it exits. */
 static void *supervisor_main(void *arg)
 {
     struct gm_private_pool *pool = arg;
@@ -86,7 +88,8 @@ static enum gm_status broker_start(struct gm_private_pool *pool, struct gm_error
                                                  .is_idle = pool->hosts == NULL,
                                                  .hosts = pool->hosts};
     GM_TRY(gm_pool_start(&pool->processes, err));
-    pool->processes.stop = &pool->closing; /* workers hand in their steps after Ctrl-C */
+    /* Ctrl-C no longer stops the broker, since the workers must still upload their steps. */
+    pool->processes.stop = &pool->closing;
     GM_TRY(broker_dial(pool, err));
     pool->has_supervisor = pthread_create(&pool->supervisor, NULL, supervisor_main, pool) == 0;
     return pool->has_supervisor ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
@@ -168,7 +171,7 @@ bool gm_private_pool_release(struct gm_private_pool *pool, enum gm_hosts_end end
     return has_broker;
 }
 
-/* The keys go last, since a pool without them would be in the way of the next run. */
+/* The keys are removed last, since a pool that was left without them would block the next run. */
 static void files_remove(const struct gm_pool *pool)
 {
     if (pool->folder[0] != '\0')

@@ -1,5 +1,5 @@
-/* A pool on the loopback that serves one call, with the hosts of its --ssh as workers. It leaves
-   the user's config, keys and own pool alone. */
+/* A private pool is a broker on the loopback interface that serves a single library call, with the
+   hosts of its --ssh as workers. It does not touch the user's config, keys or own pool. */
 #ifndef GM_POOL_PRIVATE_H
 #define GM_POOL_PRIVATE_H
 
@@ -9,50 +9,54 @@
 #include "pool/hosts.h"
 #include "pool/processes.h"
 
-/* It begins zeroed. */
+/* The caller zeroes this before opening it. */
 struct gm_private_pool {
-    /* For calls at the broker. It has the call's events and reward function, and is cancelled with
-       the call, or when the pool can do no more. */
+    /* This context is for requests to the pool's broker. It has the outer call's events and reward
+       function, and is cancelled with that call, or when the pool can no longer make progress. */
     gradmill_context *context;
     gradmill_broker *broker;
     struct gm_hosts *hosts;
-    bool is_temporary; /* The caller sets it if the folder is private, and ends with the call. */
-    bool is_spent; /* The caller sets it to have the folder and the keys removed at the close. */
+    /* The caller sets this if the folder is private, and is removed when the call ends. */
+    bool is_temporary;
+    bool is_spent; /* The caller sets this to have the folder and the keys removed on closing. */
 
     struct gm_call *call;
     struct gm_log log;
     struct gm_pool pool;
     struct gm_pool_processes processes;
     pthread_t supervisor;
-    gradmill_context *first_context, *last_context; /* before and after the hosts' release */
+    /* `context` is the first of these until the hosts are released, and then the second. */
+    gradmill_context *first_context, *last_context;
     bool has_supervisor, is_open, is_released;
-    bool is_ours; /* this call holds the folder's lock, and has the keys */
+    bool is_ours; /* This call holds the folder's lock, and has the keys. */
     atomic_bool closing, has_failed;
-    struct gm_error failure; /* of the broker */
+    struct gm_error failure; /* This says why the broker failed. */
 };
 
-/* Only logs in to the call's hosts and describes their devices. `out` has room for all. */
+/* Logs in to the call's hosts only to describe their devices. `out` must have room for all
+   hosts. */
 enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out, size_t *count,
                                struct gm_error *err) GM_MUST_USE;
 
-/* Logs in, starts or resumes the broker in `folder`, and checks the hosts. gm_private_pool_close
-   follows in any case. */
+/* Logs in to the hosts, starts or resumes the broker in `folder`, and checks the hosts. Call
+   gm_private_pool_close even after a failure. */
 enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call *call,
                                     const char *folder, const struct gm_host_need *need,
                                     struct gm_error *err) GM_MUST_USE;
-/* Starts only the broker of a stopped pool, whose jobs stand still meanwhile. A caller that
-   `only_looks` is also served by a pool that runs. gm_private_pool_close follows in any case. */
+/* Starts only the broker of a stopped pool, whose jobs make no progress meanwhile. With
+   `only_looks`, it can also attach to a running pool. Call gm_private_pool_close even after a
+   failure. */
 enum gm_status gm_private_pool_visit(struct gm_private_pool *pool, struct gm_call *call,
                                      const char *folder, bool only_looks,
                                      struct gm_error *err) GM_MUST_USE;
-/* Returns the status of a call with the pool's context. If the pool has cancelled that, the error
-   is the pool's reason. */
+/* Converts the status of a request that used the pool's context. If the pool itself cancelled the
+   request, the error gives the pool's reason. */
 enum gm_status gm_private_pool_status(struct gm_private_pool *pool, gradmill_status status,
                                       struct gm_error *err) GM_MUST_USE;
-/* Ends the hosts' workers, and returns whether the broker still answers. `context` is then one that
-   the call's cancellation does not reach, and a full disk is no longer awaited. */
+/* Ends the hosts' workers, and returns whether the broker still answers. Afterwards, cancelling the
+   call no longer cancels `context`, and requests no longer wait for a full disk to clear. */
 bool gm_private_pool_release(struct gm_private_pool *pool, enum gm_hosts_end end);
-/* Releases the hosts first, unless that has been done. */
+/* Closes the pool, after calling gm_private_pool_release unless that has been done. */
 void gm_private_pool_close(struct gm_private_pool *pool, enum gm_hosts_end end);
 
 #endif

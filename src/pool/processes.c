@@ -17,7 +17,7 @@ static const char READY_LINE[] = "{\"event\":\"ready\"";
 
 /* ---- the broker's log ---- */
 
-/* Opens it where this run begins. */
+/* Opens the broker's log, positioned where this run's output begins. */
 static struct gm_file *log_open(const struct gm_pool_processes *p)
 {
     char path[GM_PATH_MAX];
@@ -28,7 +28,7 @@ static struct gm_file *log_open(const struct gm_pool_processes *p)
     return log;
 }
 
-/* Finds the last whole line with that beginning. */
+/* Finds the last complete line of the broker's log that begins with `start`. */
 static bool line_find(const struct gm_pool_processes *p, const char *start,
                       char out[static LINE_CHARS])
 {
@@ -81,7 +81,7 @@ static bool ready_read(struct gm_pool_processes *p)
     return whole;
 }
 
-/* The pool ends with the broker's exit code and message. */
+/* Turns the broker's exit code and last error message into the pool's error. */
 static enum gm_status broker_error(const struct gm_pool_processes *p, struct gm_error *err)
 {
     static const char verb[] = "gradmill broker: ";
@@ -98,7 +98,7 @@ static enum gm_status broker_error(const struct gm_pool_processes *p, struct gm_
 
 struct command {
     const char *words[GM_EXECUTABLE_ARGS_MAX + 1];
-    size_t count; /* may exceed the room */
+    size_t count; /* The count may exceed the array's size, which the caller reports as an error. */
 };
 
 static void word_add(struct command *command, const char *word)
@@ -131,8 +131,8 @@ static void remembered_add(struct command *command, const struct gm_pool *pool)
     }
 }
 
-/* Variables such as GRADMILL_STORE are meant for the user's own broker, and would make a private
-   pool take that one's state. */
+/* Starts a child process. In a private pool, variables such as GRADMILL_STORE are removed, since
+   they are meant for the user's own broker and would make the pool use that broker's state. */
 static enum gm_status command_start(const struct gm_pool_processes *p, struct gm_child *child,
                                     const struct command *command, const char *log,
                                     struct gm_error *err)
@@ -166,16 +166,17 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
     option_add(&command, "--house", pool->trusted_key);
     option_add(&command, "--listen", GM_POOL_LISTEN);
     option_add(&command, "--draw", "even");
-    if (p->is_private) /* The transparency log has a secret key too. */
+    if (p->is_private) /* The transparency log goes with the keys, since it has a secret key too. */
         option_add(&command, "--log", gm_pool_key_path(pool, "log", ledger));
     if (!p->is_private && gm_http_possible()) {
-        /* A pool on another port may share its machine with others. */
+        /* A pool with a custom port may share its machine with other pools, so its status page
+           takes any free port. */
         const bool usual = gm_pool_option(pool, "--listen", NULL) == NULL;
         option_add(&command, "--http", usual ? "127.0.0.1:7780" : "127.0.0.1:0");
         option_add(&command, "--http-token", gm_pool_path(pool, "page.token", token));
     }
     remembered_add(&command, pool);
-    /* After a restart, it keeps the ports that the system chose at first. */
+    /* A restarted broker keeps the ports that the system chose at first. */
     if (p->listening[0] != '\0')
         option_add(&command, "--listen", p->listening);
     if (p->page[0] != '\0') {
@@ -191,7 +192,8 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
     return command_start(p, &p->broker, &command, log, err);
 }
 
-/* A server without a GPU would hold up a job if it took segments. */
+/* Starts the trusted worker with --no-segments, since a server without a GPU would slow a job down
+   if it took training steps. */
 static enum gm_status worker_start(struct gm_pool_processes *p, struct gm_error *err)
 {
     char key[GM_PATH_MAX], folder[GM_PATH_MAX], log[GM_PATH_MAX];
@@ -279,7 +281,8 @@ static bool restart_is_due(const struct gm_pool_processes *p, struct gm_child *c
     return false;
 }
 
-/* The signal would end a broker that is still starting. */
+/* Sends SIGUSR1 to tell the broker of an outage, so that it extends its deadlines. It waits until
+   the broker is ready, since the signal would kill one that is still starting. */
 static void outage_pass(struct gm_pool_processes *p, uint64_t now_ms)
 {
     char line[LINE_CHARS];
@@ -310,7 +313,8 @@ enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_
     return GM_OK;
 }
 
-/* The worker needs the broker to hand its task back, and would wait for one that has ended. */
+/* The worker stops first, since it needs the broker to return its task. It is killed if the broker
+   has already ended, or it would wait for it. */
 void gm_pool_stop(struct gm_pool_processes *processes)
 {
     gm_child_stop(&processes->worker);

@@ -9,36 +9,43 @@
 #include "pool/pool.h"
 #include "pool/rules.h"
 
-/* The caller sets the first group, and zeroes the rest. */
+/* The caller sets the first group of members, and zeroes the rest. */
 struct gm_pool_processes {
     const struct gm_pool *pool;
     const atomic_bool *stop;
     const struct gm_log *log;
-    bool is_private; /* it serves one command: it has no status page, and ignores variables */
-    bool is_idle;    /* it is only read: it has no trusted worker, and no deadline passes */
-    struct gm_hosts *hosts; /* whose outages the broker is told of; may be NULL */
+    /* The pool serves one command, so it has no status page and ignores environment variables. */
+    bool is_private;
+    /* The pool is only being read, so it has no trusted worker and its deadlines are suspended. */
+    bool is_idle;
+    struct gm_hosts *hosts; /* The broker is told of these hosts' outages. It may be NULL. */
 
     struct gm_child broker, worker;
     struct gm_restart broker_restart, worker_restart;
-    _Atomic uint64_t broker_down_ms; /* when it was last seen down (monotonic); 0: never */
-    bool is_ready;                   /* the broker has said so since its last start */
-    uint64_t idle_due_ms;            /* when an idle broker is next told of an outage */
-    uint64_t log_start_bytes;        /* where this run begins in the broker's log */
-    char listening[GM_ADDRESS_CHARS], page[GM_ADDRESS_CHARS]; /* as the broker reports them */
-    bool everywhere;                                          /* it listens on all interfaces */
-    char line[2 * GM_ADDRESS_CHARS];                          /* by which this machine joins it */
+    /* The broker was last seen down at this monotonic time, or never if it is 0. */
+    _Atomic uint64_t broker_down_ms;
+    bool is_ready; /* The broker has reported that it is ready since its last start. */
+    /* With `is_idle`, the broker is next told of an outage at this time, to suspend its
+       deadlines. */
+    uint64_t idle_due_ms;
+    uint64_t log_start_bytes; /* This run's output begins at this offset in the broker's log. */
+    /* The broker reports these addresses of its port and its status page. */
+    char listening[GM_ADDRESS_CHARS], page[GM_ADDRESS_CHARS];
+    bool everywhere;                 /* The broker listens on all interfaces. */
+    char line[2 * GM_ADDRESS_CHARS]; /* This machine joins the broker with this join line. */
 };
 
-/* Logs in to the hosts of a lasting pool. Those that only up.json names may be away for a while.
-   `hosts` stays NULL if there are none. */
+/* Logs in to the --ssh hosts of a long-running pool. Hosts that only up.json names may be
+   unreachable for a while. `hosts` stays NULL if there are none. */
 enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const struct gm_args *args,
                                   struct gm_error *err) GM_MUST_USE;
-/* Returns once the broker listens, or with the broker's own error. */
+/* Starts the pool, and returns once the broker listens, or with the broker's own error. */
 enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_error *err) GM_MUST_USE;
-/* Sets only `line`, to that of the broker which another process has started in the folder. */
+/* Attaches to a broker that another process has started in the folder. This only sets `line`. */
 enum gm_status gm_pool_attach(struct gm_pool_processes *processes,
                               struct gm_error *err) GM_MUST_USE;
-/* Restarts either process, until `stop` is set or the broker has ended for good. */
+/* Restarts the broker or the trusted worker whenever it ends, until `stop` is set or the broker has
+   failed permanently. */
 enum gm_status gm_pool_supervise(struct gm_pool_processes *processes,
                                  struct gm_error *err) GM_MUST_USE;
 /* Stops whatever runs, and waits for it. */

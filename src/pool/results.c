@@ -9,7 +9,7 @@
 #include "buyer/job_json.h"
 #include "train/result/result_files.h"
 
-enum { CHECKPOINTS_KEPT = 5 /* by a broker */, WORD_CHARS = 64 };
+enum { CHECKPOINTS_KEPT = 5 /* as many as a broker keeps */, WORD_CHARS = 64 };
 
 bool gm_pool_has_model(const char *folder)
 {
@@ -29,9 +29,9 @@ static unsigned long long count_of(const json_t *object, const char *name)
     return (unsigned long long)json_integer_value(json_object_get(object, name));
 }
 
-/* ---- the format ---- */
+/* ---- remembering --half and --merge ---- */
 
-/* Each option is an empty file in the pool, which is there if the option was given. */
+/* An empty file with one of these names in the pool records that the option was given. */
 static const char half_mark[] = "wants-half", merge_mark[] = "wants-merge";
 
 static enum gm_status mark_set(const struct gm_pool *pool, const char *name, bool is_set,
@@ -86,7 +86,8 @@ enum gm_status gm_pool_weights_fetch(const struct gm_pool_results *results, cons
     return fetch_run(results, job, below, option, false, err);
 }
 
-/* A broker may have given up a step, which does not spoil the others. */
+/* Fetches one step's weights. If the broker no longer has them, this only warns, so that the other
+   steps are still fetched. */
 static enum gm_status step_fetch(const struct gm_pool_results *results, const char *job,
                                  const char *below, const char *option, bool is_fed,
                                  struct gm_error *err)
@@ -98,7 +99,8 @@ static enum gm_status step_fetch(const struct gm_pool_results *results, const ch
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-/* `updates` counts the step as `train` does, which differs for a fed job. */
+/* Fetches the broker's `step` into checkpoint-`updates`. `updates` counts steps as `train` does,
+   which differs for a job that its buyer feeds. */
 static enum gm_status checkpoint_fetch(const struct gm_pool_results *results, const char *job,
                                        unsigned long long step, unsigned long long updates,
                                        bool is_fed, struct gm_error *err)
@@ -124,7 +126,8 @@ enum gm_status gm_pool_earlier_fetch(const struct gm_pool_results *results, cons
     return GM_OK;
 }
 
-/* A merge needs the base and room for a whole model, and a run must be able to end without them. */
+/* Fetches the final model. If merging fails, for lack of the base model or of disk, it fetches only
+   the adapter, so that the run can still end. */
 static enum gm_status model_fetch(const struct gm_pool_results *results, const char *job,
                                   bool is_fed, struct gm_error *err)
 {
@@ -144,7 +147,8 @@ static enum gm_status model_fetch(const struct gm_pool_results *results, const c
     return status;
 }
 
-/* The latest weights come first, since a scheduler may not leave the time for all. */
+/* Fetches all weights that the broker has kept of a job. The latest come first, since a batch
+   scheduler may kill the process before all are written. */
 static enum gm_status kept_fetch(const struct gm_pool_results *results, const char *job,
                                  json_t *kept, bool is_over, struct gm_error *err)
 {
@@ -165,7 +169,8 @@ static enum gm_status kept_fetch(const struct gm_pool_results *results, const ch
     return is_fed ? GM_OK : gm_pool_earlier_fetch(results, job, every, kept, err);
 }
 
-/* The pool does not know a job that has ended in an earlier one, or that was never booked. */
+/* Skips a job that the pool does not know, because it ended in an earlier pool or was never
+   submitted. */
 static enum gm_status job_fetch(const struct gm_pool_results *results, const char *job,
                                 bool is_over, struct gm_error *err)
 {
@@ -184,7 +189,8 @@ static enum gm_status job_fetch(const struct gm_pool_results *results, const cha
 
 /* ---- all jobs ---- */
 
-/* The entry after the last one stands for `out` itself. */
+/* Returns the path of an entry of the folder `out`. The index after the last entry gives `out`
+   itself. */
 static const char *entry_path(const char *out, const struct gm_names *entries, size_t index,
                               char path[static GM_PATH_MAX])
 {
@@ -207,7 +213,8 @@ enum gm_status gm_pool_unfinished_fetch(const struct gm_pool_results *results, c
     return status;
 }
 
-/* Only a sweep's subfolders are searched, since a job's may hold the user's other runs. */
+/* Subfolders are searched only in a sweep, since those of a single job may hold the user's other
+   runs. */
 bool gm_pool_submissions_move(const char *out, const char *from, const char *to)
 {
     char old[GM_PATH_MAX] = "", new[GM_PATH_MAX];

@@ -1,5 +1,6 @@
-/* A thread of its own talks to systemd-logind, since logind may wait for polkit. The thread starts
-   only on a machine with a system bus. */
+/* Keeps a Linux machine awake through systemd-logind's inhibitors. A separate thread talks to
+   logind, since logind may block on polkit. The thread starts only on a machine with a system
+   bus. */
 #include "limits/server/awake.h"
 
 #include <errno.h>
@@ -17,7 +18,8 @@ enum { RETRY_FIRST_MS = 1000, RETRY_LAST_MS = 60 * 1000 };
 static const char refusal[] = "the machine may fall asleep during a task, because polkit does not "
                               "allow this worker org.freedesktop.login1.inhibit-block-sleep";
 
-/* The pause after a failure doubles each time. A zeroed one is due. */
+/* Exponential backoff: the pause doubles after each failure. A zeroed struct allows a try at
+   once. */
 struct retry {
     uint64_t due_ms, pause_ms;
 };
@@ -27,20 +29,22 @@ struct inhibitor {
     struct retry retry;
 };
 
-/* Only the thread uses this. */
+/* The D-Bus connection to logind and its state, which only the background thread uses. */
 struct link {
     void *bus;
     struct retry retry;
-    bool restarted, signalled; /* The handlers of signals set these. */
+    bool restarted, signalled; /* The handlers of D-Bus signals set these flags. */
     bool sleeps, can_sleep;
-    bool allowed, refused; /* This was the last answer to a request to block, if there was one. */
+    /* These hold logind's last answer to a request to block sleep. Both are false before the
+       first. */
+    bool allowed, refused;
     struct inhibitor block, delay;
 };
 
 struct gm_awake {
     bool may_block;
     const struct gm_log *log;
-    pthread_mutex_t lock;            /* It guards what follows. */
+    pthread_mutex_t lock;            /* The lock guards the members below. */
     struct gm_socket_waiter *waiter; /* This is NULL until the thread runs. */
     bool closed, block, delay, sleeps, gap;
 };
@@ -59,8 +63,8 @@ static void retry_defer(struct retry *retry)
 
 /* ---- logind ---- */
 
-/* Any user can send these signals, and sd-bus does not check a sender's well-known name. So this
-   one only makes the thread ask logind whether it prepares for a sleep. */
+/* Handles the D-Bus signal PrepareForSleep. Any user can send it, and sd-bus does not check a
+   sender's well-known name, so it only makes the thread ask logind whether a sleep is coming. */
 static int sleep_heard(void *message, void *link, void *error)
 {
     (void)message, (void)error;
@@ -102,12 +106,12 @@ static bool link_open(struct link *link)
     if (sd->sd_bus_call_method(bus, GM_LOGIND, "CanSuspend", NULL, &reply, "") >= 0)
         (void)sd->sd_bus_message_read(reply, "s", &can);
     link->can_sleep = strcmp(can, "na") != 0;
-    link->signalled = true; /* A sleep may have been announced already. */
+    link->signalled = true; /* Ask logind at once, since a sleep may have been announced already. */
     gm_sdbus_message_free(&reply);
     return true;
 }
 
-/* Handles the signals that have arrived, and returns false if the link must be made anew. */
+/* Handles the D-Bus signals that have arrived. Returns false if the connection must be reopened. */
 static bool link_listen(struct link *link)
 {
     const struct gm_sdbus *sd = gm_sdbus();
@@ -129,8 +133,8 @@ static bool link_listen(struct link *link)
     }
 }
 
-/* Takes or ends an inhibitor. Returns 1 if it took one, and an error's number below 0 if that
-   failed. logind gives none while it prepares for a sleep. */
+/* Takes or releases an inhibitor. Returns 1 if it took one, a negative errno if that failed, and 0
+   otherwise. logind gives none while it prepares for a sleep. */
 static int inhibitor_set(struct link *link, struct inhibitor *inhibitor, const char *mode,
                          bool wanted)
 {
@@ -148,8 +152,9 @@ static int inhibitor_set(struct link *link, struct inhibitor *inhibitor, const c
     return result < 0 ? result : 1;
 }
 
-/* Until logind has allowed a block, one is requested even if none is wanted, and is ended at once.
-   So the owner learns of a refusal before the night, and the gap closes when it is mended. */
+/* Until logind has granted a blocking inhibitor once, one is requested even if none is wanted, and
+   is released at once. This way the owner is warned of a refusal before leaving the machine, and
+   the warning clears once the permission is fixed. */
 static void link_inhibit(struct link *link, bool may_block, bool block, bool delay)
 {
     (void)inhibitor_set(link, &link->delay, "delay", delay);
@@ -169,7 +174,8 @@ static void link_step(struct link *link, bool may_block, bool block, bool delay)
         return;
     if ((link->bus != NULL || link_open(link)) && link_listen(link)) {
         link_inhibit(link, may_block, block, delay);
-        /* Signals that came during those calls have left the socket already. */
+        /* Signals that arrived during those calls are already off the socket and would not wake the
+           thread, so handle them now. */
         if (link_listen(link))
             return;
     }
@@ -216,7 +222,8 @@ static void *awake_main(void *arg)
     return NULL;
 }
 
-/* The caller holds the lock. After a failure, the next call tries again. */
+/* Starts the logind thread unless it runs already. The caller holds the lock. After a failure, the
+   next call tries again. */
 static void thread_start(struct gm_awake *awake)
 {
     pthread_t thread;

@@ -1,5 +1,5 @@
-/* Keeps the machine from sleeping while a worker needs it, and learns when it is about to sleep all
-   the same. No function here blocks, and any thread may call them. */
+/* Keeps the machine from sleeping while a worker needs it, and detects when it is about to sleep
+   anyway. No function here blocks, and any thread may call them. */
 #ifndef GM_LIMITS_SERVER_AWAKE_H
 #define GM_LIMITS_SERVER_AWAKE_H
 
@@ -14,9 +14,10 @@ enum { GM_AWAKE_GAP_SIZE = 256 };
 
 struct gm_awake;
 
-/* With `may_block`, the owner lets the worker block sleep. Returns NULL without memory. */
+/* `may_block` says whether the owner lets the worker prevent sleep. Returns NULL if out of
+   memory. */
 struct gm_awake *gm_awake_open(bool may_block, const struct gm_log *log);
-void gm_awake_close(struct gm_awake *awake); /* It may be NULL. */
+void gm_awake_close(struct gm_awake *awake); /* `awake` may be NULL. */
 
 /* With `block`, the machine is kept from sleeping. With `delay`, a sleep that is forced waits for
    as long as the system allows, or until `delay` is false. */

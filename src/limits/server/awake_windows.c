@@ -9,7 +9,7 @@
 #include "limits/server/awake.h"
 
 enum {
-    SLEEP_WAIT_MS = 2000, /* Windows does not wait longer. */
+    SLEEP_WAIT_MS = 2000, /* Windows delays a sleep for at most this long. */
     /* After about a minute, Windows would give up the shutdown and leave the machine running. */
     SESSION_END_WAIT_MS = 30000,
     LOOK_MS = 20,
@@ -19,7 +19,7 @@ struct gm_awake {
     bool may_block;
     const struct gm_log *log;
     struct gm_power *power;
-    pthread_mutex_t lock; /* It guards the calls of gm_power_hold. */
+    pthread_mutex_t lock; /* The lock serializes the calls of gm_power_hold. */
     atomic_bool delay, sleeps, refused;
 };
 

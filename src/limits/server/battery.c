@@ -6,7 +6,7 @@
 
 enum { TEXT_BYTES = 64 };
 
-/* Whether the file holds just this word. */
+/* Returns whether a power supply's sysfs file holds just this word. */
 static bool says(const char *folder, const char *supply, const char *file, const char *word)
 {
     char path[GM_READ_PATH_SIZE];
@@ -21,7 +21,8 @@ static bool says(const char *folder, const char *supply, const char *file, const
     return same;
 }
 
-/* A battery that empties is the machine's own, not a mouse's, and no charger is plugged in. */
+/* The machine is on battery if a battery is discharging and no charger is plugged in. The batteries
+   of peripherals, such as a mouse, do not count. */
 enum gm_limits_answer gm_battery_read(const char *root)
 {
     char folder[GM_READ_PATH_SIZE / 2];

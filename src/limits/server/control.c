@@ -22,7 +22,7 @@ struct gm_control {
     void *ctx;
 };
 
-/* Appends up to the end of the line, without it. */
+/* Reads one line and appends it to `line`, without its newline. */
 static bool line_read(struct gm_channel *channel, struct gm_buf *line)
 {
     for (;;) {
@@ -43,7 +43,7 @@ static bool line_write(struct gm_channel *channel, struct gm_bytes line)
            gm_channel_write(channel, "\n", 1);
 }
 
-/* ---- who is asked ---- */
+/* ---- the server ---- */
 
 static void client_serve(struct gm_control *control, struct gm_channel *client)
 {
@@ -107,7 +107,7 @@ void gm_control_close(struct gm_control *control)
     gm_mem_free(control);
 }
 
-/* ---- who asks ---- */
+/* ---- the client ---- */
 
 enum gm_status gm_control_ask(const char *folder, const char *ask, struct gm_buf *answer,
                               struct gm_error *err)

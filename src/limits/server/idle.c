@@ -7,8 +7,9 @@
 #include "limits/server/read.h"
 
 enum {
-    STALE_S = 10,    /* what nobody has renewed for so long says nothing */
-    TTY_GRAIN_S = 8, /* Linux notes a terminal's input by the multiple of this */
+    STALE_S = 10, /* An idle report that has not been renewed for this long is ignored. */
+    /* Linux records a terminal's last input only to a multiple of this many seconds. */
+    TTY_GRAIN_S = 8,
     SOCKETS_BYTES = 4 << 20,
 };
 
@@ -23,8 +24,9 @@ static void time_raise(uint64_t *last_s, uint64_t at_s)
         *last_s = at_s;
 }
 
-/* The service of idle_detect, a program that watches desktops, posts when it wrote its file and
-   when somebody was last active. Any user could post that file, so its owner is checked. */
+/* Reads the file in which the service of idle_detect, a program that watches desktops, posts when
+   it last wrote and when somebody was last active. Any user could post that file, so its owner is
+   checked. */
 static bool detector_read(const char *root, uint64_t unix_s, uint64_t *last_s)
 {
     char path[GM_READ_PATH_SIZE];
@@ -39,8 +41,9 @@ static bool detector_read(const char *root, uint64_t unix_s, uint64_t *last_s)
     return true;
 }
 
-/* A report speaks for the sessions of its own user, and marks them in `reported`. Of users without
-   a session, only the worker's own is heard. */
+/* Returns whether a user's idle report counts, and marks that user's sessions in `reported`. It
+   counts if one of them is in use. If the user has no session, it counts only for the worker's own
+   user. */
 static bool report_counts(const struct gm_logind *logind, const struct gm_poster *poster,
                           bool *reported)
 {
@@ -54,7 +57,7 @@ static bool report_counts(const struct gm_logind *logind, const struct gm_poster
     return listed ? in_use : poster->is_us;
 }
 
-/* Reads the desktops' reports, and returns whether they leave no session in use unaccounted for. */
+/* Reads the desktops' idle reports, and returns whether they cover every session that is in use. */
 static bool reports_read(const char *root, const struct gm_logind *logind, uint64_t unix_s,
                          uint64_t *last_s)
 {
@@ -82,7 +85,8 @@ static bool reports_read(const char *root, const struct gm_logind *logind, uint6
     return whole;
 }
 
-/* The newest input of the terminals NAME0, NAME1... in a folder. Output does not count. */
+/* Raises `*last_s` to the time of the newest input on the terminals NAME0, NAME1... in a folder.
+   Output does not count. */
 static void terminals_read(const char *root, const char *folder, const char *name, bool *found,
                            uint64_t *last_s)
 {
@@ -105,7 +109,7 @@ static void terminals_read(const char *root, const char *folder, const char *nam
     gm_names_fini(&entries);
 }
 
-/* The buffer ends in a NUL. */
+/* Reads a file into `text`, and terminates it with a NUL. */
 static bool text_read(const char *path, struct gm_buf *text)
 {
     if (gm_file_read(path, text, NULL) != GM_OK || gm_buf_extend(text, 1) == NULL)
@@ -114,7 +118,8 @@ static bool text_read(const char *path, struct gm_buf *text)
     return true;
 }
 
-/* Whether a display server listens: its keyboard is no terminal. */
+/* Returns whether an X11 or Wayland server is listening. Its keyboard input does not show in the
+   terminals' access times. */
 static bool has_desktop(const char *root)
 {
     static const char *const names[] = {"/.X11-unix/X", "/wayland-"};
@@ -131,8 +136,8 @@ static bool has_desktop(const char *root)
     return found;
 }
 
-/* Microsoft's kernels say so. With a kernel of the owner's own, there is still the GPU of Windows.
- */
+/* WSL's kernels have "Microsoft" in their release name. A custom kernel is recognized by /dev/dxg,
+   the device through which WSL reaches the GPU. */
 bool gm_wsl_read(const char *root)
 {
     char path[GM_READ_PATH_SIZE];
@@ -159,7 +164,7 @@ static enum gm_limits_answer input_find(const char *root, const struct gm_logind
     terminals_read(root, "/dev", "tty", &terminals, last_s);
     if (reported)
         return GM_LIMITS_YES;
-    /* The hint is believed when it says idle. Otherwise a desktop may simply never set it. */
+    /* logind's idle hint is trusted only when it says idle, since some desktops never set it. */
     if (logind->idle) {
         time_raise(last_s, logind->idle_since_unix_s);
         return GM_LIMITS_YES;
@@ -181,8 +186,8 @@ enum gm_limits_answer gm_idle_read(const char *root, struct gm_logind *logind, u
     else
         logind = &none;
     const enum gm_limits_answer answer = input_find(root, logind, unix_s, &last_s);
-    /* A locked session or a login screen has been idle since the last input that was seen before
-       it, or else since the first look. */
+    /* A locked session or a login screen counts as idle since the last input that was seen before
+       it, or else since the first check. */
     for (uint32_t i = 0; i < logind->session_count; i++) {
         if (!logind->sessions[i].in_use)
             time_raise(&last_s, logind->input_unix_s != 0 ? logind->input_unix_s : unix_s);

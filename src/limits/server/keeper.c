@@ -13,13 +13,14 @@
 #include "limits/server/rivals.h"
 
 enum {
-    LOOK_MS = 200,        /* while something computes: a key is to be noticed at once */
-    LOOK_STILL_MS = 1000, /* while nothing does */
+    LOOK_MS = 200,        /* Polling is fast during computation, to notice a key press at once. */
+    LOOK_STILL_MS = 1000, /* Polling is slow while nothing computes. */
     DEVICES_EVERY_MS = 1000,
     NAMED_EVERY_MS = 2000, /* Looking for a program reads all of /proc. */
 };
 
-/* Each device decides for itself, by its own heat, other programs and pauses. */
+/* A monitored device. Each has its own limit state, since heat, other programs and pauses affect
+   devices separately. */
 struct watched {
     struct gm_sensors *sensors;
     const char *name;
@@ -29,7 +30,8 @@ struct watched {
     uint64_t read_ms; /* `reading` is from this time, or is empty if that is 0. */
     struct gm_sensors_reading reading;
     struct gm_rival_watch watch;
-    enum gm_limits_answer rival; /* This is what `watch` made of the last reading. */
+    /* This says whether another program needed the GPU at the last reading. */
+    enum gm_limits_answer rival;
     char rival_name[GM_LIMITS_NAME_SIZE];
     struct gm_limits_state state;
     struct gm_limits_order order;
@@ -47,12 +49,13 @@ struct gm_keeper {
     struct gm_limits_order order;
     struct gm_presence *presence;
     struct gm_awake *awake;
-    struct watched devices[GM_DEVICES_MAX]; /* the first decides before any is watched, too */
+    /* Entry 0 applies the limits even before any device has been added. */
+    struct watched devices[GM_DEVICES_MAX];
     uint32_t device_count;
     uint64_t named_ms; /* The programs of --yield-to were last looked for at this time. */
 };
 
-/* ---- what there is to see ---- */
+/* ---- taking readings ---- */
 
 static void sensors_read(const struct gm_keeper *keeper, struct watched *device, uint64_t now_ns)
 {
@@ -92,8 +95,8 @@ static void devices_read(struct gm_keeper *keeper, const struct gm_limits_event 
     }
 }
 
-/* Adds what is the device's own to the readings of the machine. Until the worker has devices, no
-   sensor is missing. */
+/* Returns the machine's readings combined with this device's own. Until the worker has devices, no
+   sensor counts as missing. */
 static struct gm_limits_readings readings_of(const struct gm_keeper *keeper,
                                              const struct watched *device)
 {
@@ -134,9 +137,9 @@ static void sight_take(struct gm_keeper *keeper, const struct gm_limits_event *e
     devices_read(keeper, event, now_ns);
 }
 
-/* ---- what follows ---- */
+/* ---- turning readings into orders ---- */
 
-/* `name` is NULL for the whole worker. */
+/* Logs when work stops or resumes. `name` is the device's name, or NULL for the whole worker. */
 static void order_log(const struct gm_keeper *keeper, const char *name,
                       const struct gm_limits_order *last, const struct gm_limits_order *order)
 {
@@ -148,7 +151,7 @@ static void order_log(const struct gm_keeper *keeper, const char *name,
                name != NULL ? ": " : "", works ? "works again" : order->why);
 }
 
-/* Whether the first device does more than the second. */
+/* Returns whether order `a` lets its device work more than order `b` does. */
 static bool works_more(const struct gm_limits_order *a, const struct gm_limits_order *b)
 {
     if (a->failed != b->failed)
@@ -156,7 +159,8 @@ static bool works_more(const struct gm_limits_order *a, const struct gm_limits_o
     return a->word < b->word || (a->word == b->word && !a->still);
 }
 
-/* The worker's order is that of the device which does most. */
+/* Combines the devices' orders into the whole worker's, which follows the least restricted
+   device. */
 static struct gm_limits_order orders_join(const struct gm_limits_order *orders, uint32_t count)
 {
     struct gm_limits_order whole = orders[0];
@@ -172,7 +176,8 @@ static struct gm_limits_order orders_join(const struct gm_limits_order *orders, 
     return whole;
 }
 
-/* Under the lock. */
+/* Takes readings, applies the event to one device or to ALL_DEVICES, and delivers the resulting
+   orders. The caller holds the lock. */
 static void step(struct gm_keeper *keeper, uint32_t addressee, struct gm_limits_event event)
 {
     const struct gm_limits_event look = {.kind = GM_LIMITS_LOOK};
@@ -217,7 +222,7 @@ static void *keeper_main(void *arg)
     return NULL;
 }
 
-/* ---- life ---- */
+/* ---- starting, stopping and public accessors ---- */
 
 static void keeper_free(struct gm_keeper *keeper)
 {
@@ -265,7 +270,8 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
     char sys[GM_SENSORS_PATH_SIZE];
     (void)snprintf(sys, sizeof sys, "%s/sys", keeper->config.root);
     GM_TRY(gm_sensors_open(device, sys, &sensors, err));
-    gm_sensors_read(sensors, gm_clock_monotonic_ns(), &first); /* power is what changed since */
+    /* A first reading is needed, since power is computed from the change between two. */
+    gm_sensors_read(sensors, gm_clock_monotonic_ns(), &first);
     (void)pthread_mutex_lock(&keeper->lock);
     const bool room = keeper->device_count < GM_DEVICES_MAX;
     const bool gpu = strcmp(device->backend, "cpu") != 0 && !device->cpu_again;
@@ -336,7 +342,7 @@ const char *gm_keeper_blind_limit(const struct gm_device_info *device, bool temp
     struct gm_sensors_reading reading = {0};
     struct gm_error ignored;
     if ((temperature || power) && gm_sensors_open(device, "/sys", &sensors, &ignored) == GM_OK) {
-        /* Some sensors give the power only as the energy between two readings. */
+        /* Read twice, since some sensors give the power only as the energy between two readings. */
         gm_sensors_read(sensors, gm_clock_monotonic_ns(), &reading);
         gm_clock_wait_ms(LOOK_MS);
         gm_sensors_read(sensors, gm_clock_monotonic_ns(), &reading);

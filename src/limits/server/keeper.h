@@ -18,17 +18,20 @@
 
 struct gm_keeper_config {
     struct gm_limits limits;
-    bool yields_gpus;      /* A GPU is given back when another program loads it. */
-    const char *yields_to; /* Every device is given back while one of these runs. It may be NULL. */
-    bool reads_sensors;    /* `device_order` needs readings, even if no limit does. */
+    bool yields_gpus; /* A GPU is given back when another program loads it. */
+    /* Every device is released while a program in this comma-separated list runs. It may be
+       NULL. */
+    const char *yields_to;
+    /* The sensors are read for the `device_order` callback, even if no limit needs them. */
+    bool reads_sensors;
     /* Sensor paths begin with `root`, which is "" except in tests. `root` and `log` are
        borrowed. */
     const char *root;
     const struct gm_log *log;
     /* Adds the worker's leases and traffic to the sensor readings. */
     void (*look)(void *ctx, struct gm_limits_readings *readings);
-    /* This follows for each device, and may be NULL. It writes why the device cannot be opened, if
-       it cannot, and returns whether the device is closed. */
+    /* This callback runs after `look` for each device, and may be NULL. It writes why the device
+       cannot be opened, if it cannot, and returns whether the device is closed. */
     bool (*device_look)(void *ctx, uint32_t device, char failure[static GM_LIMITS_WHY_SIZE]);
     /* These callbacks receive every order, even an unchanged one. `order` is for the whole worker,
        which works while any device does. `device_order` follows for each device, and may be
@@ -62,11 +65,12 @@ void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out);
 void gm_keeper_sleep_gap(struct gm_keeper *keeper, char out[static GM_AWAKE_GAP_SIZE]);
 void gm_keeper_stop(struct gm_keeper *keeper); /* `keeper` may be NULL. */
 
-/* Returns the option of a wanted limit whose sensor the device lacks now, or else NULL. */
+/* Returns the command-line option of a requested temperature or power limit whose sensor the device
+   lacks now, or NULL if it lacks none. */
 const char *gm_keeper_blind_limit(const struct gm_device_info *device, bool temperature,
                                   bool power);
-/* Returns the Unix time at which a device's pause ends, 0 if it has none, and UINT64_MAX if that
-   lasts until RESUME. Device 0 exists before any is watched. */
+/* Returns the Unix time at which a device's pause ends, 0 if it is not paused, and UINT64_MAX if
+   the pause lasts until RESUME. Device 0 is valid even before gm_keeper_watch is called. */
 uint64_t gm_keeper_pause_end_s(struct gm_keeper *keeper, uint32_t device);
 
 #endif

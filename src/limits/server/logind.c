@@ -7,7 +7,7 @@ enum { RETRY_S = 10 };
 
 #define SESSION GM_LOGIND_NAME ".Session"
 
-/* Whether a property of the session is one of these words, which end with NULL. */
+/* Returns whether a property of the session equals one of `words`, a NULL-terminated list. */
 static bool session_is(void *bus, const char *path, const char *property, const char *const *words,
                        bool *failed)
 {
@@ -86,7 +86,7 @@ void gm_logind_ask(struct gm_logind *logind, uint64_t unix_s)
     logind->asked_unix_s = unix_s;
     if (logind->bus == NULL)
         logind->bus = gm_sdbus_system_open();
-    /* The second try is for a session that ended while it was read. */
+    /* A second try is needed if a session ends while the list is being read. */
     for (int tries = 0; tries < 2 && logind->bus != NULL && hint_read(logind); tries++) {
         logind->session_count = 0;
         if (sessions_read(logind))

@@ -11,7 +11,8 @@ enum {
     LOOK_MS = 1000,
     RATE_LOOKS = 5,
     SAVE_MS = 60000,
-    SAVE_BYTES = 1000000, /* under a cap, so much is saved at the next look */
+    /* Under a monthly cap, the counts are saved as soon as this many bytes are unsaved. */
+    SAVE_BYTES = 1000000,
 };
 
 struct sample {
@@ -22,9 +23,10 @@ struct gm_meter {
     struct gm_meter_config config;
     char *path;
     pthread_t thread;
-    uint64_t saved_ms, saved_bytes; /* the thread's, and the next two */
+    /* Only the meter's thread uses these and the next two members. */
+    uint64_t saved_ms, saved_bytes;
     bool failing;
-    struct sample looks[RATE_LOOKS]; /* oldest first */
+    struct sample looks[RATE_LOOKS]; /* These are the latest samples, oldest first. */
     pthread_mutex_t lock;            /* guards what follows */
     pthread_cond_t wake;
     bool closing;
@@ -32,7 +34,7 @@ struct gm_meter {
     struct gm_meter_reading reading;
 };
 
-/* Under the lock. */
+/* Adds the traffic since the last call to the month's totals. The caller holds the lock. */
 static void count(struct gm_meter *meter)
 {
     const struct sample before = meter->counted;
@@ -45,7 +47,7 @@ static void count(struct gm_meter *meter)
         gm_traffic_billed_bytes(now->down_bytes) - gm_traffic_billed_bytes(before.down_bytes));
 }
 
-/* Under the lock. */
+/* Updates the transfer rates from the latest samples. The caller holds the lock. */
 static void rates_note(struct gm_meter *meter)
 {
     const struct sample now = meter->counted, then = meter->looks[0];

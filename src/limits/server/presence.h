@@ -8,14 +8,15 @@
 
 struct gm_presence;
 
-/* Linux's paths begin with `root`, which is borrowed, and is "" except in tests. Returns NULL
-   without memory. */
+/* On Linux, paths are prefixed with `root`, which is borrowed, and is "" except in tests. Returns
+   NULL if out of memory. */
 struct gm_presence *gm_presence_open(const char *root);
-void gm_presence_close(struct gm_presence *presence); /* It may be NULL. */
+void gm_presence_close(struct gm_presence *presence); /* `presence` may be NULL. */
 
-/* Sets `untouched` and `quiet_ms` for the time `now_ms` of the readings. */
+/* Measures the time since the last user input as of `readings->now_ms`, and sets `untouched` and
+   `quiet_ms` in the readings. */
 void gm_presence_input_read(struct gm_presence *presence, struct gm_limits_readings *readings);
-/* The answer is NO for a machine without a battery. */
+/* Answers whether the machine runs on battery, which is NO if it has none. */
 enum gm_limits_answer gm_presence_battery_read(struct gm_presence *presence);
 bool gm_presence_is_in_wsl(const struct gm_presence *presence);
 

@@ -4,7 +4,8 @@
 #include "limits/server/presence.h"
 
 struct gm_presence {
-    uint64_t seen_ms; /* Somebody was last present without input at this time, unless it is 0. */
+    /* Somebody was last detected by other means than input at this time, or never if it is 0. */
+    uint64_t seen_ms;
 };
 
 struct gm_presence *gm_presence_open(const char *root)
@@ -19,7 +20,7 @@ void gm_presence_close(struct gm_presence *presence)
 }
 
 /* Windows counts neither a gamepad nor another user's keyboard as this session's input, and people
-   who watch a film give none. All of these count here as input that goes on. */
+   who watch a film give none. All of these are treated here as continuous input. */
 void gm_presence_input_read(struct gm_presence *presence, struct gm_limits_readings *readings)
 {
     struct gm_session session;

@@ -8,18 +8,19 @@
 enum { GM_PROGRAM_ARGUMENTS_SIZE = 1024, GM_PROGRAM_COMM_MAX = 15 };
 
 struct gm_program_names {
-    /* Zeros separate the arguments, and at least two follow them. */
+    /* NUL bytes separate the command-line arguments, and at least two follow the last. */
     char arguments[GM_PROGRAM_ARGUMENTS_SIZE];
-    const char *file;               /* This is the first argument without its folders. */
-    const char *second;             /* This is the next argument, or is empty. */
+    const char *file;               /* This is argv[0] without its folders. */
+    const char *second;             /* This is argv[1], or is empty. */
     char comm[GM_LIMITS_NAME_SIZE]; /* This is the kernel's name for the process. */
-    bool cut;                       /* Linux may have cut that name at GM_PROGRAM_COMM_MAX. */
+    bool cut; /* Linux may have truncated `comm` to GM_PROGRAM_COMM_MAX characters. */
 };
 
 /* This lists the programs that draw the system's desktop, with commas between them. */
 extern const char gm_programs_of_desktop[];
 
-/* `proc` is Linux's /proc. It fails for a process that has ended, and for one of the kernel. */
+/* Reads a process's names. `proc` is the path of Linux's /proc. Returns false for a process that
+   has ended, and for a kernel thread. */
 bool gm_program_names_read(const char *proc, uint32_t pid, struct gm_program_names *out);
 /* Answers whether `matches` returns true for any other process. Linux's paths begin with `root`. */
 enum gm_limits_answer gm_programs_search(

@@ -10,14 +10,15 @@
 
 enum { PATH_SIZE = 2 * GM_SENSORS_PATH_SIZE };
 
-/* The first two hold the compositor's device for it. */
+/* systemd and systemd-logind are listed because they hold the GPU open on behalf of the
+   compositor. */
 const char gm_programs_of_desktop[] =
     "systemd,systemd-logind,Xorg,X,Xwayland,gnome-shell,mutter,mutter-x11-frames,kwin,kwin_x11,"
     "kwin_wayland,plasmashell,kscreenlocker_greet,sddm-greeter,sddm-greeter-qt6,sway,Hyprland,niri,"
     "river,labwc,wayfire,weston,cosmic-comp,cinnamon,muffin,marco,xfwm4,gala,budgie-wm,picom,"
     "compiz,gamescope,gamescope-wl";
 
-/* Fills `out` with zeros after the beginning of a process's file. */
+/* Reads the beginning of /proc/PID/NAME into `out`, and fills the rest with at least two zeros. */
 static bool start_read(const char *proc, uint32_t pid, const char *name, char *out, size_t size)
 {
     char path[PATH_SIZE];
@@ -31,7 +32,7 @@ static bool start_read(const char *proc, uint32_t pid, const char *name, char *o
     return done && got > 0;
 }
 
-/* A zombie and a thread of the kernel have no arguments. */
+/* This fails for zombies and kernel threads, whose cmdline is empty. */
 bool gm_program_names_read(const char *proc, uint32_t pid, struct gm_program_names *out)
 {
     if (!start_read(proc, pid, "cmdline", out->arguments, sizeof out->arguments) ||
@@ -41,7 +42,8 @@ bool gm_program_names_read(const char *proc, uint32_t pid, struct gm_program_nam
     out->file = gm_program_file_name(out->arguments);
     out->second = out->arguments + strlen(out->arguments) + 1;
     out->cut = strlen(out->comm) == GM_PROGRAM_COMM_MAX;
-    /* The whole name is that of the program, or of the script that an interpreter runs. */
+    /* If `comm` was truncated, recover the full name from the program's path, or from that of the
+       script that an interpreter runs. */
     const char *const wholes[] = {out->file, gm_program_file_name(out->second)};
     for (size_t i = 0; i < 2 && out->cut; i++) {
         out->cut = strncmp(wholes[i], out->comm, GM_PROGRAM_COMM_MAX) != 0 ||

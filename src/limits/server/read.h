@@ -18,41 +18,45 @@ enum gm_limits_answer gm_battery_read(const char *root);
 /* Whether the process runs under WSL, directly or in a container. */
 bool gm_wsl_read(const char *root);
 
-/* A desktop's report is a file in this folder whose name begins so. Its owner says whose it is. */
+/* Each user's desktop reports its idle time in a file with this folder and prefix. The file's owner
+   identifies the user. */
 #define GM_IDLE_REPORT_FOLDER "/dev/shm"
 #define GM_IDLE_REPORT_PREFIX "gradmill-idle-"
 
-/* A reporter outlives an upgrade of the worker, so later versions may only append fields. */
+/* The content of a desktop's idle report. The process that writes it keeps running while the worker
+   is upgraded, so later versions may only append fields. */
 struct gm_idle_report {
     uint64_t version; /* This is 1. */
     uint64_t written_unix_s;
     uint64_t quiet_s;
 };
 
-/* Whether what was written at that time still counts. Its writer renews it every second. */
+/* Returns whether an idle report written at that time is still valid. Its writer renews it every
+   second. */
 bool gm_idle_is_fresh(uint64_t written_unix_s, uint64_t unix_s);
 
 enum { GM_LOGIND_SESSIONS_MAX = 64 };
 
-/* A session at one of the machine's seats, or a remote desktop. */
+/* A login session at one of the machine's seats, or on a remote desktop. */
 struct gm_logind_session {
     uint32_t user;
     bool graphical;
-    bool in_use; /* It is in the foreground, and is neither locked nor a login screen. */
+    bool in_use; /* The session is in the foreground, and is neither locked nor a login screen. */
 };
 
 /* This connection to systemd-logind starts as zeros, and is opened on demand. */
 struct gm_logind {
     void *bus;
     uint64_t asked_unix_s;
-    bool idle; /* All sessions have said that they are idle, since the following time. */
+    bool idle; /* All sessions have reported being idle since `idle_since_unix_s`. */
     uint64_t idle_since_unix_s;
     struct gm_logind_session sessions[GM_LOGIND_SESSIONS_MAX];
     uint32_t session_count;
     uint64_t input_unix_s; /* gm_idle_read remembers the last input here, for locked sessions. */
 };
 
-/* Renews what logind says, at most once a second. Without logind, there are no sessions. */
+/* Refreshes the sessions and their idle state from logind, at most once a second. Without logind,
+   there are no sessions. */
 void gm_logind_ask(struct gm_logind *logind, uint64_t unix_s);
 void gm_logind_close(struct gm_logind *logind);
 

@@ -8,8 +8,8 @@
 #include "base/plain_text.h"
 #include "limits/server/programs.h"
 
-/* These are open on a desktop all day. Chromium and the programs that are built on it are also
-   known by an argument. */
+/* These programs are open on a desktop all day, so they get the desktop's higher GPU limits.
+   Chromium and the programs built on it are also recognized by a command-line argument. */
 static const char ALWAYS_OPEN[] =
     "steam,steamwebhelper,firefox,firefox-bin,firefox-esr,librewolf,zen,zen-bin,thunderbird,"
     "GPU Process,RDD Process,WebKitWebProcess,WebKitGPUProcess,chrome,chromium,brave,msedge,opera,"
@@ -112,7 +112,8 @@ enum gm_limits_answer gm_rival_named(const char *root, const char *names,
 
 /* ---- --yield ---- */
 
-/* Two workers that yielded to each other would both never work. The owner's `train` does count. */
+/* Returns whether a process is a Gradmill worker. Workers do not yield to each other, or neither
+   would ever work, but they do yield to the owner's `gradmill train`. */
 static bool is_worker(const struct gm_program_names *process)
 {
     return names_match(process->file, "gradmill") &&
@@ -128,7 +129,7 @@ static bool is_desktop(const struct gm_program_names *process)
            strstr(process->arguments, mark) != NULL || strcmp(process->second, mark) == 0;
 }
 
-/* Describes another program's use, and returns false for a worker's. */
+/* Describes another program's use of the GPU in `out`. Returns false if the program is a worker. */
 static bool use_describe(const char *proc, const struct gm_sensors_program *program,
                          struct gm_yield_use *out)
 {
@@ -136,7 +137,8 @@ static bool use_describe(const char *proc, const struct gm_sensors_program *prog
     *out = (struct gm_yield_use){GM_YIELD_UNNAMED, program->memory_bytes, program->percent, ""};
     if (program->own || proc == NULL || !gm_program_names_read(proc, program->pid, &process))
         return !program->own;
-    /* Games for Windows often rename their first thread, and thereby their process. */
+    /* Prefer the name of an .exe file, since games for Windows often rename their first thread, and
+       thereby their process. */
     const char *name =
         process.file[stem_length(process.file)] != '\0' ? process.file : process.comm;
     gm_plain_copy(out->name, sizeof out->name,

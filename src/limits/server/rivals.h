@@ -5,7 +5,7 @@
 #include "hw/sensors.h"
 #include "limits/yield.h"
 
-/* This holds what has been seen on one GPU, and starts as zeros. */
+/* This holds the history of other programs' use of one GPU, and starts as zeros. */
 struct gm_rival_watch {
     struct gm_yield_state state;
 };
@@ -19,8 +19,9 @@ enum gm_limits_answer gm_rival_on_gpu(struct gm_rival_watch *watch,
 
 /* Checks the value of --yield-to, which is a list of programs' names with commas between them. */
 enum gm_status gm_rival_names_check(const char *names, struct gm_error *err) GM_MUST_USE;
-/* Answers whether one of those programs runs, and if so sets `name`. Paths begin with `root`.
-   Neither case nor the ending ".exe" matters, and the calling process does not count. */
+/* Answers whether a program in the comma-separated list `names` is running, and if so sets `name`.
+   Paths begin with `root`. Neither case nor the ending ".exe" matters, and the calling process does
+   not count. */
 enum gm_limits_answer gm_rival_named(const char *root, const char *names,
                                      char name[static GM_LIMITS_NAME_SIZE]);
 

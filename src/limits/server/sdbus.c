@@ -36,7 +36,7 @@ bool gm_sdbus_system_exists(void)
     const char *address = getenv("DBUS_SYSTEM_BUS_ADDRESS");
     if (address == NULL)
         return gm_path_exists("/run/dbus/system_bus_socket");
-    /* Any address but a plain path is left to the library. */
+    /* Only a plain socket path is checked here. Any other bus address is assumed to exist. */
     return strncmp(address, plain, sizeof plain - 1) != 0 || strpbrk(address, ",;%") != NULL ||
            gm_path_exists(address + sizeof plain - 1);
 }

@@ -1,5 +1,6 @@
-/* D-Bus through libsystemd, which is opened at run time: a machine without it has no login manager
-   to ask either. A connection belongs to one thread at a time. */
+/* Access to D-Bus through libsystemd. The library is loaded at run time and is optional, since a
+   machine without it has no login manager to ask either. A connection belongs to one thread at a
+   time. */
 #ifndef GM_LIMITS_SERVER_SDBUS_H
 #define GM_LIMITS_SERVER_SDBUS_H
 
@@ -21,12 +22,13 @@ const struct gm_sdbus *gm_sdbus(void);
 
 /* Whether the machine may have a system bus. This costs one system call and loads no library. */
 bool gm_sdbus_system_exists(void);
-/* Both return NULL on failure. A call on the connection gives up after a few seconds. */
+/* These connect to the system bus and the session bus, and return NULL on failure. Calls on the
+   connection time out after a few seconds. */
 void *gm_sdbus_system_open(void);
 void *gm_sdbus_session_open(void);
 /* Closes *bus unless it is NULL, and sets it to NULL. */
 void gm_sdbus_close(void **bus);
-/* Does the same for a message. */
+/* Frees *message unless it is NULL, and sets it to NULL. */
 void gm_sdbus_message_free(void **message);
 
 #endif

@@ -9,8 +9,8 @@ static bool path_make(char out[static GM_PATH_MAX], const char *folder, const ch
     return snprintf(out, GM_PATH_MAX, "%s/%s", folder, name) < GM_PATH_MAX;
 }
 
-/* The file gets its name only when it is locked, so a command that tries the lock cannot keep the
-   worker from taking it. */
+/* The file is locked under a temporary name and then renamed, so that a command which probes the
+   lock cannot keep the worker from taking it. */
 void gm_whereabouts_publish(struct gm_whereabouts *out, const char *folder)
 {
     char draft[GM_PATH_MAX];
@@ -42,7 +42,8 @@ bool gm_whereabouts_exist(const char *folder)
     return path_make(path, folder, "host") && gm_path_exists(path);
 }
 
-/* Leaves `host` empty if there is no file. NFS locks only a file that is open for writing. */
+/* Returns whether a worker holds the lock on the folder's "host" file, and reads its content into
+   `host` if it exists. The file is opened for writing, which locks on NFS require. */
 static bool is_locked(const char *folder, char host[static GM_MACHINE_TEXT_SIZE])
 {
     char path[GM_PATH_MAX];
@@ -74,7 +75,8 @@ enum gm_status gm_whereabouts_explain(const char *folder, struct gm_error *err)
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: its worker runs, but cannot be reached through this folder",
                             folder);
-    /* Some file systems of clusters keep locks on each node, so a free lock proves nothing. */
+    /* Some cluster file systems keep locks per node, so the worker may still run although its lock
+       looks free. */
     if (elsewhere)
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: its worker was started on another machine, %s, and either still "

@@ -1,5 +1,5 @@
 /* The decoder's parameters and forward pass, named and ordered as in transformers. Programs are
-   known by their hashes, so an option that is off must add no node and move none. */
+   identified by their hashes, so an option that is off must not add or move any node. */
 #include "model/families/decoder.h"
 
 #include <math.h>
@@ -18,7 +18,7 @@ const struct gm_decoder_names gm_norms_around = {{"input_layernorm", "post_atten
                                                   "post_feedforward_layernorm"},
                                                  LLAMA_NAMES};
 
-/* ---- what a layer has ---- */
+/* ---- the structure of each layer ---- */
 
 struct heads {
     uint64_t count, kv_count, size;
@@ -55,10 +55,10 @@ static bool has_experts(const struct gm_decoder *c, unsigned layer)
     return c->experts != NULL && !c->mlp_only[layer];
 }
 
-/* The MLP that every token takes. */
+/* The dense MLP that every token passes through, which may be a shared expert. */
 struct mlp {
     const char *gate, *up, *down;
-    uint64_t inner; /* 0: there is none */
+    uint64_t inner; /* This hidden size is 0 if the layer has no such MLP. */
 };
 
 static struct mlp mlp_of(const struct gm_decoder *c, unsigned layer)
@@ -71,7 +71,8 @@ static struct mlp mlp_of(const struct gm_decoder *c, unsigned layer)
                         times * c->intermediate_size};
 }
 
-/* With experts beside the MLP: after the MLP, and before and after the experts. */
+/* When experts run in parallel with the MLP, these norms come after the MLP, before the experts and
+   after the experts. */
 static const char *const branch_norms[] = {
     "post_feedforward_layernorm_1", "pre_feedforward_layernorm_2", "post_feedforward_layernorm_2"};
 
@@ -216,15 +217,17 @@ enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
 
 /* ---- forward ---- */
 
-/* What the layers of a forward pass share; the arrays are by FULL and SLIDING. */
+/* The state that the layers of one forward pass share. The arrays are indexed by GM_LAYER_FULL and
+   GM_LAYER_SLIDING. */
 struct pass {
     const struct gm_net *net;
     const struct gm_decoder *c;
     uint64_t batch, seq;
     struct gm_rotary_tables tables[2], query_tables[2];
     gm_value first_keys[2];
-    struct gm_kept last[2]; /* the keys and values that were computed last */
-    gm_value layer_inputs;  /* (B, T, layers * hidden_size_per_layer_input) */
+    /* These are the latest keys and values, which later layers may share. */
+    struct gm_kept last[2];
+    gm_value layer_inputs; /* (B, T, layers * hidden_size_per_layer_input) */
 };
 
 static gm_value layer_param(const struct gm_net *net, unsigned layer, const char *name,
@@ -253,7 +256,7 @@ static gm_value norm_by(const struct pass *p, gm_value x, gm_value w)
     return gm_net_rmsnorm(p->net, x, w, p->c->rms_norm_eps);
 }
 
-/* `name` NULL: the family has no such norm. */
+/* Applies the layer's RMS norm of this name, or nothing if `name` is NULL. */
 static gm_value norm(const struct pass *p, gm_value x, unsigned layer, const char *name)
 {
     return name == NULL ? x : norm_by(p, x, layer_param(p->net, layer, name, "weight"));
@@ -269,14 +272,14 @@ static gm_value heads_join(const struct pass *p, gm_value x, uint64_t cols)
     return gm_net_reshape(p->net, x, 3, (uint64_t[]){p->batch, p->seq, cols});
 }
 
-/* The norm of each head of x (B, T, heads * size). */
+/* Applies an RMS norm to each head of x (B, T, heads * size). */
 static gm_value heads_norm(const struct pass *p, gm_value x, uint64_t heads, uint64_t size,
                            gm_value w)
 {
     return heads_join(p, norm_by(p, heads_split(p, x, heads, size), w), heads * size);
 }
 
-/* Queries or keys (B, T, heads * D) as attention takes them. */
+/* Prepares queries or keys (B, T, heads * D) for attention, by applying their norm and RoPE. */
 static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, unsigned layer,
                            const char *norm_name, const struct gm_rotary_tables tables[2])
 {
@@ -291,7 +294,7 @@ static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, uns
     return gm_rotary_apply(p->net, &tables[c->types[layer]], x, size);
 }
 
-/* From x, or from the fused projection of x. */
+/* Computes a layer's keys and values from x, or takes them from its fused QKV projection. */
 static struct gm_kept keys_make(const struct pass *p, gm_value x, gm_value fused, unsigned layer)
 {
     const struct gm_net *net = p->net;
@@ -310,7 +313,7 @@ static struct gm_kept keys_make(const struct pass *p, gm_value x, gm_value fused
     return out;
 }
 
-/* x (B, T, C) -> (B, T, C), without the residual */
+/* Applies attention to x (B, T, C), and returns (B, T, C) without the residual. */
 static gm_value attention(struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_net *net = p->net;
@@ -358,7 +361,8 @@ static gm_value mlp(const struct pass *p, gm_value x, unsigned layer)
     return gm_decoder_linear(net, inner, c->mlp_bias, layer, names.down);
 }
 
-/* The MLP, the experts or both. `normal` is x after the norm that stands before them. */
+/* Applies the layer's MLP, its experts, or both. `normal` is x after the norm that precedes
+   them. */
 static gm_value feed_forward(const struct pass *p, gm_value x, gm_value normal, unsigned layer)
 {
     const struct gm_net *net = p->net;
@@ -379,7 +383,7 @@ static gm_value feed_forward(const struct pass *p, gm_value x, gm_value normal, 
     return gm_net_add(net, y, gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, shared, NULL));
 }
 
-/* The branch that the token's numbers for this layer gate. */
+/* Computes the extra branch that is gated by the token's per-layer embedding. */
 static gm_value layer_input_branch(const struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_net *net = p->net;
@@ -391,7 +395,8 @@ static gm_value layer_input_branch(const struct pass *p, gm_value x, unsigned la
     return norm(p, y, layer, "post_per_layer_input_norm");
 }
 
-/* The scalar is a buffer, so it passes as padding, which has no gradient. */
+/* Multiplies x by the layer's scalar. That is a buffer and must not be trained, so it goes through
+   GM_OP_PADDING, which blocks its gradient. */
 static gm_value layer_scaled(const struct gm_net *net, gm_value x, unsigned layer)
 {
     const uint64_t ones[2] = {1, 1};
@@ -421,7 +426,8 @@ static gm_value layer_forward(struct pass *p, gm_value x, unsigned layer)
     return c->layer_scalar ? layer_scaled(p->net, x, layer) : x;
 }
 
-/* Half from the second table, and half from the embeddings x. */
+/* Computes the per-layer embeddings, as an equal mix of the second embedding table and a projection
+   of the embeddings x. */
 static gm_value layer_inputs_make(const struct pass *p, gm_value ids, gm_value x)
 {
     const struct gm_net *net = p->net;
@@ -487,8 +493,8 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
     x = gm_net_head_rows(net, x);
     x = norm_by(&p, x,
                 gm_net_param(net, "%s%s.weight", net->model->family->prefix, c->names->final_norm));
-    /* The head's input is divided, not the logits: it is smaller, and a memory plan can compute
-       logits in bands only if they go straight into the loss. */
+    /* Scale the head's input instead of the logits. It is smaller, and the memory planner can
+       compute the logits in chunks only if they go straight into the loss. */
     if (c->logits_scaling != 0)
         x = gm_net_scale(net, x, 1 / c->logits_scaling);
     if (c->final_logit_softcapping == 0)

@@ -1,10 +1,10 @@
-/* Reads a config by its family's row, as transformers' config classes do. */
+/* Reads a config.json by its family's table of fields, as transformers' config classes do. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "model/families/decoder.h"
 
-/* The object with the text model's fields, and where it stands. */
+/* The JSON object with the text model's fields, and its path in the document. */
 struct source {
     const struct gm_json *doc;
     const json_t *object;
@@ -58,15 +58,18 @@ static enum gm_status rope_read(struct source *s, const struct gm_decoder *c, co
         rope == &c->rope ? c->full_head_dim : c->head_dim, c->max_position_embeddings, rope, err);
 }
 
-/* With two ropes "rope_parameters" has one for each type of layer. Settings that name no type, as
-   older files have them, are the full layers' alone. */
+/* Reads the RoPE settings. In a model with separate ones for full and sliding layers,
+   "rope_parameters" has an entry for each type. Settings that name no type, as in older files,
+   apply only to the full layers. */
 static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
 {
     const json_t *all = c->rope_parameters;
-    if (c->sliding_rope.rope_theta != 0) /* transformers reads it only for a single rope */
+    /* transformers reads the outer original length only for models with a single RoPE. */
+    if (c->sliding_rope.rope_theta != 0)
         c->rope.outer_original = 0;
     const json_t *full = json_object_get(all, "full_attention");
-    if (full != NULL && c->rope.type == GM_ROTARY_PROPORTIONAL) /* that was only the default */
+    /* Proportional RoPE was only the default, which explicit settings replace. */
+    if (full != NULL && c->rope.type == GM_ROTARY_PROPORTIONAL)
         c->rope = (struct gm_rotary){.rope_theta = c->rope.rope_theta};
     GM_TRY(rope_read(s, c, c->rope_scaling, "rope_scaling", &c->rope, err));
     const json_t *sliding = json_object_get(all, "sliding_attention");
@@ -87,7 +90,8 @@ static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct 
     return rope_read(s, c, sliding, "rope_parameters.sliding_attention", &c->sliding_rope, err);
 }
 
-/* A list with 0 for the layers without rotary positions, or every so many. */
+/* Marks the layers without RoPE: those with 0 in "no_rope_layers", or else every
+   no_rope_layer_interval-th. */
 static enum gm_status no_rope_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
 {
     uint64_t has[GM_MODEL_LAYERS_MAX];
@@ -106,7 +110,8 @@ static enum gm_status no_rope_read(struct source *s, struct gm_decoder *c, struc
 
 static bool is_full_by_default(const struct gm_decoder *c, size_t layer)
 {
-    if (c->no_rope_layer_interval > 0) /* SmolLM3 slides where it does not rotate */
+    /* SmolLM3 uses a sliding window in its layers without RoPE. */
+    if (c->no_rope_layer_interval > 0)
         return !c->no_rope[layer];
     return layer < c->max_window_layers ||
            (c->full_interval > 0 && (layer + 1) % c->full_interval == 0);
@@ -116,7 +121,7 @@ static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct 
 {
     const char *other = c->mixer != NULL ? c->mixer->layer_type : "sliding_attention";
     if (c->mixer == NULL && c->sliding_window == 0 && c->sliding_rope.rope_theta == 0)
-        return GM_OK; /* all layers are alike */
+        return GM_OK; /* All layers use full attention. */
     if (c->layer_types != NULL && json_array_size(c->layer_types) < c->num_hidden_layers)
         return gm_json_fail(s->doc, at(s, "layer_types"), GM_INVALID, err,
                             "expected an array with a type for each of the %" PRIu64 " layers",
@@ -134,7 +139,8 @@ static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct 
     return GM_OK;
 }
 
-/* Layers without experts: those of a list, and all but every so many. */
+/* Marks the layers without experts: those in "mlp_only_layers", and all but every
+   decoder_sparse_step-th. */
 static enum gm_status mlp_only_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
 {
     uint64_t listed[GM_MODEL_LAYERS_MAX];
@@ -150,16 +156,18 @@ static enum gm_status mlp_only_read(struct source *s, struct gm_decoder *c, stru
     return GM_OK;
 }
 
-/* ---- the whole ---- */
+/* ---- the whole config ---- */
 
-/* Of these fields null does not mean the same as absent, but "none". */
+/* Sets the value to 0 if the field is null, which for these fields means "none" rather than the
+   default. */
 static void none_take(const struct source *s, const char *field, uint64_t *value)
 {
     if (json_is_null(json_object_get(s->object, field)))
         *value = 0;
 }
 
-/* A number below 0 counts from the vocabulary's end. What is no token of it pads nothing. */
+/* Reads "pad_token_id". A negative id counts from the vocabulary's end, and an id outside the
+   vocabulary means no padding token. */
 static void padding_take(const struct source *s, struct gm_decoder *c)
 {
     const json_t *value = json_object_get(s->object, "pad_token_id");
@@ -171,7 +179,8 @@ static void padding_take(const struct source *s, struct gm_decoder *c)
     c->padding = c->has_padding ? (uint32_t)id : 0;
 }
 
-/* The outer fields are read last: where both have "tie_word_embeddings", the outer one counts. */
+/* The top-level fields are read last, so their "tie_word_embeddings" overrides that of
+   "text_config". */
 static enum gm_status fields_read(struct source *s, const struct gm_decoder_kind *kind,
                                   struct gm_decoder *c, struct gm_error *err)
 {

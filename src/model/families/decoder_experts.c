@@ -26,7 +26,8 @@ enum gm_status gm_decoder_experts_check(const struct gm_json *doc, const char *p
 
 /* ---- parameters ---- */
 
-/* With `experts` a stack of so many matrices, otherwise a part of the router. */
+/* Adds a frozen parameter: a stack of `experts` matrices, or a part of the router if `experts` is
+   0. */
 static enum gm_status frozen_add(struct gm_model *model, uint64_t experts, uint64_t rows,
                                  uint64_t cols, unsigned layer, const char *name,
                                  struct gm_error *err)
@@ -62,7 +63,7 @@ static gm_value param(const struct gm_net *net, unsigned layer, const char *name
     return gm_net_param(net, NAME, net->model->family->prefix, layer, name);
 }
 
-/* Each weight times the scale of its expert. */
+/* Multiplies each routing weight by its expert's scale. */
 static gm_value weights_scale(const struct gm_net *net, unsigned layer, gm_value weights)
 {
     const struct gm_decoder *c = net->model->config;

@@ -1,5 +1,5 @@
-/* Most families: for each the fields of its config, and what transformers' classes take where
-   a field is absent. */
+/* Defines most model families. Each has a table of its config's fields, and the defaults that
+   transformers' classes use for absent fields. */
 #include <math.h>
 #include <string.h>
 
@@ -25,7 +25,8 @@
                                                      .config_bytes = sizeof(struct gm_decoder),    \
                                                      .linears = (linears_)}
 
-/* The names of a layer like Llama's, whose MLP has its gate and its up projection in one matrix. */
+/* The module names of a Llama-like layer whose MLP fuses its gate and up projections into one
+   matrix. */
 #define FUSED_MLP(gate_up, down)                                                                   \
     {                                                                                              \
         {"input_layernorm", NULL, "post_attention_layernorm", NULL},                               \
@@ -39,8 +40,8 @@ static const struct gm_field llama_fields[] = {
     SHARED,
     FLAG(attention_bias),
     FLAG(mlp_bias),
-    GM_IGNORED("pretraining_tp"), /* the same matmuls, split for several devices */
-    /* Of models that nanotron has trained. */
+    GM_IGNORED("pretraining_tp"), /* This field only splits the same matmuls across devices. */
+    /* Models that were trained with nanotron have these two fields. */
     GM_UNUSED("rope_interleaved", "false"),
     GM_IGNORED("is_llama_config"),
 };
@@ -65,7 +66,8 @@ FAMILY(mistral, GM_DECODER_LINEARS);
 static const struct gm_field qwen2_fields[] = {
     SHARED,
     QWEN_WINDOW,
-    GM_IGNORED("attention_bias"), /* whatever it says: q, k and v have one, o has none */
+    /* Whatever this field says, Qwen 2 has biases for q, k and v, and none for o. */
+    GM_IGNORED("attention_bias"),
     GM_UNUSED("mlp_bias", "false"),
     GM_UNUSED("use_mrope", "false"),
 };
@@ -109,7 +111,7 @@ static const struct gm_field qwen3_moe_fields[] = {
     GM_DECODER_EXPERT_SIZE,
     COUNT(decoder_sparse_step, 1, 1 << 24),
     GM_DECODER_NODE(mlp_only_layers),
-    GM_IGNORED("max_window_layers"), /* all layers slide, or none */
+    GM_IGNORED("max_window_layers"), /* Either all layers use a sliding window, or none does. */
 };
 static const struct gm_decoder_kind qwen3_moe = {
     GM_DECODER_FIELDS(qwen3_moe_fields),
@@ -147,11 +149,11 @@ FAMILY(smollm3, GM_DECODER_LINEARS);
 
 /* ---- Ministral 3, and Mistral 3, which wraps it or Mistral with a vision tower ---- */
 
-/* All layers slide, or none. */
+/* There is no "layer_types", since either all layers use a sliding window or none does. */
 static const struct gm_field ministral3_fields[] = {SHARED, WINDOW};
 
-/* Its class would take a whole set of YaRN's settings for absent ones. No published config relies
-   on that. */
+/* Requires explicit RoPE settings. transformers would default to a whole set of YaRN's settings,
+   but no published config relies on that. */
 static enum gm_status ministral3_layers(const struct gm_json *doc, const char *path,
                                         struct gm_decoder *c, struct gm_error *err)
 {
@@ -184,11 +186,12 @@ static const struct gm_field mistral3_fields[] = {
     GM_IGNORED("projector_hidden_act"),
     GM_IGNORED("multimodal_projector_bias"),
     GM_IGNORED("spatial_merge_size"),
-    GM_IGNORED("hidden_size"), /* a copy that trainers leave for DeepSpeed */
+    GM_IGNORED("hidden_size"), /* Trainers leave this copy for DeepSpeed. */
 };
 
-/* The outer "tie_word_embeddings" is true by default, and transformers saves it so even where it
-   has found a head of its own in the checkpoint. Only the text model's tells that there is none. */
+/* The head counts as tied only if the text model's "tie_word_embeddings" says so too. The top-level
+   one is true by default, and transformers saves it as true even if the checkpoint has a separate
+   head. */
 static enum gm_status mistral3_finish(const struct gm_json *doc, const char *path,
                                       struct gm_decoder *c, struct gm_error *err)
 {
@@ -204,7 +207,7 @@ static enum gm_status mistral3_parse(const struct gm_json *doc, bool dropout_off
                                      struct gm_error *err)
 {
     static const struct gm_decoder_kind of_ministral3 = {MINISTRAL3, IN_MISTRAL3};
-    /* Inside a wrapper, transformers ignores Mistral's "layer_types". */
+    /* Inside a multimodal model, transformers ignores Mistral's "layer_types". */
     static const struct gm_decoder_kind of_mistral = {GM_DECODER_FIELDS(ministral3_fields),
                                                       IN_MISTRAL3, .absent = {MISTRAL}};
     const json_t *text = json_object_get(doc->root, "text_config");
@@ -238,7 +241,8 @@ static const struct gm_field gemma3_text_fields[] = {
                   .high = 1e12),
     GM_DECODER_AS("sliding_window_pattern", GM_FIELD_U64, full_interval, .nullable = true, .min = 1,
                   .max = 1 << 24),
-    GM_IGNORED("_sliding_window_pattern"), /* written beside the "layer_types" that it gave */
+    /* transformers saves this together with the "layer_types" that it derived from it. */
+    GM_IGNORED("_sliding_window_pattern"),
     GM_IGNORED("cache_implementation"),
     GM_FIXED("attn_logit_softcapping", "null"),
     GM_FIXED("final_logit_softcapping", "null"),
@@ -254,7 +258,7 @@ static enum gm_status gemma3_finish(const struct gm_json *doc, const char *path,
     return GM_OK;
 }
 
-/* Published configs leave out even sizes where they are these. */
+/* These defaults include the sizes, because published configs omit those that have these values. */
 #define GEMMA3                                                                                     \
     GM_DECODER_FIELDS(gemma3_text_fields), .finish = gemma3_finish,                                \
                                            .absent = {.vocab_size = 262208,                        \
@@ -291,7 +295,7 @@ static const struct gm_field gemma3_fields[] = {
     GM_IGNORED("eoi_token_index"),
     GM_IGNORED("image_token_index"),
     GM_IGNORED("initializer_range"),
-    GM_IGNORED("hidden_size"), /* a copy that trainers leave for DeepSpeed */
+    GM_IGNORED("hidden_size"), /* Trainers leave this copy for DeepSpeed. */
 };
 static const struct gm_decoder_kind gemma3 = {GEMMA3, GM_DECODER_OUTER_FIELDS(gemma3_fields)};
 const struct gm_model_family gm_family_gemma3 = {
@@ -304,7 +308,8 @@ const struct gm_model_family gm_family_gemma3 = {
 /* ---- Phi-3 and Phi-4 ---- */
 
 static const struct gm_field phi3_fields[] = {
-    GM_IGNORED("auto_map"), /* code from before transformers had the family */
+    /* This points to custom code from before transformers supported the family. */
+    GM_IGNORED("auto_map"),
     GM_DECODER_SHARED_FIELDS,
     GM_DECODER_HIDDEN_ACT,
     GM_DECODER_PARTIAL_ROPE,
@@ -393,14 +398,15 @@ static const struct gm_decoder_kind granitemoe = {
 };
 FAMILY(granitemoe, "q_proj|k_proj|v_proj|o_proj");
 
-/* Granite 4.0 has this type even where it has neither Mamba's layers nor experts. */
+/* Granite 4.0 models have the type "granitemoehybrid" even if they have neither Mamba layers nor
+   experts. */
 static const struct gm_field granitemoehybrid_fields[] = {
     GRANITE,
     TYPES,
     GM_DECODER_AS("shared_intermediate_size", GM_FIELD_U64, shared_expert_intermediate_size,
                   .min = 1, .max = 1 << 20),
     GM_DECODER_AS("num_local_experts", GM_FIELD_U64, num_experts, .max = GM_EXPERTS_MAX),
-    GM_IGNORED("position_embedding_type"), /* granitemoehybrid_layers reads it */
+    GM_IGNORED("position_embedding_type"), /* granitemoehybrid_layers() reads this field itself. */
     GM_UNUSED("normalization_function", "\"rmsnorm\""),
     GM_IGNORED("init_method"),
     GM_IGNORED("num_experts_per_tok"),
@@ -418,8 +424,8 @@ static const struct gm_field granitemoehybrid_fields[] = {
     GM_IGNORED("time_step_limit"),
 };
 
-/* Without "layer_types", every layer is Mamba's. Any other kind of positions than "rope" is none.
- */
+/* Refuses Mamba layers, which all layers are if "layer_types" is absent. Any
+   "position_embedding_type" other than "rope" means no positional encoding. */
 static enum gm_status granitemoehybrid_layers(const struct gm_json *doc, const char *path,
                                               struct gm_decoder *c, struct gm_error *err)
 {

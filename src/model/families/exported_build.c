@@ -1,5 +1,5 @@
-/* Interprets the nodes of an exported model for one batch size. The shape rules of the operations
-   check every node, so this file only checks what they take for granted. */
+/* Builds a program from the nodes of an exported PyTorch model, for one batch size. The operations'
+   shape rules check every node, so this file checks only what those rules assume. */
 #include <math.h>
 #include <string.h>
 
@@ -8,10 +8,11 @@
 #include "model/families/exported.h"
 #include "model/programs/words_cut.h"
 
-/* With one sample, a dimension that ignores the batch would pass for one that follows it. */
+/* A graph is validated with two samples, since with one a fixed dimension of 1 would look like the
+   batch dimension. */
 enum { TRIAL_BATCH = 2 };
 
-/* These are the parts of a node. */
+/* A node is a JSON array with these elements. */
 enum { NAME, OPERANDS, ATTRS, DIMS, PARTS };
 
 static const enum gm_op allowed[] = {
@@ -27,11 +28,13 @@ static const enum gm_op allowed[] = {
     GM_OP_CONV2D,        GM_OP_MAX_POOL2D,   GM_OP_PERMUTE,      GM_OP_SOFTMAX,
 };
 
-/* What a number of the graph stands for. */
+/* What is known about one numbered value of the graph. */
 struct slot {
     gm_value value;
-    bool counts;                     /* The next value is the count of this loss. */
-    struct gm_exported_field *field; /* In a trial, the value is this field in some shape. */
+    bool counts; /* The value is a loss, so the value after it is its count of terms. */
+    /* During validation, this is the sample's field of which the value is a reshaped view, if
+       any. */
+    struct gm_exported_field *field;
 };
 
 struct build {
@@ -39,12 +42,12 @@ struct build {
     struct gm_builder *builder;
     uint64_t batch;
     bool drops;
-    gm_value seed; /* It is GM_VALUE_NONE until a node needs it. */
+    gm_value seed; /* The seed is GM_VALUE_NONE until a dropout node needs it. */
     struct slot *slots;
     uint32_t slot_count;
 };
 
-/* A node with its numbers worked out. */
+/* A node whose operands, attributes and dimensions have been resolved for this batch size. */
 struct call {
     const struct gm_op_desc *desc;
     uint32_t input_count, dim_count;
@@ -91,7 +94,8 @@ static gm_value field_cut(struct build *b, const struct gm_exported_field *field
     rows = gm_builder_node(b->builder, GM_OP_RESHAPE, 1, &rows, NULL, desc.rank, desc.dims);
     if (desc.dtype != GM_DTYPE_U8)
         return rows;
-    /* A slice divides bytes by 255. For each of the 256, this product rounds back to the byte. */
+    /* The data loader divides bytes by 255. Multiplying by 255 restores each of the 256 values
+       exactly. */
     return gm_builder_node(b->builder, GM_OP_SCALE, 1, &rows, (uint64_t[]){gm_attr_from_f32(255)},
                            0, NULL);
 }
@@ -111,7 +115,9 @@ static void fields_add(struct build *b, struct gm_exported_field *noted)
     }
 }
 
-/* A bad id would otherwise stop the job at the step that meets it, without saying where it is. */
+/* Records the largest id or class that this node accepts from a sample's field, so that data can be
+   checked beforehand. A bad id would otherwise stop the job at the step that meets it, without
+   saying where it is. */
 static void limit_note(const struct call *call)
 {
     const enum gm_op op = call->desc->op;
@@ -125,9 +131,10 @@ static void limit_note(const struct call *call)
                                                                   : gm_tensor_cols(call->shapes));
 }
 
-/* ---- numbers ---- */
+/* ---- attributes and dimensions ---- */
 
-/* Returns NaN for what is none of the three forms. */
+/* Evaluates a number that may depend on the batch size. It is a constant, [a, b] for a + b * batch,
+   or [a, b, c, d] for (a + b * batch) / (c + d * batch). Returns NaN for anything else. */
 static double number_of(const json_t *value, uint64_t batch)
 {
     const size_t count = json_array_size(value);
@@ -220,7 +227,8 @@ static enum gm_status dropout_add(struct build *b, const json_t *node, uint64_t 
     if (b->seed == GM_VALUE_NONE)
         b->seed = gm_builder_input(b->builder, GM_SOURCE_SEED, "seed",
                                    gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){2}));
-    /* A draw is above 0 with the probability 1 - p, and relu_grad keeps the factor only there. */
+    /* The mask comes from relu_grad, which keeps the factor where a uniform draw is above 0. That
+       has the probability 1 - p. */
     const uint64_t range[] = {stream, gm_attr_from_f32(-p), gm_attr_from_f32(1 - p)};
     const gm_value draws =
         gm_builder_node(b->builder, GM_OP_RANDOM_UNIFORM, 1, &b->seed, range, x->rank, x->dims);
@@ -255,7 +263,7 @@ static enum gm_status node_add(struct build *b, size_t index, struct slot *out,
         return gm_error_set(err, GM_UNSUPPORTED, "a graph may not have the operation \"%.40s\"",
                             name);
     GM_TRY(call_read(b, node, &call, err));
-    /* The builder checks this too, but its fault could not name the node. */
+    /* The builder checks the shapes too, but its error could not name the node. */
     struct gm_tensor_desc results[GM_OP_OUTPUTS_MAX];
     const struct gm_op_call checked = {call.input_count, call.shapes, call.attrs, call.dim_count,
                                        call.dims};
@@ -284,7 +292,8 @@ static gm_value output_find(struct build *b, const char *name, uint64_t number, 
     return GM_VALUE_NONE;
 }
 
-/* No operation gives a constant u32, but a loss counts its elements. */
+/* Returns the batch size as a u32 value. No operation makes a constant u32, so this takes the
+   element count of a dummy loss. */
 static gm_value samples_count(struct build *b)
 {
     const gm_value zeros = fill_add(b, 0, 1, &b->batch);
@@ -312,11 +321,13 @@ static struct gm_exported_outputs outputs_find(struct build *b)
     return out;
 }
 
-/* The slots hold the tensors already. `noted` is NULL, or gets the limits of the fields. */
+/* Adds the graph's fields and nodes to the builder, once the slots hold its tensors. Unless it is
+   NULL, `noted` receives the fields' limits. */
 static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_field *noted)
 {
     const struct gm_exported *graph = b->graph;
-    /* int8/1 quantizes the frozen inputs that a matmul reads directly. */
+    /* Pass constants through a reshape, since int8/1 would quantize frozen inputs that a matmul
+       reads directly. */
     for (uint32_t i = graph->tensor_count - graph->constant_count; i < graph->tensor_count; i++) {
         const struct gm_tensor_desc *desc = &graph->tensors[i].desc;
         b->slots[i].value = gm_builder_node(b->builder, GM_OP_RESHAPE, 1, &b->slots[i].value, NULL,
@@ -339,7 +350,7 @@ static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_
                                               GM_VALUE_NONE};
 }
 
-/* Its slots are NULL without memory. */
+/* The result's `slots` is NULL if memory runs out. */
 static struct build build_begin(const struct gm_exported *graph, struct gm_builder *builder,
                                 uint64_t batch, bool drops)
 {
@@ -372,7 +383,8 @@ struct gm_exported_outputs gm_exported_build(const struct gm_model *model,
     return out;
 }
 
-/* `values` has room for the tensors, and then for the gradients. */
+/* Builds the graph with its gradients, to validate it. `values` has room for the tensors followed
+   by the gradients. */
 static void trial_build(struct build *b, struct gm_exported *graph, gm_value *values)
 {
     for (uint32_t i = 0; i < graph->tensor_count; i++)

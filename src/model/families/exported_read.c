@@ -12,7 +12,8 @@
 enum { NOTES_MAX = 32, VALUES_MAX = 1 << 16 };
 static const uint64_t WIDTH_MAX = UINT32_MAX;
 
-/* Programs have inputs and outputs of these names beside the tensors'. */
+/* A model's tensors may not have these names, which programs use for their other inputs and
+   outputs. */
 static const char reserved[] = "x y seed step loss count";
 
 /* The top level of the file. */
@@ -197,7 +198,7 @@ static enum gm_status parts_read(const struct gm_json *doc, struct parts *out, s
         {.name = "source", .kind = GM_FIELD_TEXT, .offset = offsetof(struct parts, source)},
     };
     const json_int_t version = json_integer_value(json_object_get(doc->root, "version"));
-    if (version > 1) /* This comes before any field that such a version may have added. */
+    if (version > 1) /* Check the version first, since a newer one may have added unknown fields. */
         return gm_json_fail(doc, "version", GM_UNSUPPORTED, err,
                             "a newer Gradmill has exported this graph; update gradmill");
     *out = (struct parts){
@@ -249,7 +250,7 @@ static void exported_fini(void *config)
     gm_mem_free(graph->tensors);
 }
 
-/* The graph reads both arrays, so x alone gives it no logits. */
+/* An exported graph needs both x and y, so it has no forward pass from x alone. */
 static gm_value exported_forward(const struct gm_net *net, gm_value x)
 {
     (void)x;

@@ -1,4 +1,5 @@
-/* Gemma 4's configs. Its 12B model has types of its own, without the second table and experts. */
+/* Reads Gemma 4's configs. The 12B model has its own model types ("unified"), without per-layer
+   embeddings or experts. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
@@ -7,7 +8,7 @@
 
 struct gemma4 {
     struct gm_decoder decoder;
-    /* Only while the config is read. */
+    /* These members are used only while the config is read. */
     uint64_t global_head_dim, num_global_key_value_heads;
     bool enable_moe_block;
     const json_t *per_layer_config;
@@ -29,7 +30,7 @@ static const struct gm_experts experts = {"router.proj.weight", "experts.gate_up
                   .choices = gm_activation_choices),                                               \
     GM_DECODER_AS("final_logit_softcapping", GM_FIELD_REAL, final_logit_softcapping,               \
                   .nullable = true, .low = 1e-6, .high = 1e6),                                     \
-    /* Among an image's tokens, of which a text has none. */                                       \
+    /* This is only for images, and does not affect text. */                                       \
     {.name = "use_bidirectional_attention", .kind = GM_FIELD_FIXED, .nullable = true,              \
      .expected = "\"vision\""},                                                                    \
     GM_UNUSED("expert_intermediate_size", "null")
@@ -70,10 +71,11 @@ static const struct gm_field outer_fields[] = {
     GM_IGNORED("audio_token_id"),
     GM_IGNORED("vision_soft_tokens_per_image"),
     GM_IGNORED("initializer_range"),
-    GM_IGNORED("hidden_size"), /* a copy that trainers leave for DeepSpeed */
+    GM_IGNORED("hidden_size"), /* Trainers leave this copy for DeepSpeed. */
 };
 
-/* Newer files say layer by layer what differs from the sliding layers. */
+/* Reads "per_layer_config", in which newer files list how each full-attention layer differs from
+   the sliding ones. */
 static enum gm_status overrides_read(const struct gm_json *doc, const char *path,
                                      const json_t *overrides, struct gm_decoder *c,
                                      struct gm_error *err)
@@ -100,7 +102,8 @@ static enum gm_status overrides_read(const struct gm_json *doc, const char *path
         return gm_json_fail(doc, path, GM_UNSUPPORTED, err,
                             "expected the same settings for every full layer, and for no other");
     struct gm_json strict = *doc;
-    strict.lenient = false; /* transformers would obey any other field here */
+    /* Unknown fields are errors here, because transformers would apply them. */
+    strict.lenient = false;
     return first == NULL ? GM_OK : gm_json_read(&strict, first, path, fields, 2, c, err);
 }
 

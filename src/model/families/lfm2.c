@@ -8,7 +8,7 @@ struct lfm2 {
     struct gm_decoder decoder;
     uint64_t taps;
     bool conv_bias;
-    /* Only while the config is read. */
+    /* These members are used only while the config is read. */
     uint64_t block_multiple_of;
     double block_ffn_dim_multiplier;
     const json_t *full_attn_idxs;
@@ -37,7 +37,8 @@ static enum gm_status conv_describe(struct gm_model *model, unsigned layer, stru
     const uint64_t size = c->decoder.hidden_size;
     const struct gm_param_init weight = {GM_INIT_NORMAL, c->decoder.initializer_range, true};
     const struct gm_param_init zero = {.init = GM_INIT_ZERO};
-    /* The state is the convolution's last inputs. Its second part is a single, unused zero. */
+    /* For decoding, state[0] keeps the convolution's last inputs. state[1] is a single, unused
+       zero. */
     model->state[0] = gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){1, c->taps - 1, size});
     model->state[1] = gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){1, 1});
     GM_TRY(gm_decoder_linear_add(model, size, 3 * size, c->conv_bias, layer, "conv.in_proj", err));
@@ -53,7 +54,8 @@ static gm_value conv_param(const struct gm_net *net, unsigned layer, const char 
     return gm_net_param(net, NAME, net->model->family->prefix, layer, part);
 }
 
-/* in_proj gives a gate for before the convolution, one for after it, and the values. */
+/* in_proj outputs three parts: a gate applied before the convolution, a gate applied after it, and
+   the values. */
 static gm_value conv_forward(const struct gm_net *net, gm_value x, unsigned layer)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, x);
@@ -70,7 +72,8 @@ static gm_value conv_forward(const struct gm_net *net, gm_value x, unsigned laye
     gm_value y =
         gm_net_mix(net, GM_OP_CAUSAL_CONV, 1, 3 + goes_on,
                    (gm_value[]){gated, conv_param(net, layer, "weight"), offsets, past}, NULL);
-    if (net->now != NULL && y != GM_VALUE_NONE) /* y + 1 is its second output */
+    /* The node's second output, y + 1, is its new state. */
+    if (net->now != NULL && y != GM_VALUE_NONE)
         net->now[layer] = (struct gm_kept){y + 1, gm_net_fill(net, 0, 2, (uint64_t[]){batch, 1})};
     if (c->conv_bias)
         y = gm_net_node(net, GM_OP_ADD_ROW, 2, (gm_value[]){y, conv_param(net, layer, "bias")},
@@ -90,7 +93,7 @@ static const struct gm_field fields[] = {
     GM_FIXED("partial_rotary_factor", "1"),
     GM_DECODER_NODE(layer_types),
     GM_DECODER_AS("norm_eps", GM_FIELD_REAL, rms_norm_eps, .low = 1e-12, .high = 1),
-    /* These two overrule the shared fields, because they are read later. */
+    /* These two override the shared fields, because they are read later. */
     GM_DECODER_AS("block_ff_dim", GM_FIELD_U64, intermediate_size, .min = 1, .max = 1 << 20),
     GM_DECODER_AS("tie_embedding", GM_FIELD_BOOL, tie_word_embeddings, .nullable = false),
     {.name = "conv_L_cache",
@@ -103,7 +106,7 @@ static const struct gm_field fields[] = {
     GM_COUNT(block_multiple_of, struct lfm2, false, 1, 1 << 20),
     GM_REAL(block_ffn_dim_multiplier, struct lfm2, 1e-3, 1e3),
     GM_NODE(full_attn_idxs, struct lfm2),
-    /* Published configs also have the fields of the code that trained them. */
+    /* Published configs also carry these fields from the code that trained the models. */
     GM_UNUSED("block_use_swiglu", "true"),
     GM_UNUSED("use_pos_enc", "true"),
     GM_IGNORED("block_dim"),
@@ -137,7 +140,8 @@ static enum gm_status layers_read(const struct gm_json *doc, const char *path,
     return GM_OK;
 }
 
-/* The config gives the width of an MLP without a gate. Two thirds of it have as many weights. */
+/* Shrinks the configured width, which is that of an ungated MLP. A gated MLP has as many weights at
+   two thirds of that width. */
 static enum gm_status width_adjust(const struct gm_json *doc, const char *path,
                                    struct gm_decoder *decoder, struct gm_error *err)
 {

@@ -1,25 +1,26 @@
-/* Which model to suggest in place of one that is refused. */
+/* Suggests a similar supported model when a model's type is not supported. */
 #include <string.h>
 
 #include "model/families/family.h"
 
-/* The first row counts whose word is a part of the refused type. */
+/* The first row whose word occurs in the unsupported "model_type" gives the suggestion. */
 static const struct relative {
     const char *word;
-    const char *dense, *with_experts; /* NULL: the family has none that works */
+    /* A suggestion is NULL if no such model of the family is supported. */
+    const char *dense, *with_experts;
 } relatives[] = {
     {"qwen", "Qwen3.5", "Qwen3.5-35B-A3B"},
     {"gemma3n", "Gemma 4 E2B or E4B", NULL},
     {"gemma4", "Gemma 4", "Gemma 4 26B-A4B"},
     {"gemma", "Gemma 3", "Gemma 4 26B-A4B"},
-    {"tral", "Ministral 3", NULL}, /* Mistral, Ministral, Pixtral */
+    {"tral", "Ministral 3", NULL}, /* This matches Mistral, Ministral and Pixtral. */
     {"lfm", "LFM2", "LFM2, which has no experts"},
     {"llama", "Llama 3", NULL},
     {"phi", "Phi-4", NULL},
     {"olmo", "Olmo 3", NULL},
     {"granite", "Granite 3", "Granite 3 with experts"},
     {"smol", "SmolLM3", NULL},
-    /* These have recurrent layers. */
+    /* These families have recurrent layers, as Qwen3.5 does. */
     {"mamba", "Qwen3.5", "Qwen3.5-35B-A3B"},
     {"nemotron_h", "Qwen3.5", "Qwen3.5-35B-A3B"},
 };
@@ -42,7 +43,8 @@ static bool writes_text(const json_t *root)
                              strstr(class, "ForConditionalGeneration") != NULL);
 }
 
-/* Returns a relative if one works, or else a model of the same build. NULL: nothing is near. */
+/* Returns a supported model of the same family, or else one of similar architecture, or NULL if
+   there is none. */
 static const char *nearest_find(const json_t *root, const char *type)
 {
     const json_t *text = json_object_get(root, "text_config");

@@ -33,7 +33,8 @@ static enum gm_status delta_describe(struct gm_model *model, unsigned layer, str
     const uint64_t channels = (2 * key_cols(c)) + value_cols(c), taps = c->linear_conv_kernel_dim;
     const struct gm_param_init weight = {GM_INIT_NORMAL, c->decoder.initializer_range, true};
     const struct gm_param_init one = {.init = GM_INIT_ONE};
-    const struct gm_param_init rates = {GM_INIT_UNIFORM, 2.75, false}; /* from 1/16 to 16 */
+    /* A_log starts between -2.75 and 2.75, so the decay rates range from 1/16 to 16. */
+    const struct gm_param_init rates = {GM_INIT_UNIFORM, 2.75, false};
     model->state[0] = gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){1, taps - 1, channels});
     model->state[1] = gm_tensor_desc_make(
         GM_DTYPE_F32, 3, (uint64_t[]){1, heads * c->linear_key_head_dim, c->linear_value_head_dim});
@@ -77,7 +78,7 @@ static gm_value unary(const struct delta *d, enum gm_op op, gm_value x)
     return gm_net_node(d->net, op, 1, &x, NULL);
 }
 
-/* The RMS norm of each head of x (B, T, heads * size). */
+/* Applies an RMS norm to each head of x (B, T, heads * size). */
 static gm_value heads_norm(const struct delta *d, gm_value x, uint64_t heads, uint64_t size,
                            gm_value w, double eps)
 {
@@ -86,7 +87,8 @@ static gm_value heads_norm(const struct delta *d, gm_value x, uint64_t heads, ui
                           (uint64_t[]){d->batch, d->seq, heads * size});
 }
 
-/* Queries or keys from column `start` on, each head as length * x / sqrt(|x|^2 + 1e-6). */
+/* Takes the queries or keys from column `start` on, and L2-normalizes each head to length * x /
+   sqrt(|x|^2 + 1e-6). */
 static gm_value with_length(const struct delta *d, gm_value qkv, uint64_t start, double length)
 {
     const uint64_t size = d->c->linear_key_head_dim;
@@ -95,8 +97,9 @@ static gm_value with_length(const struct delta *d, gm_value qkv, uint64_t start,
     return heads_norm(d, x, d->c->linear_num_key_heads, size, w, 1e-6 / (double)size);
 }
 
-/* For each head the logarithm of its decay, -exp(A_log) softplus(a + dt_bias); then for each that
-   of how strongly it writes, log sigmoid(b) = -softplus(-b). */
+/* Computes the delta rule's gates as logarithms. The first columns hold each head's decay,
+   -exp(A_log) softplus(a + dt_bias). The rest hold each head's write strength, log sigmoid(b) =
+   -softplus(-b). */
 static gm_value gates_of(const struct delta *d, gm_value x)
 {
     const struct gm_net *net = d->net;
@@ -114,8 +117,8 @@ static gm_value gates_of(const struct delta *d, gm_value x)
     return gm_net_node(net, GM_OP_CONCAT_COLS, 2, (gm_value[]){decay, beta}, NULL);
 }
 
-/* One statement makes one node or chain: C leaves the order of arguments open, and the order of
-   nodes is part of a program's hash. */
+/* Each statement adds just one node or chain of nodes, because C does not fix the order in which
+   arguments are evaluated, and the order of nodes is part of a program's hash. */
 static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned layer)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, x);
@@ -139,7 +142,8 @@ static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned lay
     const gm_value o = gm_net_mix(net, GM_OP_DELTA_RULE, 4, 5 + goes_on,
                                   (gm_value[]){q, k, v, gates, offsets, past.v}, heads);
     if (net->now != NULL && o != GM_VALUE_NONE)
-        net->now[layer] = (struct gm_kept){conv + 1, o + 1}; /* their second outputs */
+        /* The second outputs of both nodes are the new state for decoding. */
+        net->now[layer] = (struct gm_kept){conv + 1, o + 1};
     const gm_value normal = heads_norm(&d, o, heads[0], c->linear_value_head_dim,
                                        param(&d, "norm.weight"), c->decoder.rms_norm_eps);
     const gm_value gate = unary(&d, GM_OP_SILU, linear(&d, x, "linear_attn.in_proj_z"));
@@ -185,7 +189,7 @@ static const struct gm_field outer_fields[] = {
     GM_IGNORED("vision_start_token_id"),
     GM_IGNORED("vision_end_token_id"),
     GM_IGNORED("language_model_only"),
-    GM_IGNORED("hidden_size"), /* a copy that trainers leave for DeepSpeed */
+    GM_IGNORED("hidden_size"), /* Trainers leave this copy for DeepSpeed. */
 };
 
 static void default_take(uint64_t *value, uint64_t absent)

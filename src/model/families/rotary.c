@@ -1,6 +1,7 @@
 #include "model/families/rotary.h"
 
-enum { QUERY_LENGTHS_MAX = 1024 }; /* each takes a node */
+/* This limits a row's multiples of the original context length, since each needs a node. */
+enum { QUERY_LENGTHS_MAX = 1024 };
 
 uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions)
 {
@@ -17,8 +18,8 @@ static gm_value positions_of(const struct gm_net *net, uint64_t batch, uint64_t 
     return gm_builder_node(net->builder, GM_OP_IOTA, 0, NULL, &seq, 1, &seq);
 }
 
-/* Every frequency divided by `factor`: Llama 3's rule with an original length of one position,
-   than which every wave is longer. */
+/* Builds the cos and sin tables with every frequency divided by `factor`. It uses Llama 3's scaling
+   with an original length of one position, so that every wavelength counts as long. */
 static gm_value angles_divided(const struct gm_net *net, gm_value positions, uint64_t dim,
                                double theta, double factor)
 {
@@ -48,7 +49,7 @@ static struct gm_rotary_tables tables_of(gm_value cos, uint64_t dim)
     return (struct gm_rotary_tables){cos, cos == GM_VALUE_NONE ? cos : cos + 1, dim};
 }
 
-/* Overwrites `columns`. */
+/* Concatenates `count` values along their columns. It overwrites the array `columns`. */
 static gm_value columns_join(const struct gm_net *net, gm_value *columns, uint32_t count)
 {
     while (count > 1) {
@@ -63,8 +64,9 @@ static gm_value columns_join(const struct gm_net *net, gm_value *columns, uint32
     return columns[0];
 }
 
-/* A head of one pair has the frequency 1, so dividing it gives any other: a column for each pair,
-   once in a program. */
+/* Builds the cos and sin tables one column at a time, for scalings that give each pair its own
+   frequency. A head of one pair has the frequency 1, so dividing that yields any other. This
+   happens once in a program. */
 static struct gm_rotary_tables tables_by_pair(const struct gm_net *net, gm_value positions,
                                               const struct gm_rotary *r, const float *divisors)
 {
@@ -82,7 +84,7 @@ static struct gm_rotary_tables tables_by_pair(const struct gm_net *net, gm_value
     return tables;
 }
 
-/* The first `turned` columns of a table, and `rest` in the others. */
+/* Keeps the first `turned` columns of a table, and fills the others with the constant `rest`. */
 static gm_value columns_stop(const struct gm_net *net, gm_value table, uint64_t turned, double rest)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, table);
@@ -126,12 +128,13 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
         return tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
     }
     const uint64_t longest = net->longest != 0 ? net->longest : seq;
-    /* Generation stays within the model's kept_positions, whatever its padding. */
+    /* Generation never uses LongRoPE's long factors, since it stays within the model's
+       kept_positions whatever its padding. */
     const bool beyond = net->now == NULL && gm_rotary_steady_positions(r, longest) < longest;
     return tables_by_pair(net, positions, r, r->divisors[beyond]);
 }
 
-/* The factor of the queries at each of the first `count` positions or more, as a column. */
+/* Returns a column with the queries' scale at each position, for at least `count` positions. */
 static gm_value query_factors(const struct gm_net *net, const struct gm_rotary *r, uint64_t count)
 {
     gm_value runs[QUERY_LENGTHS_MAX] = {0};
@@ -150,8 +153,9 @@ static gm_value query_factors(const struct gm_net *net, const struct gm_rotary *
     return gm_net_reshape(net, row, 2, (uint64_t[]){lengths * original, 1});
 }
 
-/* A rotation is linear in its tables, so they carry the factor for all layers. Within the original
-   length it is exactly 1, and a token has the same bits in programs with and without it. */
+/* RoPE is linear in its tables, so scaling them once scales the queries of all layers. Within the
+   original length the scale is exactly 1, so a token has the same bits in programs with and without
+   it. */
 struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
                                                const struct gm_rotary *rotary,
                                                const struct gm_rotary_tables *keys, uint64_t batch,
@@ -168,7 +172,8 @@ struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
     return tables;
 }
 
-/* x (B, T, n). Packed rows have positions of their own, so they are rotated as one long row. */
+/* Applies RoPE to x (B, T, n). Packed rows each have their own positions, so they are rotated as
+   one long row. */
 static gm_value rotated(const struct gm_net *net, const struct gm_rotary_tables *tables, gm_value x,
                         const uint64_t dims[3])
 {

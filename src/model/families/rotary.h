@@ -4,61 +4,67 @@
 
 #include "model/families/family.h"
 
-enum { GM_ROTARY_PAIRS_MAX = 256 }; /* of YaRN and LongRoPE, which scale pair by pair */
+/* This limit is for YaRN and LongRoPE, which store a scale for each rotated pair. */
+enum { GM_ROTARY_PAIRS_MAX = 256 };
 
 enum gm_rotary_type {
     GM_ROTARY_DEFAULT,
     GM_ROTARY_LLAMA3,
     GM_ROTARY_LINEAR,
-    GM_ROTARY_PROPORTIONAL, /* only the first pairs turn, with the frequencies of the whole head */
+    /* Only the first pairs are rotated, at the frequencies of the whole head. */
+    GM_ROTARY_PROPORTIONAL,
     GM_ROTARY_YARN,
     GM_ROTARY_LONGROPE,
 };
 
-/* Members have the names of "rope_parameters", and are 0 where it has none. */
+/* The members are named after the fields of "rope_parameters", and are 0 for absent fields. */
 struct gm_rotary {
     uint32_t type;
     double rope_theta, factor, low_freq_factor, high_freq_factor;
     double attention_factor, beta_fast, beta_slow, mscale, mscale_all_dim;
     double llama_4_scaling_beta;
     uint64_t original_max_position_embeddings;
-    /* Before the config is read, 0 says that the family rotates whole heads. */
+    /* In a family's defaults, 0 means that the family always rotates whole heads. */
     double partial_rotary_factor;
-    uint64_t outer_original; /* the original length beside these settings, which goes first */
-    bool phi3;               /* "yarn" means LongRoPE */
-    bool scales_queries;     /* the family reads llama_4_scaling_beta */
+    /* This is original_max_position_embeddings from outside the RoPE settings, which takes
+       precedence. */
+    uint64_t outer_original;
+    bool phi3;           /* In Phi-3's configs, the type "yarn" means LongRoPE. */
+    bool scales_queries; /* The family uses llama_4_scaling_beta. */
 
-    uint64_t dim; /* so many elements at the start of each head are rotated */
-    /* YaRN and LongRoPE: the reciprocal of each pair's frequency; [1] is LongRoPE's for sequences
-       beyond the original length. */
+    uint64_t dim; /* This many elements at the start of each head are rotated. */
+    /* For YaRN and LongRoPE, these are the reciprocals of each pair's frequency. LongRoPE uses row
+       [1] for sequences beyond the original length. */
     float divisors[2][GM_ROTARY_PAIRS_MAX];
 };
 
-/* Reads "rope_scaling" or "rope_parameters" over what `rotary` has; `node` may be NULL. */
+/* Reads "rope_scaling" or "rope_parameters", overriding what `rotary` already holds. `node` may be
+   NULL. */
 enum gm_status gm_rotary_read(const struct gm_json *doc, const json_t *node, const char *path,
                               uint64_t head_dim, uint64_t positions, struct gm_rotary *rotary,
                               struct gm_error *err) GM_MUST_USE;
 
-/* Up to which length, of `positions`, a longer sequence leaves the angles of its start alone. */
+/* Returns the longest sequence, at most `positions`, for which adding tokens does not change the
+   rotation angles of earlier ones. */
 uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions);
 
-/* The factor of queries that have so many times the original length before them. */
+/* Returns the scale for queries whose position is `lengths` times the original context length. */
 double gm_rotary_query_factor(const struct gm_rotary *rotary, uint64_t lengths);
 
 struct gm_rotary_tables {
-    gm_value cos, sin; /* (T, dim / 2); packed: (B * T, dim / 2) */
+    gm_value cos, sin; /* Their shape is (T, dim / 2), or (B * T, dim / 2) for packed rows. */
     uint64_t dim;
 };
 
 struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct gm_rotary *rotary,
                                          uint64_t batch, uint64_t seq);
-/* The tables for queries. They are those for `keys`, unless llama_4_scaling_beta lengthens the
-   queries beyond the original length. */
+/* Returns the cos and sin tables for queries. They equal `keys`, unless llama_4_scaling_beta scales
+   up the queries beyond the original context length. */
 struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
                                                const struct gm_rotary *rotary,
                                                const struct gm_rotary_tables *keys, uint64_t batch,
                                                uint64_t seq);
-/* x (B, T, heads * head_dim) */
+/* Applies RoPE to x, whose shape is (B, T, heads * head_dim). */
 gm_value gm_rotary_apply(const struct gm_net *net, const struct gm_rotary_tables *tables,
                          gm_value x, uint64_t head_dim);
 

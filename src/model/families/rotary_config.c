@@ -1,5 +1,6 @@
-/* "rope_scaling", and "rope_parameters" of newer files. What is computed here goes into programs,
-   so powers and logarithms are the kernels' own: the host's libm may round them otherwise. */
+/* Reads a config's "rope_scaling", and the "rope_parameters" of newer files. The results go into
+   programs, so powers and logarithms use the kernels' own functions, since the host's libm may
+   round differently. */
 #include <inttypes.h>
 #include <math.h>
 #include <stddef.h>
@@ -17,7 +18,7 @@ struct reading {
 };
 
 static const char types[] = "default|llama3|linear|proportional|yarn|longrope|su";
-enum { TYPE_SU = GM_ROTARY_LONGROPE + 1 }; /* LongRoPE's first name */
+enum { TYPE_SU = GM_ROTARY_LONGROPE + 1 }; /* "su" is LongRoPE's original name. */
 
 #define TYPE(name_)                                                                                \
     {                                                                                              \
@@ -47,13 +48,14 @@ static const struct gm_field fields[] = {
     GM_FLAG(truncate, struct reading),
     GM_NODE(short_factor, struct reading),
     GM_NODE(long_factor, struct reading),
-    /* Which pairs follow an image's rows and columns. For text all three positions are one. */
+    /* These say which pairs encode an image's rows and columns. For text they do not matter, since
+       all three positions are equal. */
     GM_IGNORED("mrope_section"),
     GM_IGNORED("mrope_interleaved"),
     GM_UNUSED_SAYING("attn_factor", "1",
                      "vLLM and llama.cpp multiply YaRN's scale by it, so to train for them, set "
                      "\"attention_factor\" beside it to that product"),
-    /* The rest is only for families that scale their queries. */
+    /* The last two fields are accepted only in families that scale their queries. */
     REAL(llama_4_scaling_beta, 0, 1e3),
     GM_IGNORED("max_position_embeddings"),
 };
@@ -69,20 +71,22 @@ double gm_rotary_query_factor(const struct gm_rotary *rotary, uint64_t lengths)
     return 1 + (rotary->llama_4_scaling_beta * ln(1 + (double)lengths));
 }
 
-/* The reciprocal of the pair's frequency before any scaling. */
+/* Returns the reciprocal of a pair's frequency before any scaling. */
 static float power(const struct gm_rotary *r, uint64_t pair)
 {
     return gm_f32_pow((float)r->rope_theta, (float)(2 * pair) / (float)r->dim);
 }
 
-/* The pair, as a real number, that turns so often within the original length. */
+/* Returns the fractional index of the pair that makes `turns` full rotations within the original
+   context length. */
 static double yarn_pair(const struct gm_rotary *r, double turns)
 {
     const double original = (double)r->original_max_position_embeddings;
     return (double)r->dim * ln(original / (turns * 2 * M_PI)) / (2 * ln(r->rope_theta));
 }
 
-/* Fast pairs keep their frequency, slow ones have it divided by `factor`, and a ramp joins them. */
+/* Computes YaRN's frequencies. Fast pairs keep theirs, slow ones have it divided by `factor`, and a
+   linear ramp joins the two. */
 static void yarn_fill(struct gm_rotary *r, bool truncate)
 {
     double low = yarn_pair(r, r->beta_fast != 0 ? r->beta_fast : 32);
@@ -133,7 +137,7 @@ static enum gm_status longrope_fill(const struct gm_json *doc, const char *path,
     return GM_OK;
 }
 
-/* The first field that the type needs and does not have, or NULL. */
+/* Returns the first field that this type of RoPE needs but lacks, or NULL. */
 static const char *missing_find(const struct gm_rotary *r)
 {
     if (r->llama_4_scaling_beta != 0 && r->original_max_position_embeddings == 0)

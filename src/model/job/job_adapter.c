@@ -25,7 +25,8 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
         GM_FLAG(rslora, struct gm_job_adapter),
         GM_NODE(modules, struct gm_job_adapter),
         GM_NODE(layers, struct gm_job_adapter),
-        GM_IGNORED("modules_to_save"), /* these two are read when the layers are chosen */
+        /* This field and the next are read later, when the layers are chosen. */
+        GM_IGNORED("modules_to_save"),
         GM_IGNORED("ensure_weight_tying"),
         {.name = "from", .kind = GM_FIELD_TEXT, .offset = offsetof(struct gm_job_adapter, from)},
     };
@@ -53,8 +54,8 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
     return GM_OK;
 }
 
-/* Adds to `own` what only `noted` has, and warns of the fields that it changes. False: no memory.
- */
+/* Merges the continued adapter's config overrides (`noted`) into the job's (`own`), and warns where
+   the job's differ. Returns false if out of memory. */
 static bool overrides_join(struct gm_job *job, const char *path, json_t *own, json_t *noted)
 {
     char inner[GM_JSON_PATH_CHARS];
@@ -109,10 +110,10 @@ enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *
     return GM_OK;
 }
 
-/* ---- which layers ---- */
+/* ---- choosing the layers to adapt ---- */
 
-/* The first part of the name that is a number, "3" in "model.layers.3.mlp.up_proj", is the layer's.
- */
+/* Returns whether the parameter is in layer `number`. Its layer is the first numeric part of its
+   name, such as 3 in "model.layers.3.mlp.up_proj". */
 static bool in_layer(const struct gm_param *param, uint64_t number)
 {
     for (const char *at = param->name; at != NULL; at = strchr(at, '.')) {
@@ -138,7 +139,7 @@ bool gm_job_has_reference_copy(const struct gm_job *job)
             (saves && job->profile == GM_PROFILE_INT8));
 }
 
-/* Those of the family's kinds of linear layers that this model has, as "q_proj|k_proj". */
+/* Lists the kinds of linear layers that this model has, as in "q_proj|k_proj". */
 static const char *kinds_text(char *text, size_t size, const struct gm_model *base)
 {
     char kind[GM_PARAM_NAME_MAX + 1];
@@ -154,7 +155,8 @@ static const char *kinds_text(char *text, size_t size, const struct gm_model *ba
     return text;
 }
 
-/* Marks the targets that a list of the job names: with `pairs`, those that can have one. */
+/* Marks the parameters whose layers the list `names` selects. With `pairs`, only layers that can
+   take LoRA matrices match. */
 static enum gm_status names_choose(const struct gm_job *job, const struct gm_model *base,
                                    const json_t *names, bool pairs, bool *chosen,
                                    struct gm_error *err)
@@ -186,7 +188,8 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
     return GM_OK;
 }
 
-/* In PEFT and Unsloth, these names also stand for the layers of routed experts. */
+/* Warns about module names that PEFT and Unsloth would also apply to routed experts, which Gradmill
+   leaves frozen. */
 static void experts_warn(struct gm_job *job)
 {
     static const char *const layers[] = {"gate_proj",    "up_proj",      "down_proj",
@@ -220,7 +223,8 @@ static enum gm_status modules_choose(struct gm_job *job, const struct gm_model *
     return GM_OK;
 }
 
-/* As in PEFT, a layer that is trained as a whole gets no pair. */
+/* Selects the layers of "modules_to_save". As in PEFT, a layer that is trained in full gets no LoRA
+   matrices. */
 static enum gm_status copies_choose(const struct gm_job *job, const struct gm_model *base,
                                     struct gm_adapter *adapter, struct gm_error *err)
 {
@@ -243,7 +247,7 @@ static enum gm_status copies_choose(const struct gm_job *job, const struct gm_mo
                               "leaves no layer of the model for LoRA");
 }
 
-/* Leaves out what is in other layers. */
+/* Deselects the parameters outside the layers that "adapter.layers" lists. */
 static enum gm_status layers_choose(const struct gm_job *job, const struct gm_model *base,
                                     bool *beside, struct gm_error *err)
 {
@@ -254,7 +258,8 @@ static enum gm_status layers_choose(const struct gm_job *job, const struct gm_mo
     GM_TRY(gm_json_read_u64s(job->doc, job->adapter.layers, "adapter.layers", 1, LAYERS_MAX, 0,
                              base->kept_count + base->shared_count - 1, layers, &count, err));
     for (uint32_t i = 0; i < base->param_count; i++) {
-        bool wanted = gm_adapter_is_end(base, &base->params[i]); /* they are in no layer */
+        /* The embeddings and the head belong to no layer, so they stay selected. */
+        bool wanted = gm_adapter_is_end(base, &base->params[i]);
         for (size_t l = 0; l < count; l++)
             wanted = wanted || in_layer(&base->params[i], layers[l]);
         beside[i] = beside[i] && wanted;
@@ -279,8 +284,9 @@ static enum gm_status adapter_choose(struct gm_job *job, const struct gm_model *
     return status;
 }
 
-/* Two names of one commit lead to the same folder. An adapter that records no revision, or another
-   model's name, says nothing about which commit of this one it needs. */
+/* Checks that the continued adapter was trained on the job's revision of the base model, by
+   comparing their cache folders, since one commit may have several names. An adapter that records
+   no revision, or another model's name, passes. */
 static enum gm_status revision_compare(const struct gm_job *job, const json_t *config,
                                        struct gm_error *err)
 {
@@ -310,8 +316,8 @@ static enum gm_status revision_check(const struct gm_job *job, struct gm_error *
     return status;
 }
 
-/* Only an adapter of ours, which has a fingerprint, says by its silence that it had no "quantize".
- */
+/* Warns if the continued adapter was trained with a different "quantize". A missing record means
+   none only for Gradmill's own adapters, which have a fingerprint file. */
 static void quantization_compare(struct gm_job *job, const struct gm_model *base)
 {
     struct gm_model before = {0};
@@ -353,7 +359,8 @@ enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model, struct 
 {
     struct gm_adapter adapter = {0};
     char *text;
-    /* PEFT has a field of its own for the revision. In a folder's name '@' is just a character. */
+    /* Split "name@revision", since PEFT has a separate field for the revision. In a local folder's
+       name, '@' has no special meaning. */
     struct gm_hub_model pulled;
     const bool pinned = job->base_pulled && strchr(job->model.base, '@') != NULL;
     if (pinned)

@@ -9,15 +9,17 @@
 #include "model/job/job_profile.h"
 #include "model/pretrained.h"
 
-enum { GENERATION_BATCH = 64 }; /* as many answers as are decoded at a time */
+enum { GENERATION_BATCH = 64 }; /* Generation decodes this many answers at a time by default. */
 enum { EPOCHS = 3, BATCH = 8, SEQ = 512, SEQ_TRL = 1024, EVALUATIONS = 20 };
 
-/* What suits a few hundred to some thousand texts; docs/reference/job-file.md names them. */
+/* These defaults suit a few hundred to some thousand texts. docs/reference/job-file.md lists
+   them. */
 static const char data_defaults[] = "{\"kind\": \"text\", \"validation\": 0.05}";
 static const char train_defaults[] = "{\"clip_norm\": 1, \"dropout\": 0, \"optimizer\": {},"
                                      " \"schedule\": {\"name\": \"linear\"}}";
 
-/* Adapters want ten times the rate of whole models. The others are TRL's. */
+/* Returns the default learning rate, which is ten times higher for adapters than for full models.
+   The rates of the objectives other than supervised training are TRL's. */
 static double rate_of(const struct gm_job *job)
 {
     if (job->objective != GM_OBJECTIVE_SUPERVISED)
@@ -33,7 +35,8 @@ static bool default_add(json_t *object, const char *name, json_t *value)
     return true;
 }
 
-/* What depends on other settings. The rates are AdamW's, so SGD has to name its own. */
+/* Adds the defaults that depend on other settings. The default learning rates are for AdamW, so a
+   job with SGD must give its own. */
 static bool train_complete(const struct gm_job *job, json_t *train)
 {
     json_t *optimizer = json_object_get(train, "optimizer");
@@ -76,7 +79,8 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
     const char *kind = json_string_value(json_object_get(kept[0], "kind"));
     bool done = added[0] != NULL && added[1] != NULL;
     if (done && kind != NULL && strcmp(kind, "private") == 0)
-        (void)json_object_clear(added[0]); /* no validation data can be split off here */
+        /* Private data stays at its sites, so no validation set can be split off. */
+        (void)json_object_clear(added[0]);
     if (job->objective == GM_OBJECTIVE_GRPO)
         (void)json_object_del(added[0], "validation");
     if (done && kept[1] == NULL) {
@@ -86,7 +90,8 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
     job->data.validation_open = json_object_get(kept[0], "validation") == NULL;
     job->train.batch_open = json_object_get(kept[1], "batch") == NULL;
     for (int i = 0; i < 2; i++) {
-        if (done && json_is_object(kept[i])) /* else the parser says what it is */
+        /* A section that is not an object is left for the parser to report. */
+        if (done && json_is_object(kept[i]))
             done = json_object_update_missing(kept[i], added[i]) == 0;
         json_decref(added[i]);
     }
@@ -137,7 +142,8 @@ uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model)
     return most < seq ? most : seq;
 }
 
-/* Beyond kept_positions, one long sample would change LongRoPE's factors for all. */
+/* The default is capped at kept_positions, beyond which one long sample would change LongRoPE's
+   factors for all samples. */
 uint64_t gm_job_batched_seq(const struct gm_model *model, uint64_t needed)
 {
     const struct gm_model *whole = model->base != NULL ? model->base : model;

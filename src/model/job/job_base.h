@@ -1,23 +1,25 @@
-/* Inside the job file: jobs that start from a published model, which may leave out nearly all. */
+/* Handles job files that start from a published base model, and so may omit nearly all settings. */
 #ifndef GM_MODEL_JOB_BASE_H
 #define GM_MODEL_JOB_BASE_H
 
 #include "model/job/job_file.h"
 
-/* The model's other fields have no use beside a base. */
+/* Refuses the fields of "model" that cannot be combined with "base". */
 enum gm_status gm_job_base_begin(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
-/* Adds to the document what suits fine-tuning, where nothing is said. `train` may be NULL. */
+/* Adds defaults for fine-tuning to the document, wherever it has no value. `*train` may be NULL. */
 enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, const json_t **train,
                                     struct gm_error *err) GM_MUST_USE;
-/* Sets the base's folder: one beside the job file, or one that was pulled. */
+/* Finds the base model's folder, either relative to the job file or among the pulled models. */
 enum gm_status gm_job_base_find(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
-/* The same, but a model in the Hub's cache may lack its weights. */
+/* Works like gm_job_base_find, but also accepts a model in the Hub's cache that lacks its
+   weights. */
 enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model);
 
-/* Version 2's default for "seq", where the samples need so many positions. */
+/* Returns the default "seq" in version 2 of the job file, for samples that need `needed`
+   positions. */
 uint64_t gm_job_batched_seq(const struct gm_model *model, uint64_t needed);
-/* The steps of a job of version 2 whose epochs have so many. */
+/* Returns the number of steps of a version 2 job with `epoch_steps` steps in each epoch. */
 uint64_t gm_job_batched_steps(const struct gm_job *job, uint64_t epoch_steps);
 
 #endif

@@ -5,7 +5,8 @@
 
 enum { PRIVATE_SETS_MAX = 4096, COLUMNS_MAX = 64 };
 
-/* What cannot be said of data that nobody here has is refused. */
+/* Parses the settings of private data, which stays at its sites, and refuses those that would need
+   the data here. */
 static enum gm_status private_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
     static const char *const useless[] = {"validation", "join"};
@@ -58,7 +59,7 @@ static enum gm_status share_parse(struct gm_job *job, const json_t *object, stru
     return GM_OK;
 }
 
-/* Sets *first to the first of a list of patterns. */
+/* Validates a list of file patterns, and sets *first to the first of them. */
 static enum gm_status patterns_parse(const struct gm_job *job, const json_t *list, const char *path,
                                      const char **first, struct gm_error *err)
 {
@@ -71,7 +72,8 @@ static enum gm_status patterns_parse(const struct gm_job *job, const json_t *lis
                                 "expected a file, a pattern, or a list of one or more of those");
 }
 
-/* A number is left to the table of fields. */
+/* Parses "validation" if it is an object, a path or a list. A number is read by the table of fields
+   instead. */
 static enum gm_status validation_parse(struct gm_job *job, const json_t *value,
                                        struct gm_error *err)
 {
@@ -95,7 +97,8 @@ static enum gm_status validation_parse(struct gm_job *job, const json_t *value,
     return GM_OK;
 }
 
-/* Arrays come in pairs, so their validation samples have two fields of their own. */
+/* Arrays come as a pair of files, so their validation data has the two fields "validation_x" and
+   "validation_y". */
 static enum gm_status validation_arrays_parse(struct gm_job *job, const json_t *object,
                                               struct gm_error *err)
 {
@@ -193,7 +196,8 @@ static enum gm_status packing_check(const struct gm_job *job, const json_t *obje
     return GM_OK;
 }
 
-/* Version 2 packs what it can. GRPO packs its answers in either version. */
+/* From version 2 on, a job's samples are packed wherever possible. GRPO does not come here, since
+   it packs its answers in every version. */
 static void batching_choose(struct gm_job *job, const json_t *object)
 {
     struct gm_job_data *data = &job->data;
@@ -207,7 +211,7 @@ static void batching_choose(struct gm_job *job, const json_t *object)
         why = "\"join\": \"all\" fills the rows instead";
     else if (json_is_false(json_object_get(object, "packing")))
         why = "the job says \"packing\": false";
-    /* Nobody expects arrays or a stream of bytes to be packed. */
+    /* Do not warn about arrays or a stream of bytes, which nobody expects to be packed. */
     const bool expected = data->kind == GM_DATA_TEXT || data->packing ||
                           (data->kind == GM_DATA_PRIVATE && job->model.base != NULL);
     if (why != NULL && expected)

@@ -5,7 +5,7 @@
 
 enum { INNER_STEPS_MAX = 1 << 14, REPLICA_SHARDS_MAX = 1024 };
 
-/* bench/results/diloco.md has the measurements behind these. */
+/* bench/results/diloco.md has the measurements behind these defaults. */
 static const struct gm_job_diloco defaults = {
     .outer = {.lr = 1, .momentum = 0.8}, .inner_lr_factor = 0.7, .inner_beta1 = 0.3};
 

@@ -1,5 +1,5 @@
-/* Fields that are written in the wrong section of a job file, or under the names that they have in
-   transformers, TRL, PEFT and Unsloth. */
+/* Explains unknown fields of a job file: those in the wrong section, and those with the names that
+   transformers, TRL, PEFT and Unsloth use. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,8 +7,9 @@
 
 static const struct hint {
     const char *names;
-    const char *place;  /* our field; NULL: there is none */
-    const char *advice; /* may be NULL where there is a field */
+    /* This is the path of Gradmill's equivalent field, or NULL if there is none. */
+    const char *place;
+    const char *advice; /* The advice may be NULL only if `place` is not. */
 } hints[] = {
     {" objective ", "objective", NULL},
     {" chat_template chat_template_path ", "chat_template", NULL},
@@ -94,7 +95,7 @@ static const struct hint {
     {" push_to_hub hub_model_id ", NULL, "upload the result with `hf upload`"},
 };
 
-/* These go first in a GRPO job. */
+/* In a GRPO job, these hints take precedence over the general ones. */
 static const struct hint grpo_hints[] = {
     {" beta ref_model sync_ref_model kl_coef ", NULL,
      "leave it out: GRPO has no reference model and no KL term, as in TRL's default"},

@@ -1,4 +1,4 @@
-/* The field "objective" of a job file, and what GRPO asks of the other fields. */
+/* Parses a job file's "objective", and checks the other fields against GRPO's requirements. */
 #include <string.h>
 
 #include "model/job/job_sections.h"
@@ -46,8 +46,9 @@ static enum gm_status grpo_parse(struct gm_job *job, const json_t *object, struc
     return GM_OK;
 }
 
-/* A published base gets the smallest adapter, which changes nothing. Its weights are then frozen,
-   so workers keep them, and there is hardly any state to upload. */
+/* Parses a job that only generates text. A published base model gets a minimal adapter that changes
+   nothing. That freezes its weights, so workers cache them and there is hardly any state to
+   upload. */
 static enum gm_status generate_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
     static const struct gm_field fields[] = {
@@ -59,7 +60,7 @@ static enum gm_status generate_parse(struct gm_job *job, const json_t *object, s
     job->objective = GM_OBJECTIVE_GRPO;
     job->grpo =
         (struct gm_job_grpo){.answers = 1, .tokens = 200, .temperature = 0.8, .only_answers = true};
-    job->train.seed = 0; /* that of `generate` */
+    job->train.seed = 0; /* This matches the default seed of `gradmill generate`. */
     if (job->model.base != NULL && !job->adapter.wanted)
         job->adapter = (struct gm_job_adapter){.wanted = true, .idle = true, .rank = 1, .alpha = 1};
     return object == NULL ? GM_OK

@@ -23,7 +23,8 @@ static const struct {
     {"objective", "record"},
 };
 
-/* Of all that patterns escape, only brackets can occur in the names of Windows. */
+/* Returns whether every backslash in the path escapes a bracket. Brackets are the only glob
+   characters that Windows allows in file names. */
 static bool only_escapes(const char *path)
 {
     while ((path = strchr(path, '\\')) != NULL && (path[1] == '[' || path[1] == ']'))

@@ -13,8 +13,8 @@ static struct gm_field share_field(enum gm_profile profile, size_t offset)
                              .max = GM_JOB_SHARDS_MAX - 1};
 }
 
-/* "profile": { "tensor25/2": 6, "tensor24/2": 2 }: how many shards of each step are whose. Both are
-   of one version. */
+/* Parses a "profile" such as { "tensor25/2": 6, "tensor24/2": 2 }, which says how many shards of
+   each step run under each profile. Both profiles must have the same version. */
 static enum gm_status shares_parse(struct gm_job *job, const json_t *shares, const json_t *train,
                                    struct gm_error *err)
 {
@@ -41,8 +41,8 @@ static enum gm_status shares_parse(struct gm_job *job, const json_t *shares, con
     return GM_OK;
 }
 
-/* A precision names one profile for good, whatever device is at hand: a job's hash depends on its
-   file alone. */
+/* Each precision always maps to the same profile, whatever device is available, so that a job's
+   hash depends only on its file. */
 static const struct {
     const char *name;
     enum gm_profile profile;

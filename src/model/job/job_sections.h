@@ -14,20 +14,23 @@
     }
 #define GM_FIELD_COUNT(fields) (sizeof(fields) / sizeof *(fields))
 
-/* Refuses a field that is ours under another name or in another place, and says which. */
+/* Refuses a field that Gradmill knows under another name or in another section, and names the right
+   one. */
 enum gm_status gm_job_hints_check(const struct gm_json *doc, struct gm_error *err) GM_MUST_USE;
-/* A name, or an object with the name and its settings. `value` may be NULL. */
+/* Parses "objective", which is a name, or an object with a name and settings. `value` may be
+   NULL. */
 enum gm_status gm_job_objective_parse(struct gm_job *job, const json_t *value,
                                       struct gm_error *err) GM_MUST_USE;
-/* Refuses what the file says and GRPO cannot do, before the defaults are added. */
+/* Refuses settings that GRPO does not support. Call it before the defaults are added. */
 enum gm_status gm_job_grpo_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object,
                                  struct gm_error *err) GM_MUST_USE;
-/* Comes first, because the defaults of "shards" and "batch" follow from the replicas. */
+/* Call this before parsing "train", because the defaults of "shards" and "batch" depend on the
+   number of replicas. */
 enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train,
                                    struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_job_diloco_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
-/* Needs the job's model and data. */
+/* Parses "train". The job's model and data must have been parsed already. */
 enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object,
                                   struct gm_error *err) GM_MUST_USE;
 

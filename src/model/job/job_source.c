@@ -11,20 +11,20 @@ static bool is_key(const char *setting, const char *key)
 
 static json_t *value_of(const char *setting, const char *text)
 {
-    /* A run that is named by a number is still named. */
+    /* A job's name stays a string even if it looks like a number. */
     json_t *value = is_key(setting, "name")
                         ? NULL
                         : json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
     return value != NULL ? value : json_string(text);
 }
 
-/* The object in which the setting's last name stands, made if need be; NULL if something else is
-   in the way. `*name` moves on to that name. */
+/* Returns the object that holds a dotted setting's last field, creating objects as needed, and
+   advances `*name` to that field. Returns NULL if the path runs into another kind of value. */
 static json_t *parent_of(json_t *object, const char **name)
 {
     for (size_t size; (*name)[size = strcspn(*name, ".=")] == '.'; *name += size + 1) {
         json_t *child = json_object_getn(object, *name, size);
-        /* "objective": "dpo" is short for an object with this name. */
+        /* "objective": "dpo" is short for "objective": {"name": "dpo"}. */
         const bool named = json_is_string(child) && strncmp(*name, "objective.", size + 1) == 0;
         if (child == NULL || named) {
             child = named ? json_pack("{s:O}", "name", child) : json_object();
@@ -47,7 +47,8 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
         return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such object", setting);
     json_t *value = value_of(setting, equals + 1);
     const size_t size = (size_t)(equals - name);
-    /* In an override, null stays, and removes the field from the base's config. */
+    /* Under "model.config", null is stored instead, since it removes the field from the base
+       model's config. */
     if (json_is_null(value) && strstr(setting, "model.config.") != setting) {
         if (json_object_deln(parent, name, size) != 0)
             return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such field", setting);
@@ -57,7 +58,7 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
         (doc->set == NULL && (doc->set = json_object()) == NULL) ||
         json_object_setn(doc->set, setting, (size_t)(equals - setting), json_true()) != 0)
         return gm_error_set(err, GM_USAGE, "--set %.200s: is not UTF-8", setting);
-    /* Each of the two says how long the job is. */
+    /* "epochs" and "steps" both give the job's length, so setting one removes the other. */
     if (is_key(setting, "train.epochs") || is_key(setting, "train.steps"))
         (void)json_object_del(parent, is_key(setting, "train.epochs") ? "steps" : "epochs");
     return GM_OK;

@@ -95,7 +95,7 @@ static enum gm_status schedule_parse(struct gm_job *job, const json_t *object, s
 {
     const double share = json_real_value(json_object_get(object, "warmup"));
     job->train.warmup_share = share > 0 && share < 1 ? share : 0;
-    /* In the order of GM_SCHEDULE_... (core/op.h). */
+    /* The choices are in the order of GM_SCHEDULE_... (core/op.h). */
     const struct gm_field fields[] = {
         GM_CHOICE(name, struct schedule, "constant|linear|cosine"),
         job->train.warmup_share > 0
@@ -132,7 +132,7 @@ static enum gm_status rounds_parse(struct gm_job *job, const json_t *object, str
         {.name = "combine",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct gm_job_rounds, combine),
-         .choices = "mean|median|trimmed|secure"}, /* as enum gm_job_combine */
+         .choices = "mean|median|trimmed|secure"}, /* in the order of enum gm_job_combine */
         GM_REAL(trim, struct gm_job_rounds, 0.01, 0.5),
     };
     struct gm_job_rounds *rounds = &job->train.rounds;

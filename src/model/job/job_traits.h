@@ -12,16 +12,17 @@ struct gm_job_traits {
     /* The samples of each step are packed into rows, the data decides the default "seq", and a
        validation share is drawn at random. */
     bool packs_steps;
-    /* The packer may put the two sides of a preference pair into different rows. */
+    /* When samples are packed into rows, the two sides of a preference pair may go into different
+       rows. */
     bool splits_pairs;
-    /* The packer takes the cheapest shape, even if that has more padding or slightly larger steps.
+    /* Packing picks the cheapest row shape, even if that has more padding or slightly larger steps.
        Otherwise it prefers any shape with little padding. */
     bool seeks_cheapest_shape;
     /* A packed task computes a prefix that its samples share only once, where that saves work. */
     bool shares_prefixes;
 
-    /* A drawn validation share keeps equal samples on one side of the split, and both sides stay
-       in the order of the files. */
+    /* A random validation split keeps duplicate samples on the same side, and both sides stay in
+       the order of the files. */
     bool keeps_repeats_together;
     /* The default validation share and the default evaluation have at most 512 samples. */
     bool caps_validation;
@@ -35,15 +36,17 @@ struct gm_job_traits {
     bool reads_prompts_as_records;
     /* GRPO skips prompts that are too long, instead of refusing the job. */
     bool skips_long_prompts;
-    /* GRPO and generation have further programs for answers that end before the limit. */
+    /* GRPO and generation get extra, shorter programs for answers that end before the token
+       limit. */
     bool has_length_classes;
-    /* A broker's buyer pays for the answers as they turn out, instead of for their limit. */
+    /* The buyer pays for the generated answers' actual lengths, instead of for the token limit. */
     bool pays_by_answers;
 
-    /* The result records how the job prompted the model, and its chat template has the defaults. */
+    /* The trained model's record says how the job prompted it, and its chat template includes the
+       job's defaults. */
     bool records_prompting;
-    /* By default, `generate` reads prompts for the result by the rules of the result's version,
-       instead of by those of version 1. */
+    /* By default, `generate` reads prompts for the trained model by the rules of its job's version,
+       instead of those of version 1. */
     bool passes_prompt_rules_on;
     /* By default, `generate` keeps the resulting adapter beside its base instead of merging it. */
     bool keeps_adapter_unmerged;
@@ -52,9 +55,9 @@ struct gm_job_traits {
 /* This is the highest version that a job file may name. */
 extern const uint64_t gm_job_version_latest;
 
-/* Returns the traits of a version, which stay valid for ever. The record beside a result may hold
-   any number, so 0, which stands for no record, counts as version 1, and a version from a later
-   release counts as the latest one. */
+/* Returns the traits of a version, as a static object. A trained model's record may hold any
+   version number, so 0 (no record) counts as version 1, and a version from a later release counts
+   as the latest known. */
 const struct gm_job_traits *gm_job_traits_get(uint64_t version);
 
 #endif

@@ -6,16 +6,17 @@
 #include "base/mem.h"
 #include "model/programs/robust_aggregate.h"
 
-/* Small parameters are unpacked together, up to so many elements: an adapter has hundreds, and
-   nodes for each of them and each replica would be more than a program can have. */
+/* Small parameters are unpacked together in spans of up to this many elements. An adapter has
+   hundreds of parameters, and a node for each of them and each replica would exceed a program's
+   limit. */
 enum { SPAN_COUNT_MAX = 1 << 22 };
-/* Added to the median of the squared norms, which may be 0. */
+/* This is added to the median of the squared norms, to avoid dividing by 0. */
 static const float SQUARES_FLOOR = 0x1p-100f;
 
 struct draft {
     const struct gm_model *model;
     struct gm_builder *builder;
-    gm_value *parts; /* one for each parameter, to be joined */
+    gm_value *parts; /* This scratch array has a value for each parameter, to be concatenated. */
 };
 
 static enum gm_status draft_init(struct draft *draft, const struct gm_model *model,
@@ -66,7 +67,7 @@ static gm_value vector_input(struct draft *draft, const char *name, enum gm_dtyp
                             gm_tensor_desc_make(dtype, 1, &count));
 }
 
-/* Returns the first of them; inputs are consecutive values. */
+/* Adds an input for each parameter, and returns the first. The others are the following values. */
 static gm_value params_input(struct draft *draft, const char *prefix)
 {
     gm_value first = GM_VALUE_NONE;
@@ -86,7 +87,7 @@ static void kept_name(char name[16], uint32_t age)
     (void)snprintf(name, 16, "update.%u", age);
 }
 
-/* Of the parameters from `first` to before `end`. */
+/* Returns how many u32 words the parameters [first, end) take in a packed update. */
 static uint64_t words_of(const struct gm_model *model, uint32_t first, uint32_t end)
 {
     uint64_t words = 0;
@@ -100,13 +101,14 @@ static uint64_t update_words(const struct gm_model *model)
     return words_of(model, 0, model->param_count);
 }
 
-/* Padding included. */
+/* Returns how many int4 elements these packed words hold, including padding. */
 static uint64_t elements_in(uint64_t words)
 {
     return words / GM_INT4_GROUP_WORDS * GM_INT4_GROUP;
 }
 
-/* Workers and the outer step must come to the same weights, so both add an update here. */
+/* Adds a packed update to a weight. Workers and the outer step both use this, since they must
+   arrive at the same weights. */
 static gm_value weight_move(struct draft *draft, uint32_t i, gm_value weight, gm_value packed,
                             uint64_t start)
 {
@@ -191,21 +193,22 @@ struct outer {
     struct draft draft;
     const struct gm_outer_config *config;
     uint32_t replicas;
-    gm_value state[GROUPS]; /* the first input of each group */
+    /* This is the first input of the weights, the rounding errors and the momenta. */
+    gm_value state[GROUPS];
     gm_value kept[GM_OUTER_UPDATES_KEPT];
     gm_value losses[GM_OUTER_REPLICAS_MAX], updates[GM_OUTER_REPLICAS_MAX];
     gm_value clips[GM_OUTER_REPLICAS_MAX];
-    gm_value *next;    /* GROUPS * param_count */
-    gm_value *squares; /* of each parameter's gradient */
+    gm_value *next;    /* The new state has GROUPS * param_count values. */
+    gm_value *squares; /* These are the squared norms of each parameter's gradient. */
 };
 
-/* Neighbouring parameters, and their words in an update. */
+/* A run of consecutive parameters, and the range of their words in a packed update. */
 struct span {
     uint32_t first, end;
     uint64_t start, words;
 };
 
-/* Returns false after the last one. The first follows zeros. */
+/* Advances to the next span, and returns false after the last. Start with a zeroed span. */
 static bool span_next(const struct gm_model *model, struct span *span)
 {
     *span = (struct span){span->end, span->end, span->start + span->words, 0};
@@ -243,7 +246,8 @@ static void outer_input(struct outer *outer)
     }
 }
 
-/* Of an odd number of scalars, which it overwrites. NaN counts as the greatest. */
+/* Returns the median of an odd number of scalars, and overwrites `values`. NaN counts as the
+   greatest. */
 static gm_value median(struct draft *draft, gm_value *values, uint32_t count)
 {
     const uint64_t percent = 50;
@@ -267,7 +271,7 @@ static void clips_find(struct outer *outer)
     gm_value squares[GM_OUTER_REPLICAS_MAX + 1];
     for (uint32_t k = 0; k < outer->replicas; k++)
         outer->clips[k] = squares[k] = update_squares(draft, outer->updates[k]);
-    /* Beside an even number of norms, a zero makes the lower median the middle one. */
+    /* With an even number of replicas, an extra zero makes the lower median the middle element. */
     squares[outer->replicas] = filled(draft, 0, 1);
     const gm_value middle = median(draft, squares, outer->replicas | 1);
     const gm_value most = node2(draft, GM_OP_ADD, middle, filled(draft, SQUARES_FLOOR, 1));
@@ -277,8 +281,9 @@ static void clips_find(struct outer *outer)
                   gm_attr_from_f32(1));
 }
 
-/* The tree of gm_tree_sum. Each update is unpacked again just before it is added, so that memory
-   grows with the tree's depth and not with the number of replicas. */
+/* Sums the replicas' clipped updates in the tree order of gm_tree_sum. Each update is unpacked
+   again just before it is added, so that memory grows with the tree's depth and not with the number
+   of replicas. */
 static gm_value clipped_sum(struct outer *outer, const struct span *span, uint32_t first,
                             uint32_t count)
 {

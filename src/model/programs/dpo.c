@@ -5,9 +5,9 @@
 
 #include "base/mem.h"
 
-/* The least weight of a pair in the gradient. The sigmoid of a large margin is exactly 0, so
-   without it one forged activation, which an audit would rarely draw, could excuse a worker from
-   the whole backward pass. It is far below the rounding of any pair that counts. */
+/* Every pair gets at least this weight in the gradient. The sigmoid of a large margin is exactly 0,
+   so a worker could otherwise skip the whole backward pass by forging one activation, which an
+   audit would rarely sample. The value is far below the rounding error of any pair that matters. */
 static const float WEIGHT_MIN = 0x1p-40F;
 
 static gm_value node(struct gm_builder *builder, enum gm_op op, gm_value a, gm_value b)
@@ -33,7 +33,8 @@ static gm_value column(struct gm_builder *builder, gm_value x, uint64_t index)
     return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &x, (uint64_t[]){index, 1}, 0, NULL);
 }
 
-/* The model's values with a frozen copy in place of those that are trained. The caller frees it. */
+/* Returns the reference model's values: `params`, with a frozen input in place of each trained
+   parameter. The caller frees the array. */
 static gm_value *copy_input(const struct gm_dpo *dpo, const struct gm_model *model,
                             struct gm_builder *builder, const gm_value *params)
 {
@@ -63,7 +64,8 @@ static gm_value sequences_input(struct gm_builder *builder, const char *name, ui
 }
 
 struct batch {
-    const struct gm_packed_shape *shape; /* NULL: each sequence has a row */
+    /* This is NULL if the batch is not packed, and each sequence has its own row. */
+    const struct gm_packed_shape *shape;
     struct gm_packed_inputs data;
     uint64_t pairs;
 };
@@ -78,21 +80,23 @@ static gm_value token_losses(const struct gm_model *model, struct gm_builder *bu
     return node(builder, GM_OP_TOKEN_LOSSES, logits, data->targets);
 }
 
-/* Token by token, because the difference of two long sums would lose digits. */
+/* Returns log p - log p_reference for each token. Subtracting two long sums instead would lose
+   precision. */
 static gm_value gains_build(const struct gm_model *model, struct gm_builder *builder,
                             const gm_value *params, const gm_value *copy, const struct batch *batch)
 {
     if (batch->data.x == GM_VALUE_NONE)
         return GM_VALUE_NONE;
-    /* The reference runs first, so that its activations are gone before the others are kept. */
+    /* The reference runs first, so that its activations are freed before the policy's are kept for
+       the backward pass. */
     const gm_value reference =
         copy != NULL ? token_losses(model, builder, copy, batch)
                      : token_losses(model->base, builder, params + model->param_count, batch);
     return node(builder, GM_OP_SUB, reference, token_losses(model, builder, params, batch));
 }
 
-/* `gains` has each sequence's sum. log(1 + exp(z)) is the cross-entropy of the logits (0, z) with
-   target 0. */
+/* Builds the loss from `gains`, each sequence's log p - log p_reference. log(1 + exp(z)) is
+   computed as the cross-entropy of the logits (0, z) with target 0. */
 static struct gm_dpo_loss loss_build(const struct gm_dpo *dpo, struct gm_builder *builder,
                                      gm_value gains, const struct batch *batch)
 {
@@ -137,7 +141,8 @@ struct gm_dpo_loss gm_dpo_loss_packed(const struct gm_dpo *dpo, const struct gm_
     gm_value gains = gains_build(model, builder, params, copy, &batch);
     gm_mem_free(copy);
     gains = reshaped(builder, gains, 2, (uint64_t[]){gm_packed_head_tokens(shape), 1});
-    /* The gradient of an embedding adds up the rows of each index. */
+    /* Sum the tokens of each sequence with the embedding's gradient, which adds up the rows that
+       share an index. */
     gains =
         gm_builder_node(builder, GM_OP_EMBEDDING_GRAD, 2, (gm_value[]){batch.data.sequences, gains},
                         (uint64_t[]){2 * batch.pairs}, 0, NULL);

@@ -20,7 +20,7 @@ static gm_value filled(struct gm_builder *builder, float value, uint64_t count)
     return gm_builder_node(builder, GM_OP_FILL, 0, NULL, &attr, 1, &count);
 }
 
-/* Eight at a time, until they are one. */
+/* Concatenates up to eight values per node, repeatedly, until one is left. */
 gm_value gm_columns_join(struct gm_builder *builder, gm_value *values, uint32_t count)
 {
     while (count > 1) {
@@ -78,7 +78,8 @@ static gm_value mean_loss(struct gm_builder *builder, const struct gm_model *mod
     return node2(builder, GM_OP_MUL, loss, node1(builder, GM_OP_RECIPROCAL_COUNT, loss + 1, 0));
 }
 
-/* The middle one of x, -most and most, where no number is the greatest of all. */
+/* Clamps x to [-GM_JUDGE_MOST, GM_JUDGE_MOST] by taking the median of the three. NaN sorts last,
+   and so gives the upper bound. */
 static gm_value bounded(struct gm_builder *builder, gm_value x)
 {
     const gm_value three[3] = {x, filled(builder, -GM_JUDGE_MOST, 1),

@@ -1,4 +1,5 @@
-/* Cuts columns out of rows of u32, which slice_cols takes only as one vector. */
+/* Extracts columns from a matrix of u32, which the operation slice_cols accepts only as a flat
+   vector. */
 #ifndef GM_MODEL_PROGRAMS_WORDS_CUT_H
 #define GM_MODEL_PROGRAMS_WORDS_CUT_H
 

@@ -1,4 +1,5 @@
-/* A model in several files: which tensor is in which says "weight_map" of an index beside them. */
+/* Opens a model that is sharded over several files. The "weight_map" of an index file says which
+   shard holds each tensor. */
 #include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
@@ -19,10 +20,11 @@ struct reader {
     char *folder;
     const json_t *map;
     struct gm_safetensors *file;
-    const char *names[GM_SAFETENSORS_PARTS_MAX]; /* of the parts, as the index has them */
+    /* These are the shards' file names, as the index gives them. */
+    const char *names[GM_SAFETENSORS_PARTS_MAX];
 };
 
-/* The number of the part, or part_count. */
+/* Returns the number of the shard with this file name, or part_count if it is not open. */
 static uint32_t part_find(const struct reader *r, const char *name)
 {
     for (uint32_t i = 0; i < r->file->part_count; i++) {
@@ -33,7 +35,7 @@ static uint32_t part_find(const struct reader *r, const char *name)
     return r->file->part_count;
 }
 
-/* An index comes from elsewhere: it names files of its own folder only. */
+/* Opens a shard. The index is untrusted, so it may name only files in its own folder. */
 static enum gm_status part_open(struct reader *r, const json_t *value, struct gm_error *err)
 {
     const char *name = json_string_value(value);
@@ -56,7 +58,7 @@ static enum gm_status part_open(struct reader *r, const json_t *value, struct gm
     return status;
 }
 
-/* The parts' entries become the index's, which frees them. */
+/* Moves the shards' tensor entries into the combined file, which then owns them. */
 static enum gm_status entries_take(struct reader *r, struct gm_error *err)
 {
     struct gm_safetensors *file = r->file;
