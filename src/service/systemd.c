@@ -1,4 +1,5 @@
-/* The two services of systemd: the Debian package's, and one of the user's own manager. */
+/* Manages the worker as a systemd service: either the Debian package's system service, or a user
+   service (systemctl --user). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,7 +36,8 @@ static bool package_may(const char *test, const char *path)
         GM_WORDS("runuser", "-u", "gradmill", "--", "test", test, path));
 }
 
-/* The unit's sandbox hides these folders. */
+/* Checks that the system service can read `path`. The unit's sandbox hides the folders in `hidden`,
+   whatever their permissions are. */
 static enum gm_status package_file_check(const char *path, struct gm_error *err)
 {
     static const char *const hidden[] = {"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"};
@@ -54,8 +56,8 @@ static enum gm_status package_file_check(const char *path, struct gm_error *err)
                                    path, GM_SERVICE_SYSTEM_FOLDER);
 }
 
-/* The package has the polkit rule, and its user is in the groups that existed at its installation.
- */
+/* Warns if the service cannot open a device node that it needs. The package ships the polkit rule,
+   but its user is only in the groups that existed when the package was installed. */
 static void package_nodes_check(const struct gm_service *service)
 {
     struct gm_names nodes = {.count = 0};
@@ -91,8 +93,8 @@ static enum gm_status package_install(const struct gm_service *service, struct g
         "%s is in the group gradmill, and so needs no sudo for gradmill top and gradmill "
         "pause after the next login.",
         owner);
-    /* GNOME and KDE tell the user's manager where the display is. Without one, this ends at once.
-     */
+    /* Start the idle-time reporter in the owner's session. GNOME and KDE tell the user's systemd
+       where the display is. Without a display, the reporter exits at once. */
     gm_text_append(machine, sizeof machine, "--machine=%s@.host", owner);
     (void)gm_service_command_succeeds(GM_WORDS("systemd-run", "--user", machine, "--collect",
                                                "/usr/bin/gradmill", "service", "desktop"));
@@ -131,13 +133,15 @@ static enum gm_status user_install(const struct gm_service *service, struct gm_e
                                                           gm_service_working_folder(service, here),
                                                           service->needs});
     GM_TRY(gm_service_file_write(path, 0644, &text, err));
-    /* With its path, the unit is also found by a manager that has another XDG_CONFIG_HOME. */
+    /* Enable the unit by its full path, so that systemd finds it even if systemd has another
+       XDG_CONFIG_HOME. */
     GM_TRY(gm_service_command(GM_WORDS("systemctl", "--user", "enable", path), err));
     GM_TRY(user_resume(err));
     gm_device_note(service->notes, "The worker runs as your service. Its log: "
                                    "journalctl --user -u gradmill-worker");
     struct gm_service_access access = gm_service_access_read(service->needs);
-    /* Most systems let users do this for themselves, and on the others it is one of the gaps. */
+    /* Most systems let users enable lingering for themselves. On the others, the note below lists
+       it among the missing permissions. */
     if (access.lacks_linger &&
         gm_service_command_succeeds(
             GM_WORDS("loginctl", "--no-ask-password", "enable-linger", "--", access.user)))
@@ -182,7 +186,8 @@ const struct gm_service_manager *gm_service_manager_find(void)
         gm_service_command_succeeds(GM_WORDS("systemctl", "show-environment")) &&
         gm_service_command_succeeds(GM_WORDS("systemctl", "cat", UNIT)))
         return &package;
-    /* An installed service is never passed over, so that a manager's silence is reported. */
+    /* If a user service is installed, choose it even when systemd does not respond, so that the
+       failure is reported. */
     return installed ||
                    gm_service_command_succeeds(GM_WORDS("systemctl", "--user", "show-environment"))
                ? &user

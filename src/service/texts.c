@@ -17,7 +17,8 @@ bool gm_service_is_plain(const char *text)
 
 /* ---- quoting ---- */
 
-/* Puts `escape` before each character of `escaped`, and writes those of `doubled` twice. */
+/* Appends `text`, putting `escape` before each character that is in `escaped`, and writing twice
+   each character that is in `doubled`. */
 static void escaped_append(struct gm_buf *out, const char *text, const char *escaped,
                            const char *escape, const char *doubled)
 {
@@ -45,8 +46,8 @@ static bool is_bare(const char *word)
     return word[0] != '\0' && word[strspn(word, safe)] == '\0';
 }
 
-/* cmd.exe knows only double quotes. A program reads two of them as one, and halves the backslashes
-   before a quote. */
+/* Quotes an argument for cmd.exe, which knows only double quotes. A Windows program reads two
+   quotes as one and halves the backslashes before a quote, so both are doubled here. */
 static void windows_word_append(struct gm_buf *out, const char *word)
 {
     gm_buf_print(out, "\"");
@@ -90,7 +91,8 @@ enum gm_status gm_service_options_split(const char *options, struct gm_names *wo
                 quote = (char)(quote != '\0' ? '\0' : *at);
                 continue;
             }
-            /* Any other backslash is one of a Windows path. */
+            /* A backslash escapes only a quote, a backslash or a space. Any other backslash is kept
+               as part of a Windows path. */
             at += *at == '\\' && at[1] != '\0' && strchr("\"'\\ ", at[1]) != NULL;
             gm_buf_append(&word, at, 1);
         }
@@ -104,7 +106,8 @@ enum gm_status gm_service_options_split(const char *options, struct gm_names *wo
 /* ---- worker.env ---- */
 
 /* Reads a value as systemd does, and returns the start of the next line. Quotation marks count only
-   where the value begins or a quoted part has just ended. *length may exceed the room. */
+   where the value begins or a quoted part has just ended. *length is the value's full length, which
+   may exceed size_bytes. */
 static const char *value_scan(const char *at, char *out, size_t size_bytes, size_t *length)
 {
     char quote = '\0';
@@ -127,8 +130,8 @@ static const char *value_scan(const char *at, char *out, size_t size_bytes, size
     return at + (*at == '\n');
 }
 
-/* Returns the start of the line after the one at `at`, and in *value the place of its value if it
-   assigns `name`, or else NULL. */
+/* Returns the start of the line after the one at `at`. If the line assigns the variable `name`,
+ *value points to the assigned value; otherwise it is NULL. */
 static const char *line_scan(const char *at, const char *name, const char **value)
 {
     size_t length;
@@ -191,7 +194,7 @@ void gm_service_env_set(struct gm_buf *out, const char *env, const char *name, c
     assignment_append(out, name, value);
 }
 
-/* ---- the files ---- */
+/* ---- the service's configuration files ---- */
 
 /* The unit has no sandbox, because CUDA loads its kernel module through a setuid program, and a
    user's manager cannot do that beforehand as the package's gradmill-gpu.service does. */
@@ -236,7 +239,8 @@ void gm_service_unit_text(struct gm_buf *out, const struct gm_service_unit *unit
                  GM_SERVICE_STOP_S);
 }
 
-/* A desktop entry's backslashes are read twice, first as those of a string and then as a word's. */
+/* Writes the XDG autostart entry. Backslashes in its Exec line are unescaped twice, first as a
+   string value and then as a quoted argument, so they are escaped twice here. */
 void gm_service_autostart_text(struct gm_buf *out, const char *program)
 {
     gm_buf_print(out, "[Desktop Entry]\n"
@@ -252,7 +256,8 @@ void gm_service_autostart_text(struct gm_buf *out, const char *program)
     gm_buf_print(out, " service desktop\n");
 }
 
-/* The Task Scheduler wants backslashes in a path. */
+/* Appends an XML element that holds a path, with the backslashes that the Task Scheduler
+   expects. */
 static void path_element_append(struct gm_buf *out, const char *name, const char *text)
 {
     gm_buf_print(out, "<%s>", name);
@@ -265,8 +270,9 @@ static void path_element_append(struct gm_buf *out, const char *name, const char
     gm_buf_print(out, "</%s>", name);
 }
 
-/* A trigger without a user would be for all users, which only an administrator may register. By
-   default a task ends on battery and after three days, but the worker decides such things. */
+/* Writes the Task Scheduler's XML. The logon trigger names the user, since only an administrator
+   may register one for all users. The default limits (stop on battery, and after three days) are
+   turned off, because the worker makes such decisions itself. */
 void gm_service_task_text(struct gm_buf *out, const char *user, const char *program,
                           const char *working_folder)
 {

@@ -38,7 +38,8 @@ static enum gm_status variables_set(const char *env, struct gm_error *err)
     return GM_OK;
 }
 
-/* The settings are read at every start, so that an edit of worker.env counts from the next one. */
+/* Sets the variables of worker.env, and builds the worker's command line in `words`. The file is
+   read at every start of the worker, so an edit takes effect at the next one. */
 static enum gm_status settings_apply(struct gm_names *words, struct gm_error *err)
 {
     char path[GM_PATH_MAX], options[GM_SERVICE_FILE_BYTES], grace[32];
@@ -95,7 +96,7 @@ static enum gm_status worker_start(struct tray *tray, struct gm_error *err)
 
 /* ---- the icon ---- */
 
-/* Returns the worker's answer, or NULL. */
+/* Sends a control request to the worker. Returns its JSON reply, or NULL if there is none. */
 static json_t *worker_ask(const struct tray *tray, const char *ask)
 {
     struct gm_buf answer;
@@ -118,7 +119,7 @@ static bool icon_show(struct tray *tray)
     return gm_tray_show(tray->icon, &face);
 }
 
-/* Carries out the commands that do not concern the worker's life. */
+/* Carries out the menu commands that neither start nor stop the worker. */
 static void command_obey(struct tray *tray, enum gm_tray_command command)
 {
     const char *ask = command == GM_TRAY_PAUSE        ? "pause 0"
@@ -180,7 +181,8 @@ static void request_answer(void *ctx, const char *ask, struct gm_buf *out)
     gm_buf_print(out, "%s", quits ? "ok" : "unknown");
 }
 
-/* Commands take the lock for a moment to see whether the tray program runs. */
+/* Takes the lock that allows only one tray program. It retries, because other commands hold the
+   lock for a moment to test whether the tray program is running. */
 static enum gm_status lock_take(const char *folder, struct gm_file **lock, struct gm_error *err)
 {
     char path[GM_PATH_MAX];

@@ -8,9 +8,9 @@
 #include "base/text.h"
 
 enum { GREEN = 0x2EA043, BLUE = 0x3B82F6, GREY = 0x8B949E, RED = 0xE5484D };
-enum { COMMANDS_MAX = 6 }; /* The menu needs so many items after its lines of text. */
+enum { COMMANDS_MAX = 6 }; /* Menu items reserved for the commands below the status lines. */
 
-/* ---- the worker's life ---- */
+/* ---- starting and stopping the worker ---- */
 
 static bool is_lasting_mistake(int exit_code)
 {

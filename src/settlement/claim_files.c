@@ -15,7 +15,7 @@ enum { NAME_SIZE = 128, FILE_BYTES_MAX = 1 << 16 };
 
 /* ---- writing ---- */
 
-/* Takes the object. */
+/* Writes `object` as JSON to folder/name, and releases the caller's reference to it. */
 static enum gm_status file_write(const char *folder, const char *name, json_t *object,
                                  struct gm_error *err)
 {
@@ -26,12 +26,12 @@ static enum gm_status file_write(const char *folder, const char *name, json_t *o
             ? gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err)
             : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
     json_decref(object);
-    free(text); /* jansson took it */
+    free(text); /* Jansson allocated the text with malloc. */
     gm_mem_free(path);
     return status;
 }
 
-/* "0x..." */
+/* Returns the hash as a JSON string in the form "0x...". */
 static json_t *hash_json(const struct gm_hash *hash)
 {
     char *text = gm_evm_text((struct gm_bytes){hash->bytes, sizeof hash->bytes});
@@ -40,7 +40,8 @@ static json_t *hash_json(const struct gm_hash *hash)
     return value;
 }
 
-/* [1, 2, ...], as Solana's programs write keys and hashes. */
+/* Returns the bytes as a JSON array of numbers, the form that Solana's tools use for keys and
+   hashes. */
 static json_t *bytes_json(const uint8_t *bytes, size_t size_bytes)
 {
     json_t *list = json_array();
@@ -61,7 +62,8 @@ static json_t *evm_value(const struct gm_payout_tree *tree, const struct gm_payo
                      (json_int_t)leaf->node);
 }
 
-/* As `dump` of @openzeppelin/merkle-tree gives it, and `load` takes it. */
+/* Returns the tree in the format that @openzeppelin/merkle-tree writes with `dump` and reads with
+   `load`. */
 static json_t *evm_tree(const struct gm_payout_tree *tree)
 {
     json_t *nodes = json_array(), *values = json_array();
@@ -73,7 +75,8 @@ static json_t *evm_tree(const struct gm_payout_tree *tree)
                      "uint256", "address", "address", "uint256", "tree", nodes, "values", values);
 }
 
-/* Jito's program adds up what its airdrop gave three kinds of people: here there is one. */
+/* Returns one leaf for Jito's distributor, which sums the amounts of stakers, searchers and
+   validators. The whole payout goes into the unlocked staker amount. */
 static json_t *solana_node(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf)
 {
     struct gm_hash proof[GM_PAYOUT_PROOF_MAX];
@@ -88,7 +91,7 @@ static json_t *solana_node(const struct gm_payout_tree *tree, const struct gm_pa
                      "total_unlocked_validator", 0, "total_locked_validator", 0);
 }
 
-/* As the file of Jito's merkle-distributor. */
+/* Returns the tree in the file format of Jito's merkle-distributor. */
 static json_t *solana_tree(const struct gm_payout_tree *tree)
 {
     json_t *nodes = json_array();

@@ -7,20 +7,23 @@
 
 #include "settlement/payout_tree.h"
 
-/* The files of one contract; `folder` on the heap (gm_mem_free), NULL after a failure. */
+/* Writes one contract's claim files under `dir`. *folder is the path of their folder, which the
+   caller frees with gm_mem_free, or NULL after a failure. */
 enum gm_status gm_settlement_write(const char *dir, uint64_t day, const struct gm_payout_tree *tree,
                                    char **folder, struct gm_error *err) GM_MUST_USE;
 
-/* ADDRESS.json */
+/* The contents of one claim file, ADDRESS.json. */
 struct gm_settlement_claim {
     struct gm_chain_contract contract;
     uint8_t address[GM_CHAIN_ADDRESS_MAX];
-    struct gm_payout_amount amount; /* all that it ever got, in the token's smallest unit */
+    /* The payout in the token's smallest unit: cumulative on EVM chains, one day's on Solana. */
+    struct gm_payout_amount amount;
     struct gm_hash root;
     size_t proof_count;
     struct gm_hash proof[GM_PAYOUT_PROOF_MAX];
 };
-/* GM_INVALID: no such file, or its proof does not lead to its root. */
+/* Reads a claim file. Returns GM_INVALID if the file is not a claim, or if its Merkle proof does
+   not lead to its root. */
 enum gm_status gm_settlement_read(const char *path, struct gm_settlement_claim *out,
                                   struct gm_error *err) GM_MUST_USE;
 

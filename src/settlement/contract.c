@@ -9,7 +9,7 @@ struct claim {
     struct gm_payout_amount claimed;
 };
 
-/* One word of a view without arguments. */
+/* Calls a view function of the contract that takes no arguments and returns one ABI word. */
 static enum gm_status word_ask(const struct claim *claim, const char *view, struct gm_hash *out,
                                struct gm_error *err)
 {
@@ -40,7 +40,8 @@ static enum gm_status claimed_ask(struct claim *claim, struct gm_error *err)
                               claim->url);
 }
 
-/* The contract pays by this file's root, or will. */
+/* Checks that the contract's current Merkle root is the claim file's. Returns GM_BUSY if the file's
+   root is still pending, and GM_STALE if it is neither. */
 static enum gm_status root_check(const struct claim *claim, struct gm_error *err)
 {
     struct gm_hash root, pending, at;
@@ -64,7 +65,7 @@ static enum gm_status root_check(const struct claim *claim, struct gm_error *err
 
 char *gm_contract_claim_data(const struct gm_settlement_claim *file)
 {
-    enum { WORDS_BEFORE = 3 }; /* where the list of hashes begins */
+    enum { WORDS_BEFORE = 3 }; /* ABI words before the proof array: address, amount and offset */
     struct gm_buf call;
     gm_buf_init(&call, 4 + (size_t)(WORDS_BEFORE + 1 + file->proof_count) * GM_EVM_WORD_BYTES);
     gm_evm_put_function(&call, "claim(address,uint256,bytes32[])");

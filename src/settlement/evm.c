@@ -11,7 +11,7 @@
 
 enum { SELECTOR_BYTES = 4, ADDRESS_BYTES = 20, ANSWER_BYTES_MAX = 1 << 16 };
 
-/* ---- a call ---- */
+/* ---- ABI encoding ---- */
 
 void gm_evm_put_function(struct gm_buf *out, const char *signature)
 {
@@ -65,10 +65,10 @@ bool gm_evm_number(const struct gm_hash *word, struct gm_payout_amount *out)
     return true;
 }
 
-/* ---- a server ---- */
+/* ---- JSON-RPC requests ---- */
 
-/* Takes `params`. The text that the server answers with is what it says of itself: checked by who
-   reads it. */
+/* Sends a JSON-RPC request, and releases the reference to `params`. *out is the server's result
+   string, which is untrusted: the caller must validate it, and frees it. */
 static enum gm_status rpc_ask(const char *url, const char *method, json_t *params, char **out,
                               struct gm_error *err)
 {
@@ -82,7 +82,7 @@ static enum gm_status rpc_ask(const char *url, const char *method, json_t *param
     gm_buf_init(&answer, ANSWER_BYTES_MAX);
     enum gm_status status =
         gm_curl_post(url, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, &answer, err);
-    free(text); /* jansson took it */
+    free(text); /* Jansson allocated the text with malloc. */
     json_t *said =
         status == GM_OK ? json_loadb((const char *)answer.data, answer.size_bytes, 0, NULL) : NULL;
     gm_buf_fini(&answer);

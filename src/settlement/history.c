@@ -25,7 +25,8 @@ static enum gm_status root_add(struct gm_payout_history *history, uint64_t day,
     return GM_OK;
 }
 
-/* The operator's own files, made by anybody. */
+/* If `day` is the requested one, writes the same claim files that the operator wrote. Anybody can
+   rebuild them from the log in this way. */
 static enum gm_status claims_write(struct gm_payout_history *history, uint64_t day,
                                    const struct gm_payout_tree *tree, struct gm_error *err)
 {
@@ -51,7 +52,8 @@ static enum gm_status tree_take(void *ctx, const struct gm_payout_tree *tree, st
     return claims_write(day->history, day->day, tree, err);
 }
 
-/* Takes the list. Accounts on chains only grow, so it has every account of the previous one. */
+/* Makes `list` the new totals, and takes ownership of it. Blockchain accounts only ever grow, so
+   `list` has every account of the previous totals. */
 static void totals_replace(struct gm_payout_history *history, struct gm_payout_list *list)
 {
     char name[GM_TEXT_SIZE_CHARS];

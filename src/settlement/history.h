@@ -5,7 +5,7 @@
 
 #include "settlement/payout_list.h"
 
-/* A contract's, at the end of a day that had a settlement. */
+/* One contract's Merkle root at the end of a day that had a settlement. */
 struct gm_payout_root {
     uint64_t day;
     struct gm_chain_contract contract;
@@ -14,10 +14,10 @@ struct gm_payout_root {
     struct gm_hash root;
 };
 
-/* Begins as zeros, but for what is to be written: the claims of that day, as 2026-12-24, into
- * `dir`. */
+/* Start with this struct zeroed. To have one day's claim files written too, set `claims` to the
+   day, such as 2026-12-24, and `dir` to the output folder. */
 struct gm_payout_history {
-    const char *claims, *dir; /* NULL: nothing is */
+    const char *claims, *dir; /* If `claims` is NULL, no claim files are written. */
     bool written;
     /* If the caller names a day in `since`, `totals` has every account on a chain at the end of
        the last day, and each `before_nano` is the account's balance when the named day began. */
@@ -27,7 +27,8 @@ struct gm_payout_history {
     size_t count, capacity;
 };
 
-/* The books' last day has ended: adds the contracts whose accounts it changed. */
+/* Call this when the last day in the replayed ledger `books` has ended. It adds the root of each
+   contract whose accounts changed on that day. */
 enum gm_status gm_payout_history_add(struct gm_payout_history *history,
                                      const struct gm_tlog_books *books,
                                      struct gm_error *err) GM_MUST_USE;

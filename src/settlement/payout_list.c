@@ -25,7 +25,7 @@ enum gm_status gm_payout_list_add(struct gm_payout_list *payouts, uint64_t day,
             return gm_error_set(err, GM_PEER,
                                 "the broker lists an account that is not on any chain");
     }
-    if (anew) /* what came is the end of another list */
+    if (anew) /* The day has changed, so this page is the tail of another list: start over. */
         payouts->count = 0;
     *more = anew || rows.size_bytes > 0;
     return GM_OK;

@@ -21,7 +21,8 @@ static wide power_of_ten(uint64_t exponent)
     return power;
 }
 
-/* In the token's smallest unit, rounded down: what is less than one waits for more. */
+/* Converts a ledger amount to the token's smallest unit, rounding down. The remainder is paid once
+   it has grown to a whole unit. */
 static wide units(uint64_t nano, uint64_t decimals)
 {
     return decimals >= NANO_DECIMALS ? nano * power_of_ten(decimals - NANO_DECIMALS)
@@ -79,7 +80,7 @@ static bool is_solana(const struct gm_chain_contract *contract)
     return contract->chain == GM_CHAIN_SOLANA;
 }
 
-/* An ABI word: the bytes at its end. */
+/* Copies the bytes right-aligned into a 32-byte ABI word. */
 static void word_put(uint8_t *word, const void *bytes, size_t size_bytes)
 {
     memcpy(word + WORD_BYTES - size_bytes, bytes, size_bytes);
@@ -104,7 +105,8 @@ static struct gm_hash evm_leaf(const struct gm_chain_contract *contract,
     return gm_keccak256(&(struct gm_bytes){once.bytes, GM_HASH_SIZE}, 1);
 }
 
-/* Nothing of it is locked. */
+/* Hashes a leaf for Jito's distributor: the address, the unlocked amount, and a locked amount of
+   0. */
 static struct gm_hash solana_leaf(const struct gm_payout_leaf *leaf)
 {
     uint8_t amounts[16] = {0};
@@ -122,7 +124,8 @@ static struct gm_hash leaf_of(const struct gm_chain_contract *contract,
     return is_solana(contract) ? solana_leaf(leaf) : evm_leaf(contract, leaf);
 }
 
-/* The smaller one first, so that a proof need not say which side it stands on. */
+/* Hashes two children into their parent. The smaller hash goes first, so that a proof need not say
+   which side each sibling is on. */
 static struct gm_hash node_of(const struct gm_chain_contract *contract, const struct gm_hash *a,
                               const struct gm_hash *b)
 {
@@ -133,7 +136,7 @@ static struct gm_hash node_of(const struct gm_chain_contract *contract, const st
     return is_solana(contract) ? gm_sha256(parts, 3) : gm_keccak256(parts + 1, 2);
 }
 
-/* ---- the two trees ---- */
+/* ---- building EVM and Solana trees ---- */
 
 static int leaf_compare(const void *a, const void *b)
 {
@@ -141,8 +144,8 @@ static int leaf_compare(const void *a, const void *b)
                            &((const struct gm_payout_leaf *)b)->hash);
 }
 
-/* The root first; below node i stand 2 i + 1 and 2 i + 2, and the sorted leaves at the end, from
-   the last place on. */
+/* Builds the tree as an array with the root first. The children of node i are 2i + 1 and 2i + 2,
+   and the sorted leaves fill the array backwards from its end. */
 static void evm_grow(struct gm_payout_tree *tree)
 {
     tree->node_count = 2 * tree->leaf_count - 1;
@@ -156,7 +159,8 @@ static void evm_grow(struct gm_payout_tree *tree)
     tree->root = tree->nodes[0];
 }
 
-/* Level by level from the leaves on; the last of an odd number is its own neighbour. */
+/* Builds the tree level by level from the leaves up. On a level with an odd number of nodes, the
+   last one is paired with itself. */
 static void solana_grow(struct gm_payout_tree *tree)
 {
     for (size_t i = 0; i < tree->leaf_count; i++) {
@@ -214,7 +218,7 @@ struct gm_hash gm_payout_proof_root(const struct gm_chain_contract *contract,
     return node;
 }
 
-/* ---- from accounts ---- */
+/* ---- building a tree from ledger accounts ---- */
 
 size_t gm_payouts_of_one(const struct gm_payout *payouts, size_t count)
 {
@@ -251,7 +255,8 @@ enum gm_status gm_payout_tree_make(struct gm_payout_tree *tree, const struct gm_
     *tree = (struct gm_payout_tree){.leaf_count = 0};
     (void)gm_account_chain(&payouts[0].account, &tree->contract);
     tree->leaves = gm_mem_new(count, sizeof *tree->leaves);
-    /* Twice as many, and on each level one that is its own neighbour. */
+    /* A tree needs twice as many nodes as leaves, plus one per level for a node that is paired with
+       itself. */
     tree->nodes = gm_mem_new(2 * count + GM_PAYOUT_PROOF_MAX, sizeof *tree->nodes);
     if (tree->leaves == NULL || tree->nodes == NULL) {
         gm_payout_tree_fini(tree);

@@ -1,4 +1,5 @@
-/* The blobs of a simulated broker. It keeps their names; only a job's own files have contents. */
+/* The blob store of a simulated broker. It records only the blobs' hashes; only a job's own files
+   have contents. */
 #include <string.h>
 
 #include "simulate/fake_results.h"
@@ -23,7 +24,7 @@ struct gm_simulate_files gm_simulate_files_of(struct gm_blob_store *store)
     return (struct gm_simulate_files){store, store_has, store_read};
 }
 
-/* ---- what the broker asks ---- */
+/* ---- the blob callbacks that the broker calls ---- */
 
 static const struct gm_simulate_files *files_with(const struct gm_market_sim *sim,
                                                   const struct gm_hash *root, uint64_t *size_bytes)
@@ -42,7 +43,8 @@ static bool blob_has(void *ctx, const struct gm_hash *root)
     return gm_blob_table_find(&at->blobs, root) != NULL;
 }
 
-/* Nobody computes, so a result is one word, and zeros as its padding must be. */
+/* Reads part of a blob. Nothing is really computed, so a result blob reads as one fake 32-bit word
+   followed by zeros, which is what its padding must be. */
 static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, size_t size_bytes)
 {
@@ -93,7 +95,7 @@ struct gm_broker_blobs gm_simulate_blobs(struct gm_sim_broker *at)
         .ctx = at, .has = blob_has, .read = part_read, .usage = usage, .lookup = {at, lookup}};
 }
 
-/* ---- coming and going ---- */
+/* ---- uploads and garbage collection ---- */
 
 enum gm_status gm_simulate_blob_add(struct gm_blob_table *blobs, const struct gm_hash *root)
 {
@@ -137,7 +139,8 @@ static void live_mark(void *ctx, const struct gm_hash *root)
 
 void gm_simulate_blobs_sweep(struct gm_sim_broker *at)
 {
-    /* A sweep visits every job, and a late one only keeps names for longer. */
+    /* A sweep visits every job, so sweep less often when there are many. A delay only keeps unused
+       hashes for longer. */
     const struct gm_market_sim *sim = at->sim;
     if (sim->job_count > FEW_JOBS && sim->now_ms < at->swept_ms + sim->job_count * SWEEP_JOB_MS)
         return;

@@ -1,4 +1,5 @@
-/* A simulated broker: its decisions, its store, its deaths, and what it sends. */
+/* A simulated broker. It runs the real decision logic, stores the decisions, sends the replies, and
+   crashes at random. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -14,7 +15,7 @@
 enum { WAY_MS = 40, CHECK_JITTER_MS = 300, HALF_PPM = GM_PPM / 2, REBOOT_PPM = GM_PPM / 5 };
 enum { FIRST_HANDLE = GM_SIM_CLIENT_HANDLE + 1 };
 
-/* ---- life ---- */
+/* ---- starting and stopping ---- */
 
 struct gm_broker_time gm_simulate_broker_now(const struct gm_sim_broker *at)
 {
@@ -38,9 +39,10 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     config->segments = sim->options.segments;
     config->segment_ms = sim->options.segment_ms;
     config->draws_evenly = sim->options.draws_evenly;
-    config->quotas.jobs = config->jobs_max; /* one key submits all jobs, in the same instant */
+    config->quotas.jobs = config->jobs_max; /* One key submits all jobs in the same instant. */
     config->quotas.requests_per_s = 0;
-    config->prove_every_ms = 0; /* every claim is true */
+    /* No proofs of capacity are needed, since every claimed speed is true. */
+    config->prove_every_ms = 0;
     config->blobs = gm_simulate_blobs(at);
     config->requests = gm_store_requests(&at->store);
     config->partition_count = sim->options.partition_count;
@@ -77,7 +79,7 @@ enum gm_status gm_simulate_broker_start(struct gm_sim_broker *at, struct gm_erro
     sim->out->crashes += at->life > 0;
     if (at->life++ > 0 && sim->options.tell != NULL)
         sim->options.tell(sim->now_ms, 0, "crashed, and starts again");
-    /* A peer that waited for an answer has lost the connection. */
+    /* The restart drops the connection of every peer that was waiting for a reply. */
     for (size_t i = 0; i < sim->waiter_count; i++)
         sim->waiters[i].at = sim->waiters[i].at == at ? NULL : sim->waiters[i].at;
     sim->waiter_next = 0;
@@ -90,7 +92,7 @@ enum gm_status gm_simulate_broker_start(struct gm_sim_broker *at, struct gm_erro
     return gm_simulate_broker_load(at, &at->broker, err);
 }
 
-/* ---- what it sends ---- */
+/* ---- replies and audit checks ---- */
 
 static struct gm_sim_job *job_leased(const struct gm_sim_broker *at, const struct gm_message *reply)
 {
@@ -100,7 +102,7 @@ static struct gm_sim_job *job_leased(const struct gm_sim_broker *at, const struc
         return NULL;
     const struct gm_broker_id id = gm_broker_id_of(token.job);
     const struct gm_broker_job *job = gm_broker_job_find(at->broker, &id);
-    /* A task may outlive its job, if somebody owes an answer for it. */
+    /* The job may be gone: a task outlives its job while an audit challenge is unanswered. */
     return job != NULL ? gm_simulate_job_named(at->sim, &job->recipe_root) : NULL;
 }
 
@@ -157,7 +159,7 @@ static uint64_t answer_bytes(const struct gm_sim_broker *at, const struct gm_bro
     return bytes;
 }
 
-/* Gives the check to the thread that is free first, and says when it will be done. */
+/* Queues an audit check on the thread that is free first. Returns the ms until it is done. */
 static uint64_t check_queue(struct gm_sim_broker *at, uint64_t cost_ms)
 {
     struct gm_market_sim *sim = at->sim;
@@ -185,8 +187,9 @@ static enum gm_status check_begin(struct gm_sim_broker *at, const struct gm_brok
                                  &moment);
 }
 
-/* A check ends with the process that began it. But if only the store had failed, the process lives
-   on, and hears of a check that it has asked for twice. */
+/* Delivers the result of an audit check. A crash loses the checks in progress, but after a mere
+   store failure the process lives on, and gets the result of a check that it has requested again. A
+   result from before a restart is therefore dropped half of the time. */
 enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *moment,
                                             struct gm_error *err)
 {
@@ -258,7 +261,8 @@ enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_brok
         at->broker, event, &at->decided);
     if (status != GM_OK)
         return gm_error_set(err, status, "the broker stopped: %s", at->decided.err.text);
-    /* A new process could not know that it has no network yet. */
+    /* Never crash during a network outage, since the restarted process could not know about the
+       outage. */
     const bool dies = sim->now_ms >= at->online_ms &&
                       gm_simulate_random_fault(sim, sim->options.faults.crash_ppm);
     if (!dies || gm_simulate_random_chance(sim, HALF_PPM))
@@ -354,9 +358,10 @@ enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at, struct gm_e
     return GM_OK;
 }
 
-/* ---- the end ---- */
+/* ---- the final check of the ledger ---- */
 
-/* No credit is made or lost, escrow holds what the lots say, and ended jobs have refunded all. */
+/* Checks that no credit was created or lost, that the escrow accounts match the individual escrowed
+   payments (lots), and that ended jobs have refunded their whole budgets. */
 enum gm_status gm_simulate_broker_books_check(const struct gm_sim_broker *at, struct gm_error *err)
 {
     const struct gm_broker *broker = at->broker;

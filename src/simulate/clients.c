@@ -1,4 +1,4 @@
-/* What buyers and the operator ask of a simulated broker. Their messages are never lost. */
+/* The requests that buyers and the operator send to a simulated broker. These are never lost. */
 #include <string.h>
 
 #include "broker/state/table.h"
@@ -47,7 +47,7 @@ static enum gm_status refusal_check(const struct gm_message *reply, struct gm_er
                         (int)reply->error.text.size_bytes, (const char *)reply->error.text.data);
 }
 
-/* ---- a job ---- */
+/* ---- submitting a job ---- */
 
 enum gm_status gm_simulate_blob_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                       const struct gm_hash *root, uint64_t size_bytes,
@@ -115,7 +115,8 @@ struct gm_key_public gm_simulate_buyer(const struct gm_market_sim *sim,
                                        const struct gm_sim_job *job)
 {
     struct gm_key_public buyer = sim->requester.public_key;
-    buyer.bytes[0] ^= job->given->buyer; /* buyers sign nothing, so any bytes will do */
+    /* Simulated buyers sign nothing, so any bytes will do as a key. */
+    buyer.bytes[0] ^= job->given->buyer;
     return buyer;
 }
 

@@ -1,12 +1,14 @@
-/* Evidence that nobody computes: its cost, from the real draw over the real programs, and what a
-   check of it would find. */
+/* Simulates audit evidence without computing it. Its cost comes from the real random sampling over
+   the real programs, and the outcome of checking it from the fake hashes. */
 #include <string.h>
 
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
 
 enum {
-    DRAWS = 8, /* of each kind of challenge; they are used again, because one takes 0.1 s at 8B */
+    /* The number of samplings cached for each kind of challenge. They are reused, because one takes
+       0.1 s for an 8B model. */
+    DRAWS = 8,
 };
 
 struct drawn {
@@ -67,7 +69,8 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
     return GM_OK;
 }
 
-/* The first committed value of the step's first gradient, or of its first task. */
+/* Returns where a simulated dispute finds its difference: the first committed value of the step's
+   first gradient task, or of its first task if the step does not train. */
 static struct gm_query_place place_of(const struct gm_market_sim *sim, const struct gm_sim_job *job,
                                       uint32_t step)
 {
@@ -82,7 +85,7 @@ static struct gm_query_place place_of(const struct gm_market_sim *sim, const str
     return place;
 }
 
-/* An audit finds a forged step now and then, and a dispute always. */
+/* An audit detects a forged step with probability catch_ppm, while a dispute always does. */
 enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
                                           const struct gm_broker_check *check,
                                           struct gm_simulate_event *out, struct gm_error *err)

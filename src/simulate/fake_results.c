@@ -94,12 +94,13 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
     else if (alike && gm_hash_equal(&task->program, &recipe->evaluate_program))
         own = fake_evaluation_seed(origin, task->step, gm_fake_evaluation_index(task));
     gm_fake_roots(&own, gm_fake_task_taint(task) + lie, roots, count);
-    /* Of an outer step's outputs, the older updates are those of its input. */
+    /* DiLoCo's outer step keeps a history of updates, so the older ones are copied from its
+       inputs. */
     for (uint32_t i = 1; outer && updates && i < GM_DILOCO_UPDATES_KEPT; i++)
         roots[recipe->state_count - i] = task->inputs[recipe->state_count - i - 1].root;
 }
 
-/* As an f32 it lies between 128 and 256. */
+/* Read as a float32, the returned word lies between 128 and 256. */
 uint32_t gm_fake_word(const struct gm_hash *root)
 {
     return 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);

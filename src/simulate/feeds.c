@@ -1,6 +1,6 @@
-/* Fed jobs (job/feed.h) that nobody computes: their buyer, and the answers of their steps. The name
-   of a step's answers has the taint of the weights that gave them, and passes it on to the rows of
-   the next feed. */
+/* Simulates fed jobs (job/feed.h), whose buyer supplies each step's data: both the buyer and the
+   answers that the model generates. The fake hash of a step's answers inherits the taint (the mark
+   of forgery) of the weights, and passes it on to the next step's training rows. */
 #include <string.h>
 
 #include "simulate/fake_results.h"
@@ -12,7 +12,7 @@ enum {
     ANSWERS,
     LENGTHENED,
     SHORTENED
-}; /* beside the seeds of states and evaluations */
+}; /* These indexes start at 2, to differ from those of the seeds of states and evaluations. */
 
 static struct gm_hash name_of(const struct gm_sim_job *job, uint32_t step, uint32_t what,
                               uint64_t taint)
@@ -83,7 +83,8 @@ static bool is_named(const struct gm_sim_job *job, uint32_t step, const struct g
     return gm_hash_equal(&name, answers);
 }
 
-/* Honest answers have lengths at random, or else reach the limit, as a quote assumes. */
+/* Honest answers get random lengths if `losses_vary` is set. Otherwise they all reach the length
+   limit, as a price quote assumes. */
 void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
                               uint32_t step, const struct gm_hash *answers, struct gm_feed *feed,
                               uint8_t out[static GM_SIM_LENGTHS_BYTES])
@@ -107,7 +108,8 @@ void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_s
     feed->lengths = out;
 }
 
-/* A second run reads the first one's answers, and commits those that it would have chosen. */
+/* A replay reads the answers that the first run generated, and commits the ones that it would have
+   chosen itself. */
 void gm_simulate_rollouts_commit(const struct gm_market_sim *sim, struct gm_sim_segment *segment,
                                  uint32_t step, struct gm_hash chosen,
                                  struct gm_step_commit *commit)

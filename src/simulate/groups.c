@@ -1,9 +1,11 @@
-/* A key's devices on one segment, as worker/server/group.c runs it. */
+/* Simulates several devices of one worker computing a segment together, as worker/server/group.c
+   does in production. */
 #include "rules/group.h"
 #include "simulate/state.h"
 #include "worker/group.h"
 
-static const double DISK_BYTES_PER_MS = 1e6; /* from which a device that joins loads the base */
+/* The disk speed at which a joining device loads the base model. */
+static const double DISK_BYTES_PER_MS = 1e6;
 
 struct gm_machine *gm_machine_host(const struct gm_market_sim *sim, struct gm_machine *machine)
 {

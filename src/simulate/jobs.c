@@ -25,7 +25,8 @@ static void sizes_find(struct gm_sim_job *job)
     }
 }
 
-/* Another seed gives a copy tasks and results of its own. */
+/* Makes one copy of a job. Each copy has another seed, so that its tasks and results are
+   distinct. */
 static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate_job *given,
                                 uint32_t copy, struct gm_error *err)
 {
@@ -119,7 +120,8 @@ void gm_simulate_job_result(const struct gm_machine *machine, const struct gm_si
     job->shard_ms[id.index] = (float)compute_ms;
 }
 
-/* The steps of its segments that come before this one of the job. */
+/* Returns how many training steps come before the job's `step`. For a DiLoCo job, `step` is a
+   round, and the inner steps of all replicas count. */
 static uint32_t steps_before(const struct gm_recipe *recipe, uint32_t step)
 {
     return gm_diloco_is_outer(recipe)
@@ -136,7 +138,8 @@ static double rounds_flops(const struct gm_sim_job *job)
     return flops;
 }
 
-/* A site runs the gradient program for each person, and in each of its own steps. */
+/* Returns the job's total FLOPs. In federated learning, a site runs the gradient program once per
+   person in each of its local steps. */
 static double job_flops(const struct gm_simulate_job *job)
 {
     const struct gm_recipe *recipe = job->recipe;

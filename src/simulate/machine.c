@@ -1,4 +1,5 @@
-/* When a machine's device and links are free, at the speeds of rules/speed.h. */
+/* Tracks when a simulated machine's device and network links are busy, using the speed model in
+   rules/speed.h. */
 
 #include "job/cost.h"
 #include "simulate/state.h"
@@ -15,7 +16,8 @@ double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_pro
     return gm_machine_task_ms(machine, program, gm_cost_trusted_flops(program), false);
 }
 
-/* Returns when it is free again. */
+/* Reserves a device or link for `length_ms`, from `from_ms` at the earliest. Returns the time at
+   which it is free again. */
 static uint64_t line_use(struct gm_line *line, uint64_t from_ms, uint64_t length_ms)
 {
     line->last_ms = (line->free_ms >= from_ms ? line->last_ms : 0) + length_ms;
@@ -24,7 +26,7 @@ static uint64_t line_use(struct gm_line *line, uint64_t from_ms, uint64_t length
     return line->free_ms;
 }
 
-/* It is in use from now until then, unless it is already. */
+/* Marks a device or link as busy from now to `until_ms`, without counting any time twice. */
 static void line_hold(struct gm_line *line, uint64_t now_ms, uint64_t until_ms)
 {
     const uint64_t from_ms = line->free_ms > now_ms ? line->free_ms : now_ms;
@@ -44,14 +46,16 @@ void gm_line_cut(struct gm_line *line, uint64_t now_ms)
 uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
                             uint64_t after_ms, double compute_ms)
 {
-    /* Tasks of less than a millisecond add up. */
+    /* Carry the fraction of a millisecond over, so that very short tasks add up. */
     const uint64_t whole_ms = (uint64_t)(compute_ms + machine->device_rest_ms);
     machine->device_rest_ms += compute_ms - (double)whole_ms;
-    gm_line_cut(&machine->device, sim->now_ms); /* a task that was stopped */
+    /* Drop the time reserved by a task that was stopped. */
+    gm_line_cut(&machine->device, sim->now_ms);
     return line_use(&machine->device, sim->now_ms + after_ms, whole_ms) - sim->now_ms;
 }
 
-/* Over one direction of the worker's link and of the broker's, at the pace of the slower one. */
+/* Simulates a transfer over one direction of both the worker's link and the broker's. Returns the
+   ms until the slower of the two is done. */
 static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
                          struct gm_line *shared, uint64_t bytes)
 {

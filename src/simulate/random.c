@@ -1,4 +1,4 @@
-/* Chance, and what happens when: both from the seed alone. */
+/* The simulation's random numbers and event scheduling. Both depend only on the seed. */
 #include <string.h>
 
 #include "base/draw.h"

@@ -1,8 +1,9 @@
-/* What a round of DiLoCo asks of a simulated machine beside its steps. */
+/* Simulates the work that precedes a DiLoCo round's steps: fetching the weights, or catching up by
+   applying updates. */
 #include "simulate/state.h"
 
-/* How many of the segment's updates lead from the machine's weights to the segment's. More than it
-   has: the weights must be fetched. */
+/* Returns how many of the segment's updates bring the machine's weights up to date. A result above
+   terms->update_count means that the full weights must be fetched. */
 static uint32_t updates_lacked(const struct gm_sim_round *held, const struct gm_sim_round *wanted,
                                const struct gm_segment *terms)
 {

@@ -1,5 +1,5 @@
-/* What a simulated machine does for a segment: steps, evidence and uploads that take time and give
-   fake roots. worker/worker_segment.h has the actions and their outcomes. */
+/* Simulates a machine running a segment (a lease of consecutive steps). Steps, audit evidence and
+   uploads take time and yield fake hashes. worker/worker_segment.h defines the actions. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -9,7 +9,7 @@
 #include "simulate/state.h"
 
 enum {
-    PIECE_BYTES = 8 << 20, /* uploads take turns at the link in such pieces */
+    PIECE_BYTES = 8 << 20, /* Concurrent uploads share the link in pieces of this size. */
     LOSS_ONE = 0x3f800000,
     LOSS_HALF = 0x3f000000,
 };
@@ -35,8 +35,8 @@ static uint32_t liar_of(const struct gm_machine *machine, uint32_t index)
     return machine->colludes ? 1 : index / 2 + 1;
 }
 
-/* A liar misbehaves in the same steps whenever it runs them, so it stands by its commits in a
-   dispute. */
+/* Returns whether this worker cheats in this step. The choice is deterministic, so a cheater
+   repeats the same commits when it reruns the step in a dispute. */
 static bool misbehaves(struct gm_market_sim *sim, uint32_t index, uint32_t step,
                        enum gm_misconduct how)
 {
@@ -140,7 +140,8 @@ static bool is_live(const struct gm_machine *machine, const struct gm_simulate_w
     return lease != NULL && lease->state == GM_BROKER_LEASE_LIVE;
 }
 
-/* What a live lease names must be there for its worker, unless that has it on the device. */
+/* Returns whether the worker cannot fetch an input of its live lease. The broker must provide them
+   all, unless the state is already on the device (`held`). */
 static bool starves(const struct gm_machine *machine, const struct gm_simulate_worker *hand,
                     const struct gm_segment *terms, bool held)
 {
@@ -149,7 +150,8 @@ static bool starves(const struct gm_machine *machine, const struct gm_simulate_w
              can_fetch(machine, terms->updates, terms->update_count));
 }
 
-/* After a failover, the broker may no longer know of the feed that it has given. */
+/* Returns whether the broker still records the step's data (feed) that it gave this worker. After a
+   failover it may not. */
 static bool is_given(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
 {
     return is_live(machine, hand) &&
@@ -222,7 +224,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     return outcome_put(sim, index, GM_SIMULATE_EVENT_OPENED, ready_ms + GM_MACHINE_OPEN_MS);
 }
 
-/* Of a step that can be queried. */
+/* Returns the number of steps between copies of the state to the host, for an auditable step. */
 static uint32_t copy_every(const struct gm_sim_segment *segment, uint32_t step)
 {
     const double chance = gm_audit_chance(step - segment->first, segment->terms.audit_ppm);
@@ -269,7 +271,8 @@ static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, const struct g
     return lies ? liar_of(machine_of(sim, index), index) : 0;
 }
 
-/* The broker only compares the first gradients' attestations with their hashes. */
+/* Makes fake attestations for the first step's gradients. Any bytes will do, since the broker only
+   compares them with their hashes. */
 static void results_make(struct gm_sim_segment *segment)
 {
     const struct gm_recipe *recipe = &segment->job->inner;
@@ -281,7 +284,8 @@ static void results_make(struct gm_sim_segment *segment)
     }
 }
 
-/* A replica's last step leaves its result, and an evaluation of DiLoCo the weights as they were. */
+/* Updates the fake state roots after a step. A DiLoCo replica's last step leaves the replica's
+   result, and an evaluation leaves the weights unchanged. */
 static void state_advance(struct gm_sim_segment *segment, const struct gm_recipe *recipe,
                           uint32_t step)
 {
@@ -292,7 +296,7 @@ static void state_advance(struct gm_sim_segment *segment, const struct gm_recipe
     gm_fake_roots(&seed, segment->taint, segment->state, segment->root_count);
 }
 
-/* Of the state before that step. */
+/* Returns the bits of the fake validation loss of the state before `step`. */
 static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_sim_segment *segment,
                               uint32_t step)
 {
@@ -350,7 +354,7 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
             tokens != 0 ? gm_simulate_forged_name(segment->job, step, taint + tokens, misconduct)
                         : gm_simulate_answers_name(segment->job, step, taint),
             &commit);
-    /* The trace's taint is that of this step alone, which tells a check what it might find. */
+    /* The trace's taint marks a forgery in this step alone, and tells an audit what it can find. */
     if (gm_segment_traces(&segment->terms, step))
         gm_fake_roots(&commit.state, lie, &commit.trace, 1);
     gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
@@ -402,8 +406,8 @@ static enum gm_status answers_begin(struct gm_market_sim *sim, uint32_t index, u
     return evidence_keep(sim, index, blob, 0);
 }
 
-/* The step, or its one challenged gradient, runs again from the held input, without evaluations
-   that nobody asks about. Each challenged task runs once more for its answer. */
+/* Simulates making audit evidence. The step, or its one challenged gradient, is rerun from the
+   saved input, skipping unchallenged evaluations. Each challenged task then runs once more. */
 static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
                                      const struct gm_query *query, struct gm_error *err)
 {
@@ -417,7 +421,7 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
         return answers_begin(sim, index, query->step);
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
     struct gm_task_id alone;
-    /* In a group, the challenged gradient runs once more on the first device. */
+    /* With several devices, the challenged gradient runs once more on the first device. */
     const double saved_ms =
         gm_simulate_group_saved_ms(segment, &segment->times[true], recipe.shard_count);
     const double whole_ms = segment->times[true].step_ms - saved_ms;
@@ -470,7 +474,7 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
     if (!first)
         return piece_send(sim, index, GM_SIMULATE_EVENT_STATE_PIECE, &segment->state_left_bytes);
     gm_simulate_work_end(sim, machine);
-    if (!segment->sends_state) /* after a replay the card is free for any job */
+    if (!segment->sends_state) /* After a replay, the device is free for any job. */
         gm_simulate_job_join(sim, machine, NULL);
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STATE_COPIED,
                        1 + (uint64_t)gm_speed_copy_ms(segment->state_left_bytes));

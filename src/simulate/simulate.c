@@ -9,7 +9,7 @@
 
 enum { SECOND_MS = 1000, FULL_MS = 60000, AWAY_PART = 10, EXPLANATION_BYTES_MAX = 8 << 10 };
 
-/* ---- life ---- */
+/* ---- setup and teardown ---- */
 
 static void key_make(struct gm_market_sim *sim, struct gm_key *key)
 {
@@ -123,7 +123,7 @@ enum gm_status gm_simulate_begin(struct gm_market_sim *sim, struct gm_error *err
     return gm_simulate_event_put(sim, SECOND_MS, &second);
 }
 
-/* ---- what happens ---- */
+/* ---- handling events ---- */
 
 static enum gm_status broker_trouble(struct gm_sim_broker *at, struct gm_error *err)
 {
@@ -290,8 +290,8 @@ static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
     return GM_OK;
 }
 
-/* Transfers and checks are booked in full when they are queued. What is still queued at the end has
-   not happened, so it is taken off again. */
+/* Computes the utilization of the broker's link and audit threads. Transfers and checks are counted
+   in full when they are queued, so whatever is still queued at the end is subtracted. */
 static void broker_load_sum(struct gm_market_sim *sim)
 {
     const double passed_ms = (double)sim->now_ms;

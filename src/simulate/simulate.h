@@ -1,6 +1,7 @@
-/* A discrete-event simulation of a market: the broker's and the workers' production decisions, with
-   real jobs, on a simulated clock, network and machines. It says how long jobs would take on so
-   many workers, what they would cost, and what holds them up. Equal options give equal runs. */
+/* A discrete-event simulation of a market. It runs the broker's and the workers' production logic
+   on real jobs, with a simulated clock, network and machines. It reports how long the jobs would
+   take on a given number of workers, what they would cost, and what delays them. Equal options give
+   identical runs. */
 #ifndef GM_SIMULATE_SIMULATE_H
 #define GM_SIMULATE_SIMULATE_H
 
@@ -13,52 +14,62 @@
 
 struct gm_market_sim;
 
-/* Fault injection beyond the trouble of an ordinary day. Each is a chance in parts of a million. */
+/* Fault injection beyond everyday failures. Each _ppm field is a probability in parts per
+   million. */
 struct gm_simulate_faults {
-    uint32_t duplicate_ppm;     /* a request arrives twice */
-    uint32_t crash_ppm;         /* a broker dies in a decision, before or after it is stored */
-    uint32_t check_failure_ppm; /* a broker cannot make a check */
-    uint32_t device_loss_ppm;   /* a device is lost under a task, for a while */
-    uint64_t jitter_ms;         /* answers and late outputs take a few times this, at random */
+    uint32_t duplicate_ppm;     /* A request arrives twice. */
+    uint32_t crash_ppm;         /* A broker crashes just before or after storing a decision. */
+    uint32_t check_failure_ppm; /* A broker fails to carry out an audit's check. */
+    uint32_t device_loss_ppm;   /* A device is temporarily lost during a task. */
+    /* Audit answers and late outputs are delayed at random by up to a few times this. */
+    uint64_t jitter_ms;
 };
 
 struct gm_simulate_options {
     uint64_t seed;
-    uint32_t worker_count, house_count; /* keys */
-    uint32_t slot_count;                /* devices of each; 0: 1 */
-    bool groups;                        /* those share a link, a disk and segments */
-    uint32_t partition_count;           /* 0: one broker, alone */
-    /* Of a worker on average: half of them have less, down to a quarter, and half up to four times
-       as much. */
+    uint32_t worker_count, house_count; /* numbers of ordinary and of trusted workers (keys) */
+    uint32_t slot_count;                /* devices per worker; 0 means 1 */
+    /* If set, a worker's devices share one link and one disk, and compute segments together. */
+    bool groups;
+    /* The number of broker partitions; 0 means a single, unpartitioned broker. */
+    uint32_t partition_count;
+    /* A typical worker's speed and bandwidth. Half of the workers have less, down to a quarter, and
+       half have more, up to four times as much. */
     uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
-    bool identical;         /* every worker has exactly the average */
-    uint64_t memory_bytes;  /* of a worker's device */
-    uint64_t segment_bytes; /* of its host memory, for states and evidence */
+    bool identical;        /* If set, every worker has exactly the typical values. */
+    uint64_t memory_bytes; /* the memory of each worker's device */
+    /* The host memory that a worker has for saved training states and audit evidence. */
+    uint64_t segment_bytes;
     uint64_t trusted_flops_per_s, trusted_memory_bytes;
-    uint32_t copy_count; /* of each job, with other seeds; at least 1 */
+    uint32_t copy_count; /* Each job runs in this many copies (at least 1), with different seeds. */
     enum gm_segments_policy segments;
     uint64_t segment_ms;
     bool draws_evenly;
-    uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
-    uint32_t liar_ppm;           /* of the workers */
-    uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */
-    uint32_t loss_ppm;           /* of the messages */
-    uint64_t stay_ms;            /* until a worker leaves without a word, on average; 0: never */
-    uint64_t away_ms;            /* until it is back, on average; 0: a tenth of that */
-    uint64_t trouble_ms; /* until the broker dies, or its disk is full for a minute; 0: never */
-    uint64_t price;      /* nano-credits for a TFLOPS-hour */
-    uint64_t limit_ms;   /* of simulated time */
+    /* The broker's bandwidth in each direction. Trusted workers run beside the broker and use
+       none. */
+    uint64_t broker_bytes_per_s;
+    uint32_t liar_ppm; /* the share of workers that cheat */
+    /* The share of its steps that a cheater forges in multi-step leases (segments). In single
+       tasks, it always cheats. */
+    uint32_t forged_ppm;
+    uint32_t loss_ppm; /* the share of messages that are lost */
+    uint64_t stay_ms;  /* mean time until a worker drops out silently; 0 means never */
+    uint64_t away_ms;  /* mean time until a dropped worker returns; 0 means stay_ms / 10 */
+    /* The mean time until the broker crashes or its disk is full for a minute; 0 means never. */
+    uint64_t trouble_ms;
+    uint64_t price;    /* nano-credits for a TFLOPS-hour */
+    uint64_t limit_ms; /* The run ends after this much simulated time. */
     struct gm_simulate_faults faults;
     const atomic_bool *stop;
-    /* Hears the lines that the broker (machine 0) and the workers (from 1) log; may be NULL. */
+    /* Receives the log lines of the broker (machine 0) and the workers (from 1). It may be NULL. */
     void (*tell)(uint64_t at_ms, size_t machine, const char *text);
-    /* For tests, which arrange what chance would not (simulate/state.h). It is called before the
-       workers start, and after every event; may be NULL. */
+    /* Lets tests force situations that are unlikely to arise by chance (see simulate/state.h). It
+       is called before the workers start and after every event, and may be NULL. */
     enum gm_status (*watch)(void *ctx, struct gm_market_sim *sim, struct gm_error *err);
     void *watch_ctx;
 };
 
-/* The contents of blobs. */
+/* Callbacks that give the simulation the contents of blobs, which are named by Merkle root. */
 struct gm_simulate_files {
     void *ctx;
     bool (*has)(void *ctx, const struct gm_hash *root, uint64_t *size_bytes);
@@ -67,62 +78,68 @@ struct gm_simulate_files {
 };
 struct gm_simulate_files gm_simulate_files_of(struct gm_blob_store *store);
 
-/* A job as it is submitted. Its weights need not be among the files. */
+/* A job as a buyer submits it. Its model weights need not be present in `files`. */
 struct gm_simulate_job {
     const struct gm_recipe *recipe;
     const struct gm_recipe_programs *programs;
-    const struct gm_hash *blobs; /* what it needs, of `files` */
+    const struct gm_hash *blobs; /* the roots of the blobs in `files` that the job needs */
     size_t blob_count;
     struct gm_simulate_files files;
-    uint8_t buyer;        /* jobs with the same number have one owner... */
-    uint32_t weight;      /* ...who has this weight in fair share; 0: the default */
-    uint64_t budget_nano; /* 0: more than it can spend */
+    uint8_t buyer;        /* Jobs with the same number belong to the same buyer. */
+    uint32_t weight;      /* the buyer's weight in fair-share scheduling; 0 means the default */
+    uint64_t budget_nano; /* 0 means a budget larger than the job can spend. */
 };
 
 struct gm_simulated_job {
     uint64_t state;       /* enum gm_job_state */
-    uint32_t step;        /* of a DiLoCo job, its round */
-    uint32_t shards;      /* of that step, whose results have been accepted */
-    uint32_t evaluations; /* that have not been made yet */
-    uint64_t ended_ms;    /* since all began; 0: it did not */
+    uint32_t step;        /* the current step, or for a DiLoCo job the current round */
+    uint32_t shards;      /* shards of the current step whose results were accepted */
+    uint32_t evaluations; /* evaluations that are still pending */
+    uint64_t ended_ms;    /* the simulated time when the job ended, or 0 if it did not */
     uint64_t spent_nano, reissued, rewinds;
-    uint64_t up_bytes, down_bytes; /* of its segments, without evidence and base models */
+    /* The network traffic of the job's segments, excluding audit evidence and base models. */
+    uint64_t up_bytes, down_bytes;
     uint64_t evidence_bytes;
-    double device_s; /* that all workers' devices computed in its segments, audits included */
-    bool forged;     /* its newest state follows from a lie */
+    /* The total compute time of all devices in the job's segments, including audits. */
+    double device_s;
+    bool forged; /* The job's latest training state derives from a forged result. */
     uint32_t doubtful_steps;
-    double alone_s; /* that one average worker computes for it, without traces or a network */
-    /* The workers' time on its steps, each step counted once, as a share of their time for the job.
-       That runs from a worker's lease to its next one for another job, or to the job's end. It
-       leaves out the download of a worker's first base model, and time in which it is away. */
+    /* The time that one typical worker would need alone, without audit traces or a network. */
+    double alone_s;
+    /* The workers' time computing the job's steps, each step counted once, as a share of all their
+       time on the job. That total runs from a worker's lease to its next lease for another job, or
+       to the job's end. It excludes the download of a worker's first base model, and time
+       offline. */
     double computing_share;
-    /* Lines of the broker's: whether it runs in shards or segments, and why; if it has not ended,
-       all that `gradmill explain` would say. */
+    /* The broker's text on whether the job runs in shards or segments, and why. If the job has not
+       ended, this is the full output of `gradmill explain`. */
     struct gm_buf explanation;
 };
 
 struct gm_simulated {
     uint64_t now_ms;
-    uint64_t decisions; /* of the broker */
-    uint64_t tasks;     /* that providers and trusted workers did */
+    uint64_t decisions; /* the number of events that the brokers handled */
+    uint64_t tasks;     /* tasks completed by providers and trusted workers */
     uint64_t crashes, left, liars, banned, banned_honest;
-    uint64_t segments, audits, disputes; /* delivered; of their steps; begun */
-    double at_work;                      /* share of the workers' time in which they had a task */
-    double computing, transferring; /* the same in which they did that; both may happen at once */
-    double computing_share;         /* as a job's, of all together */
-    double line_out, line_in;       /* share of the broker's line that was in use */
-    double checking;                /* share of its threads for audits that were */
-    uint64_t wait_ms;               /* the mean until a worker who asked had a lease */
+    uint64_t segments, audits, disputes; /* segments delivered, steps audited, disputes begun */
+    double at_work; /* the share of the workers' time in which they had a task */
+    /* The shares of the workers' time spent computing and transferring data, which may overlap. */
+    double computing, transferring;
+    double computing_share;   /* gm_simulated_job's computing_share, over all jobs together */
+    double line_out, line_in; /* utilization of the broker's network link, outbound and inbound */
+    double checking;          /* utilization of the broker's threads for checking audits */
+    uint64_t wait_ms;         /* the mean time from a worker's request to its lease */
     size_t job_count;
-    struct gm_simulated_job *jobs; /* each job's copies in a row; gm_simulated_fini */
+    /* The results, with each job's copies adjacent. gm_simulated_fini frees them. */
+    struct gm_simulated_job *jobs;
 };
 
-/* GM_CANCELLED: stopped; `out` says how far it came. GM_INTERNAL: the broker broke one of its
- * rules, or its books do not balance. */
+/* Runs the simulation. Returns GM_CANCELLED if it was stopped, and `out` then says how far it got.
+   Returns GM_INTERNAL if the broker violated an invariant or its ledger does not balance. */
 enum gm_status gm_simulate(const struct gm_simulate_options *options,
                            const struct gm_simulate_job *jobs, size_t job_count,
                            struct gm_simulated *out, struct gm_error *err) GM_MUST_USE;
-/* What that simulation's broker would say to a buyer who asks for a quote. */
+/* Describes the simulated market as its broker would to a buyer who asks for a price quote. */
 enum gm_status gm_simulate_market(const struct gm_simulate_options *options,
                                   struct gm_estimate_market *out, struct gm_error *err) GM_MUST_USE;
 void gm_simulated_fini(struct gm_simulated *out);

@@ -1,5 +1,5 @@
-/* What a simulated machine does for a single task: computing, an answer and an upload that take
-   time and give fake roots. */
+/* Simulates a machine running a single task. Computing, answering an audit challenge and uploading
+   all take simulated time, and yield fake hashes. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -9,7 +9,8 @@
 
 enum { ANSWER_MS = 200, COPY_MS = 200 };
 
-/* What a task fetches beside the base. The shards of a step share its weights. */
+/* Returns the bytes that a task must download apart from the base model. All shards of a step use
+   the same weights, which are fetched only once. */
 static uint64_t inputs_fetch(struct gm_machine *machine, const struct gm_simulate_worker *hand,
                              uint32_t step)
 {
@@ -52,7 +53,8 @@ const struct gm_program *gm_simulate_program_of(const struct gm_simulate_job *jo
     return NULL;
 }
 
-/* A site runs the gradient program for each person, and in each of its own steps. */
+/* Returns the task's FLOPs. In federated learning, a site runs the gradient program once per person
+   in each of its local steps. */
 static uint64_t flops_of(const struct gm_simulate_job *job, const struct gm_program *program,
                          const struct gm_task *task)
 {
@@ -62,7 +64,8 @@ static uint64_t flops_of(const struct gm_simulate_job *job, const struct gm_prog
     return gm_program_flops(job->programs->gradient) * task->iterations * steps;
 }
 
-/* Of a job, or for a proof of capacity a chain of matmuls. */
+/* Sets hand->program to the task's program: one of a job's programs, or a chain of matmuls if the
+   task is a proof of capacity. */
 static enum gm_status program_find(struct gm_market_sim *sim, struct gm_simulate_worker *hand,
                                    const struct gm_task *task,
                                    const struct gm_capacity_shape *chain, struct gm_error *err)
@@ -85,7 +88,8 @@ static bool is_outer_step(const struct gm_simulate_worker *hand)
            hand->program->output_count > hand->job->recipe.state_count;
 }
 
-/* In a step that diverges, the first shard does. */
+/* Returns whether this task reports a divergence. In the step at which the job is set to diverge,
+   only the first shard's gradient task does. */
 static bool diverges(const struct gm_sim_job *job, const struct gm_task *task)
 {
     if (job == NULL || task->step + 1 != job->diverges || gm_diloco_is_outer(&job->recipe) ||
@@ -116,7 +120,8 @@ static void conduct_choose(struct gm_market_sim *sim, uint32_t index, const stru
         sim->hooks.task(sim->hooks.ctx, index, task, by_cpu);
 }
 
-/* Without an exact profile, honest devices differ, each from all others. */
+/* Makes the task's fake result. If the numeric profile is not bit-exact, every device gets
+   different hashes, even an honest one. */
 static enum gm_status result_make(struct gm_simulate_worker *hand, uint32_t index,
                                   const struct gm_task *task, const struct gm_hash *name)
 {
@@ -197,7 +202,7 @@ static enum gm_status task_end(struct gm_market_sim *sim, struct gm_machine *mac
     return hand->conduct.status;
 }
 
-/* ---- answers ---- */
+/* ---- answers to audit challenges ---- */
 
 static enum gm_evasion evasion_of(const struct gm_simulate_worker *hand)
 {
@@ -222,7 +227,7 @@ static enum gm_status answer_begin(struct gm_market_sim *sim, uint32_t index, ui
                : gm_simulate_outcome_put(sim, index, GM_SIMULATE_EVENT_ANSWERED, number, after_ms);
 }
 
-/* The broker has worked out how large the answer is. */
+/* Makes the fake answer to an audit challenge. Its size is the one that the broker expects. */
 static enum gm_worker_event_kind answer_end(const struct gm_machine *machine,
                                             struct gm_simulate_worker *hand)
 {
@@ -240,7 +245,8 @@ static enum gm_worker_event_kind answer_end(const struct gm_machine *machine,
 
 /* ---- uploads ---- */
 
-/* A trusted worker's outer step stores every replica's update, three states and its own update. */
+/* Returns the time that a trusted worker spends storing data in DiLoCo's outer step: every
+   replica's update, three copies of the weights, and its own update. Other tasks take 0. */
 static uint64_t store_ms(const struct gm_simulate_worker *hand)
 {
     const struct gm_sim_job *job = hand->job;
@@ -250,7 +256,8 @@ static uint64_t store_ms(const struct gm_simulate_worker *hand)
                : 0;
 }
 
-/* The result leaves the device first, as a rule, which is then free for the other hand. */
+/* Starts uploading a result. Usually the result is first copied off the device, which frees the
+   device for the other worker that shares it. */
 static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
                                    const struct gm_worker_actions *actions)
 {

@@ -1,4 +1,5 @@
-/* Simulated workers: their production decisions, and their messages on a lossy network. */
+/* Simulated workers, which run the production decision logic and send their messages over a lossy
+   network. */
 #include <string.h>
 
 #include "simulate/state.h"
@@ -8,7 +9,7 @@ enum {
     WAY_MS = 40,
     DUPLICATE_WAY_MS = 4000,
     REOPEN_MS = 4000,
-    STAY_MS = 1000, /* at a partition, at least */
+    STAY_MS = 1000, /* the minimum time that a worker stays at one broker partition */
 };
 
 static struct gm_simulate_worker *hand_of(struct gm_market_sim *sim, uint32_t index)
@@ -25,7 +26,7 @@ enum gm_status gm_simulate_outcome_put(struct gm_market_sim *sim, uint32_t hand,
     return gm_simulate_event_put(sim, after_ms, &moment);
 }
 
-/* ---- life ---- */
+/* ---- starting and stopping workers ---- */
 
 /* Tick number 0 starts the worker. */
 static enum gm_status tick_put(struct gm_market_sim *sim, uint32_t hand, uint64_t after_ms,
@@ -35,7 +36,8 @@ static enum gm_status tick_put(struct gm_market_sim *sim, uint32_t hand, uint64_
     return gm_simulate_outcome_put(sim, hand, GM_SIMULATE_EVENT_TICK, number, after_ms);
 }
 
-/* Private data: the first worker has the first set, and so on through all jobs. */
+/* Returns the private dataset that this machine holds for federated learning, if any. The first
+   untrusted worker gets the first dataset, and so on through all jobs. */
 static struct gm_bytes sites_of(const struct gm_market_sim *sim, size_t machine)
 {
     size_t number = machine / sim->options.slot_count - sim->options.house_count;
@@ -130,7 +132,8 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
 
 /* ---- the network ---- */
 
-/* `moment` says who waits for the reply. */
+/* Sends a request to the broker, possibly losing or duplicating it. `moment` identifies the worker
+   that waits for the reply. */
 static enum gm_status request_post(struct gm_market_sim *sim, const struct gm_message *message,
                                    struct gm_simulate_event moment)
 {
@@ -193,8 +196,8 @@ enum gm_status gm_simulate_workers_disconnect(struct gm_market_sim *sim, size_t 
     return GM_OK;
 }
 
-/* All devices of a key go to another partition together, once none has a lease or awaits a verdict.
- */
+/* Moves all devices of one worker key to another broker partition together, but only once none of
+   them has a lease or awaits a verdict. */
 static enum gm_status key_move(struct gm_market_sim *sim, size_t machine, uint32_t partition,
                                struct gm_error *err)
 {
@@ -216,7 +219,7 @@ static enum gm_status key_move(struct gm_market_sim *sim, size_t machine, uint32
     return GM_OK;
 }
 
-/* ---- decisions ---- */
+/* ---- carrying out the workers' decisions ---- */
 
 static enum gm_status questions_send(struct gm_market_sim *sim, uint32_t index,
                                      const struct gm_worker_actions *actions)
@@ -235,7 +238,8 @@ static enum gm_status questions_send(struct gm_market_sim *sim, uint32_t index,
     return GM_OK;
 }
 
-/* No task runs on a device that is lost, or kept for what may be asked about the other hand's. */
+/* Checks that a worker may use the device. It may not if the device is lost, or if the other worker
+   that shares it still needs it for a result that may be audited. */
 static enum gm_status device_check(const struct gm_machine *machine, uint32_t index,
                                    struct gm_error *err)
 {
@@ -249,7 +253,8 @@ static enum gm_status device_check(const struct gm_machine *machine, uint32_t in
                : GM_OK;
 }
 
-/* A closed device computes nothing, and only what was saved from it can be uploaded. */
+/* Records the closing of a device, and checks that a closed device computes nothing and uploads
+   only what was saved from it. */
 static enum gm_status closing_take(struct gm_market_sim *sim, uint32_t index,
                                    const struct gm_worker_actions *actions, struct gm_error *err)
 {
@@ -313,7 +318,8 @@ static enum gm_status hand_step(struct gm_market_sim *sim, uint32_t index,
     GM_TRY(actions_take(sim, index, &actions, err));
     if (hand->worker == NULL || hand->ticks)
         return GM_OK;
-    /* A reply or the turn wakes it, unless it has verdicts to ask for while it waits. */
+    /* A worker that waits for a reply or for the device is woken by that event. It needs ticks only
+       if it must also poll for verdicts on its results. */
     const enum gm_worker_phase phase = gm_worker_phase(hand->worker);
     return phase == GM_WORKER_ASKING ||
                    (phase == GM_WORKER_WAITING && !gm_worker_is_engaged(hand->worker))
@@ -321,7 +327,7 @@ static enum gm_status hand_step(struct gm_market_sim *sim, uint32_t index,
                : tick_put(sim, index, sim->tick_ms, 1);
 }
 
-/* A device that is free goes to who waits for it. */
+/* Hands a free device to whichever of its two workers is waiting for it. */
 static enum gm_status turn_give(struct gm_market_sim *sim, size_t index, struct gm_error *err)
 {
     struct gm_machine *machine = &sim->machines[index];
@@ -336,7 +342,8 @@ static enum gm_status turn_give(struct gm_market_sim *sim, size_t index, struct 
     return GM_OK;
 }
 
-/* A question has one answer, or none; what comes later is lost. */
+/* Returns whether to deliver the event. Only the first reply or timeout for a request counts, and
+   later ones are dropped. */
 static bool answer_take(struct gm_simulate_worker *hand, const struct gm_simulate_event *moment)
 {
     uint64_t *asked = &hand->asked[moment->channel];
@@ -369,7 +376,8 @@ static void lease_note(struct gm_market_sim *sim, const struct gm_simulate_event
     sim->waited_ms += sim->now_ms - hand->asked_ms;
 }
 
-/* Fills in what the worker is told; it may point to `message` and `offer`. */
+/* Translates a simulation event into the worker's event, which may point to `message` and
+   `offer`. */
 static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
                                  struct gm_message *message, struct gm_worker_offer *offer,
                                  struct gm_worker_event *event, struct gm_error *err)

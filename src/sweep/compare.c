@@ -27,7 +27,7 @@ static double number_of(json_t *job, const char *name)
     return gradmill_record_number(&(gradmill_record){.object = job}, name);
 }
 
-/* ---- what a validation measures ---- */
+/* ---- fingerprints of a job's validation setup ---- */
 
 static void section_hash(struct gm_blake3 *hasher, const json_t *section)
 {
@@ -36,7 +36,8 @@ static void section_hash(struct gm_blake3 *hasher, const json_t *section)
     gm_mem_free(text);
 }
 
-/* A random sample of the training data leaves validation files whole. */
+/* Hashes the job's data settings. A `loose` hash omits the subsampling of the training data if
+   validation uses separate files, which the subsampling does not affect. */
 static void data_hash(struct gm_blake3 *hasher, const struct gm_job *job, bool loose)
 {
     json_t *data = json_copy(json_object_get(job->doc->root, "data"));
@@ -57,14 +58,16 @@ static void slice_hash(struct gm_blake3 *hasher, const struct gm_slice *slice)
     gm_blake3_update(hasher, numbers, sizeof numbers);
 }
 
-/* A shared prefix changes no loss. The two zeros keep the names in stored sweeps valid. */
+/* Hashes a sample's sizes, except its shared prefix, which does not affect the loss. The two zeros
+   keep the hash compatible with the fingerprints in saved sweeps. */
 static void size_hash(struct gm_blake3 *hasher, const struct gm_sample_size *size)
 {
     const uint32_t numbers[] = {size->tokens, size->targets, size->longer, size->repeated, 0, 0};
     gm_blake3_update(hasher, numbers, sizeof numbers);
 }
 
-/* Adds up the samples' own hashes, since the seed draws their order. */
+/* Hashes the sizes regardless of their order, which depends on the seed, by summing their
+   hashes. */
 static void sizes_hash_in_any_order(struct gm_blake3 *hasher, const struct gm_sample_size *sizes,
                                     uint64_t count)
 {
@@ -83,11 +86,12 @@ static bool seed_draws_samples(const struct gm_composed *composed)
     return composed->job->data.held_out == GM_HELD_OUT_SHUFFLED;
 }
 
-/* The batch size changes how samples are packed, but not their mean loss. So a job that evaluates
-   all its packed samples is known by their lengths, and not by the blob that holds them.
+/* Returns a fingerprint of the job's validation. The batch size changes how samples are packed, but
+   not their mean loss. A job that evaluates all its packed samples is therefore identified by their
+   lengths, and not by the blob that holds them.
 
-   Stored sweeps have the strict name. The `loose` one leaves out DPO's beta, the order of the
-   samples, and what only chooses the training samples. */
+   Saved sweeps contain the strict fingerprint. The `loose` one omits DPO's beta, the order of the
+   samples, and settings that only select training samples. */
 static json_t *validation_name(const struct gm_composed *composed, bool loose)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
@@ -143,7 +147,7 @@ void gm_sweep_validation_note(struct gm_call *call, json_t *job, const struct gm
 
 /* ---- curves ---- */
 
-/* A long curve is drawn as the means of equal runs of its points. */
+/* Downsamples a long curve by averaging runs of `run` consecutive points. */
 struct curve {
     json_t *points;
     size_t left, run, count;
@@ -176,7 +180,7 @@ static json_t *curves_json(const char *measure, struct curve training, struct cu
                      "validation", validation.points);
 }
 
-/* Point N has the evaluation after N steps, and the loss of step N + 1. */
+/* Point N holds the validation loss after N steps, and the training loss of step N + 1. */
 json_t *gm_sweep_loss_curves(struct gm_bytes points)
 {
     const uint32_t count = (uint32_t)(points.size_bytes / GM_POINT_BYTES);
@@ -214,9 +218,9 @@ json_t *gm_sweep_reward_curves(const struct gm_reward_history *history)
 
 struct entry {
     json_t *job;
-    size_t index; /* in the grid */
-    size_t set;   /* of validation, from 1; 0: the job has no result that can be compared */
-    double score; /* the lower the better */
+    size_t index; /* the job's position in the sweep's grid */
+    size_t set; /* Numbers the job's validation set from 1; 0 means it has no comparable result. */
+    double score; /* Lower scores are better. */
 };
 
 static bool is_rewarded(json_t *job)
@@ -256,8 +260,8 @@ static bool betas_equal(const json_t *job, const json_t *other)
            json_number_value(json_object_get(other, "beta"));
 }
 
-/* DPO's loss has beta as its scale, but its accuracy does not. So if the jobs differ in beta and
-   all have logged an accuracy, each gets that as a field, and is ranked by it. */
+/* DPO's loss scales with beta, but its accuracy does not. So if the jobs differ in beta, this adds
+   each one's logged accuracy as a field. Returns true, to rank by it, if all have one. */
 static bool accuracies_add(const char *folder, json_t *jobs)
 {
     json_t *job, *first = NULL;
@@ -333,7 +337,8 @@ static json_t *count_or_null(size_t count)
     return count != 0 ? json_integer((json_int_t)count) : json_null();
 }
 
-/* Equal scores share a rank. A job has none if only other validations than its own are there. */
+/* Returns the jobs in ranked order. Equal scores share a rank. If there are several validation
+   sets, a job that is alone in its set gets no rank. */
 static json_t *ranked_make(json_t *jobs, bool by_accuracy, size_t *set_count)
 {
     struct entry entries[GM_SWEEP_JOBS_MAX];
@@ -406,7 +411,7 @@ static const char *ranking_note(size_t set_count, bool by_accuracy)
                             "the same data, use `gradmill eval JOB DATA --against OTHER`.";
 }
 
-/* Jobs with the same text, such as how they were checked, share one line. */
+/* Prints each job's text in `field`, such as its error. Jobs with the same text share one line. */
 static void remarks_write(FILE *out, json_t *jobs, const char *field)
 {
     for (size_t i = 0; i < json_array_size(jobs); i++) {

@@ -39,7 +39,8 @@ static enum gm_status values_read(const char *text, json_t *values, struct gm_er
         const size_t length = value_length(text);
         if (length == 0)
             return gm_error_set(err, GM_USAGE, "a value is missing");
-        if (json_array_size(values) > GM_SWEEP_JOBS_MAX) /* the whole grid is refused */
+        /* The caller will reject the grid as too large. */
+        if (json_array_size(values) > GM_SWEEP_JOBS_MAX)
             return GM_OK;
         json_t *value = json_stringn(text, length);
         if (value == NULL)
@@ -80,7 +81,8 @@ static const char *after_last(const char *text, char separator)
     return last != NULL && strpbrk(last, name_characters) != NULL ? last + 1 : text;
 }
 
-/* Each run of other characters becomes one dash, and the name does not begin with a dot or dash. */
+/* Appends `text` to a folder name. Each run of disallowed characters becomes one dash, and the name
+   never begins with a dot or dash. */
 static void words_append(char *name, size_t size, const char *text)
 {
     for (bool first = true; *(text += strcspn(text, name_characters)) != '\0'; first = false) {
@@ -92,7 +94,8 @@ static void words_append(char *name, size_t size, const char *text)
     }
 }
 
-/* "lr-1e-4_rank-8". Of a path, only the last part is taken. */
+/* Makes a job's name from its swept values, such as "lr-1e-4_rank-8". A value that is a path
+   contributes only its last component. */
 static void name_make(json_t *values, char name[static NAME_CHARS + 1])
 {
     const size_t size = NAME_CHARS - NUMBER_CHARS + 1;
@@ -108,7 +111,8 @@ static void name_make(json_t *values, char name[static NAME_CHARS + 1])
     }
 }
 
-/* If two names are equal, even only on a file system that ignores case, all get a number. */
+/* Names all jobs. If any two names are equal ignoring case, as on some file systems, every name
+   gets a numeric prefix. */
 static enum gm_status names_add(json_t *jobs, struct gm_error *err)
 {
     char names[GM_SWEEP_JOBS_MAX][NAME_CHARS + 1];
@@ -189,7 +193,8 @@ static enum gm_status setting_add(struct gm_sweep_source *source, json_t *settin
     return GM_OK;
 }
 
-/* The file's own name comes first if it fits, which tells two sweeps apart at the broker. */
+/* Sets the job's name, prefixed with the name in the job file if that fits. The prefix tells two
+   sweeps apart at the broker. */
 static enum gm_status name_set(struct gm_sweep_source *source, const char *name,
                                struct gm_error *err)
 {
@@ -212,8 +217,8 @@ static bool loads(const struct gm_job_source *source)
     return true;
 }
 
-/* Among a sweep's values, null is the job without the field, which the file may lack already. A
-   misspelt field is still refused with its other values. */
+/* Adds the setting FIELD=VALUE. The value null removes the field, and is skipped if the job file
+   already lacks it. A misspelt field is still rejected through its other values. */
 static enum gm_status value_set(struct gm_sweep_source *source, const char *field,
                                 const char *value, struct gm_error *err)
 {

@@ -15,7 +15,9 @@ enum gm_status gm_sweep_grid_read(const struct gm_args *args, json_t **jobs,
 
 struct gm_sweep_source {
     struct gm_job_source job;
-    json_t *texts; /* owns the settings that were added; json_decref follows in any case */
+    /* Owns the added settings' strings. The caller releases it with json_decref, even after a
+       failure. */
+    json_t *texts;
 };
 /* Adds a job's values and its name to the settings of the file that all jobs share. */
 enum gm_status gm_sweep_source_make(const struct gm_job_source *shared, json_t *job,

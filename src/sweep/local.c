@@ -26,16 +26,19 @@ struct sweep {
     struct gm_job_source shared;
     struct gm_deadline deadline;
     json_t *records;
-    uint64_t start_ms; /* No job has needed longer for its preparation and its first step. */
-    json_t *checked;   /* Its keys are the `inputs` that have been read again for a finished job. */
+    /* The longest time that any job has needed for its preparation and its first step. */
+    uint64_t start_ms;
+    /* The set of `inputs` hashes whose files were already reread to verify a finished job. */
+    json_t *checked;
 
-    /* These describe the job in hand. */
+    /* The remaining fields describe the current job. */
     size_t index;
     json_t *job;
     char job_folder[GM_PATH_MAX];
     struct gm_sweep_source source;
-    char inputs[GM_HASH_HEX_SIZE]; /* This stands for the sections that can name files. */
-    uint64_t begin_ms;             /* It is 0 after the job's first step. */
+    /* The hash of the job file's sections that can name input files. */
+    char inputs[GM_HASH_HEX_SIZE];
+    uint64_t begin_ms; /* when the job started, or 0 once its first step is done */
 };
 
 static uint64_t now_ms(void)
@@ -86,7 +89,8 @@ static bool settings_hash(const struct sweep *sweep, const json_t *settings, str
     return true;
 }
 
-/* It stands for the job's settings and the options that shape its result, but not for its files. */
+/* Hashes the job's settings and the options that affect its result, but not the contents of its
+   files. It also sets sweep->inputs. */
 static enum gm_status fingerprint_make(struct sweep *sweep, json_t **out, struct gm_error *err)
 {
     struct gm_json *file;
@@ -112,7 +116,8 @@ static enum gm_status outline_note(void *ctx, const struct gm_composed *composed
     return json_object_update_new(sweep->job, facts) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-/* A wrong value is refused before anything is trained. A requeued sweep knows its jobs already. */
+/* Validates a job and counts its steps, so that a bad value is rejected before anything is trained.
+   A resumed sweep has done so already. */
 static enum gm_status job_outline(struct sweep *sweep, struct gm_error *err)
 {
     if (json_object_get(sweep->job, "budget") != NULL)
@@ -185,7 +190,8 @@ static enum gm_status curves_note(struct sweep *sweep, struct gm_error *err)
 
 static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
 {
-    struct gm_call call = *sweep->call; /* The job may add --resume to its options. */
+    /* Use a copy, because the job may add --resume to the options. */
+    struct gm_call call = *sweep->call;
     struct gm_error why = {.status = GM_OK};
     const struct gm_train_part part = {.source = sweep->source.job,
                                        .out = sweep->job_folder,
@@ -215,8 +221,9 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
                : state_set(sweep, why.status == GM_DIVERGED ? "diverged" : "failed", &why, err);
 }
 
-/* A job that has diverged would do so again. A finished one is compared with its inputs, but that
-   reads the whole base, so under a time limit one such job stands for all with the same inputs. */
+/* Returns whether the job can be skipped. A diverged job would only diverge again. A finished one
+   is rerun to compare it with its inputs, but that reads the whole base model, so under a time
+   limit only one job is checked for each set of inputs. */
 static bool job_stands(struct sweep *sweep)
 {
     if (!has_state(sweep, "done") || !gm_finished_is_in(sweep->job_folder))
@@ -273,7 +280,7 @@ static enum gm_status plan_tell(struct sweep *sweep, struct gm_error *err)
         json_pack("{s:s, s:O, s:s}", "event", "quote", "jobs", sweep->records, "text", text), err);
 }
 
-/* ---- all of it ---- */
+/* ---- running the whole sweep ---- */
 
 static enum gm_status jobs_run(struct sweep *sweep, json_t **result, struct gm_error *err)
 {
@@ -294,7 +301,8 @@ static enum gm_status folder_run(struct sweep *sweep, struct gm_error *err)
     GM_TRY(gm_dir_lock_take(&lock, sweep->folder, err));
     const enum gm_status status = jobs_run(sweep, &result, err);
     gm_dir_lock_release(&lock);
-    /* The result of the last job must not pass for that of a sweep which has not ended. */
+    /* If the sweep has not ended, clear the last job's result so that it is not mistaken for the
+       sweep's. */
     if (result == NULL && gradmill_context_result(sweep->call->context)->object != NULL)
         result = json_object();
     if (result != NULL)

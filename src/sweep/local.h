@@ -1,11 +1,12 @@
-/* A sweep on this machine's devices. Its jobs run one after the other, each as its own `train`
-   would, and share the call's time limit. The same call goes on after any interruption. */
+/* Runs a sweep on this machine's devices. The jobs run one after another, each like a separate
+   `train`, and share the call's time limit. Repeating the call resumes an interrupted sweep. */
 #ifndef GM_SWEEP_LOCAL_H
 #define GM_SWEEP_LOCAL_H
 
 #include "call/context.h"
 
-/* The call has the options of gradmill_train. Its result and status are those of gm_sweep_run. */
+/* Runs a sweep locally. `call` has the options of gradmill_train, and the result and status are the
+   same as gm_sweep_run's. */
 enum gm_status gm_sweep_here(struct gm_call *call, const char *job_path,
                              struct gm_error *err) GM_MUST_USE;
 

@@ -96,7 +96,7 @@ enum gm_status gm_sweep_outcome(json_t *jobs, struct gm_error *err)
                               gm_sweep_job_text(worst, "error"));
 }
 
-/* ---- the file ---- */
+/* ---- reading and writing sweep.json ---- */
 
 static bool is_local(json_t *job)
 {
@@ -128,7 +128,7 @@ static enum gm_status jobs_take(const char *folder, json_t *recorded, json_t *jo
             at++;
         const bool listed = have_same(old, json_array_get(jobs, at), "values");
         if (!listed && is_local(old) && json_object_get(old, "state") == NULL)
-            continue; /* It has not begun. */
+            continue; /* A local job that never started does not conflict with the new grid. */
         if (!listed)
             return gm_error_set(err, GM_EXISTS,
                                 "%s belongs to another sweep, which has the job %.64s: repeat "

@@ -9,27 +9,28 @@
 
 #include "call/context.h"
 
-/* A text of the job's; "" if it has none of this name. */
+/* Returns the string field `name` of a job's record, or "" if it has none. */
 const char *gm_sweep_job_text(json_t *job, const char *name);
-/* The same for credits; 0 if it has none. */
+/* Returns the amount in the field `name` of a job's record in nano-credits, or 0 if it has none. */
 uint64_t gm_sweep_job_nano(json_t *job, const char *name);
 
-/* Copies the fields with these names, which spaces separate, and removes those that `from` lacks.
- */
+/* Copies the fields listed in the space-separated `names`, and removes from `to` those that `from`
+   lacks. */
 void gm_sweep_fields_copy(json_t *to, json_t *from, const char *names);
-/* Sets the job's state and tells of it. `why` is NULL unless the job has failed. */
+/* Sets the job's state and reports it to the caller. `why` is NULL unless the job has failed. */
 enum gm_status gm_sweep_job_state_set(struct gm_call *call, json_t *job, const char *state,
                                       const struct gm_error *why, struct gm_error *err) GM_MUST_USE;
-/* Whether a failure lies in one job. Any other would meet the next job too, and stops the sweep. */
+/* Returns whether a failure is specific to one job. Any other failure would hit the next job too,
+   so it stops the sweep. */
 bool gm_sweep_failure_is_own(enum gm_status status, const struct gm_error *why);
 /* Returns the event "sweep_progress". */
 json_t *gm_sweep_progress_json(json_t *jobs, size_t ended, uint64_t step, uint64_t step_count,
                                const char *waiting);
-/* The status of a sweep whose jobs have all ended (sweep.h). */
+/* Returns the overall status of a sweep whose jobs have all ended, as sweep.h describes it. */
 enum gm_status gm_sweep_outcome(json_t *jobs, struct gm_error *err) GM_MUST_USE;
 
-/* Replaces each job that was submitted from its subfolder, or is trained there, by what was
-   recorded of it. GM_EXISTS: such a job is of another grid. */
+/* Replaces each entry of `jobs` by its saved record, if the job was already submitted from its
+   subfolder or is being trained there. Returns GM_EXISTS if such a job belongs to another grid. */
 enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs,
                                     struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_sweep_record_write(const char *folder, json_t *jobs,

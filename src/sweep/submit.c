@@ -1,4 +1,4 @@
-/* A submit sends either a sweep or a single job. */
+/* Implements `submit`, which sends either a sweep or a single job to the broker. */
 #include "buyer/calls.h"
 #include "buyer/options.h"
 #include "sweep/calls.h"

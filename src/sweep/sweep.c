@@ -26,13 +26,14 @@ enum { POLL_MS = 200, POLL_MS_PER_JOB = 50, PLACE_RETRY_MS = 600000 };
 
 struct job {
     struct sweep *sweep;
-    json_t *record; /* as in sweep.json */
+    json_t *record; /* the job's entry in sweep.json */
     char folder[GM_PATH_MAX];
     enum { JOB_PENDING, JOB_RUNNING, JOB_ENDED, JOB_DROPPED } phase;
     uint8_t id[GM_ID_BYTES];
     uint64_t step, step_count;
-    char waiting[GM_WIRE_TEXT_MAX + 1]; /* for what; "": it does not wait */
-    bool stuck;                         /* only its buyer can end that wait, and was told */
+    /* what the job is waiting for, or "" if it is not waiting */
+    char waiting[GM_WIRE_TEXT_MAX + 1];
+    bool stuck; /* Only the buyer can end the wait, and has been warned. */
 };
 
 struct sweep {
@@ -44,9 +45,11 @@ struct sweep {
     json_t *records;
     size_t count;
     struct job jobs[GM_SWEEP_JOBS_MAX];
-    uint64_t full_until_ms; /* the broker has no place for another job, unless one of ours ends */
+    /* The broker is full, so submit nothing until this time or until one of our jobs ends. */
+    uint64_t full_until_ms;
 
-    /* Most of what is said of one job would be said of each. */
+    /* The original log callback. Most messages would repeat for every job, so `told` filters out
+       duplicates. */
     void (*tell)(void *ctx, const char *line);
     void *tell_ctx;
     pthread_mutex_t told_mutex;
@@ -79,7 +82,7 @@ static bool has_weights(const struct job *job)
     return found;
 }
 
-/* ---- telling ---- */
+/* ---- reporting to the user ---- */
 
 static void once_tell(void *ctx, const char *line)
 {
@@ -98,7 +101,8 @@ static void repeats_hide(struct sweep *sweep, bool hidden)
     sweep->buyer->market.tell_ctx = hidden ? sweep : sweep->tell_ctx;
 }
 
-/* Jobs wait for each other, so a reason is given only if none of them is being computed. */
+/* Reports the sweep's progress. The jobs queue behind each other, so a reason for waiting is shown
+   only if none of them is being computed. */
 static void progress_tell(const struct sweep *sweep)
 {
     uint64_t step = 0, step_count = 0;
@@ -116,7 +120,8 @@ static void progress_tell(const struct sweep *sweep)
                                          waiting != NULL ? waiting : ""));
 }
 
-/* Records the job's new state and tells of it. `why` is NULL unless the job has failed. */
+/* Reports the job's new state and saves it in sweep.json. `why` is NULL unless the job has
+   failed. */
 static enum gm_status state_set(struct job *job, const char *state, const struct gm_error *why,
                                 struct gm_error *err)
 {
@@ -130,7 +135,8 @@ static enum gm_status state_set(struct job *job, const char *state, const struct
     return status;
 }
 
-/* A failure that lies in one job leaves it out of this run. */
+/* Handles a job's `status`. A failure specific to this job only drops it from this run; any other
+   is returned, and stops the sweep. */
 static enum gm_status failure_take(struct job *job, enum gm_status status, struct gm_error *err)
 {
     if (status == GM_OK)
@@ -170,8 +176,8 @@ static enum gm_status outline_quote(void *ctx, const struct gm_composed *compose
                               sweep->limits.budget, err);
 }
 
-/* Quotes the jobs that have no budget yet, so a wrong value is refused before anything is spent.
- *left_nano is what the others leave of --budget. */
+/* Gets price quotes for the jobs that have no budget yet, so that a bad value is rejected before
+   anything is spent. *left_nano is what remains of --budget after the other jobs' budgets. */
 static enum gm_status jobs_quote(struct sweep *sweep, uint64_t *left_nano, struct gm_error *err)
 {
     *left_nano = sweep->limits.budget.nano;
@@ -186,8 +192,9 @@ static enum gm_status jobs_quote(struct sweep *sweep, uint64_t *left_nano, struc
     return GM_OK;
 }
 
-/* A job that has been fed to a bad end is collected like any other. One that could still run must
-   not be left waiting with its budget. */
+/* Runs a job whose data the buyer supplies step by step. If it ended badly, it is collected like
+   any other job. If it could still run, the error stops the sweep, so that the job is not left
+   waiting with its budget. */
 static enum gm_status job_feed(struct job *job, const struct gm_composed *composed,
                                struct gm_market_budget budget, struct gm_error *err)
 {
@@ -205,7 +212,8 @@ static enum gm_status job_feed(struct job *job, const struct gm_composed *compos
     return gm_error_because(err, GM_REASON_NEEDS_OWNER, status);
 }
 
-/* Jobs of one priority take turns on a card, and each turn moves a whole state to it. */
+/* By default, earlier jobs get higher priorities. Jobs of equal priority would take turns on a GPU,
+   and each switch transfers a whole training state. */
 static uint64_t priority_of(const struct job *job)
 {
     const struct sweep *sweep = job->sweep;
@@ -234,7 +242,8 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
     budget.priority = priority_of(job);
     job->step_count = composed->recipe.step_count;
     gm_sweep_validation_note(buyer->call, job->record, composed);
-    if (has_ended) /* a broker that has removed the job would train it again */
+    /* Do not resubmit, since a broker that has removed the job would train it again. */
+    if (has_ended)
         return GM_OK;
     buyer->transfer.what = "sending";
     if (composed->recipe.fed)
@@ -249,7 +258,8 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
                : status;
 }
 
-/* While jobs of the sweep run, they are watched in place of waiting for a free place. */
+/* Submits one job. If the broker is full while other jobs of the sweep are running, this returns so
+   that they can be polled, instead of blocking for a free slot. */
 static enum gm_status job_submit(struct job *job, struct gm_error *err)
 {
     struct sweep *sweep = job->sweep;
@@ -281,9 +291,10 @@ static enum gm_status job_submit(struct job *job, struct gm_error *err)
                : state_set(job, "running", NULL, err);
 }
 
-/* ---- collecting ---- */
+/* ---- collecting results ---- */
 
-/* It changes if a later ban puts the job's weights in doubt, or a recheck replaces them. */
+/* Hashes the job's outcome at the broker. The hash changes if a worker's later ban makes the
+   weights untrusted, or if a recheck replaces them. */
 static enum gm_status fingerprint_get(struct job *job, const struct gm_job_view *view, json_t **out,
                                       struct gm_error *err)
 {
@@ -390,7 +401,7 @@ static enum gm_status job_poll(struct job *job, struct gm_error *err)
     if (was_running && job->phase == JOB_ENDED)
         job->sweep->full_until_ms = 0;
     if (status == GM_NOT_FOUND && json_object_get(job->record, "fingerprint") != NULL)
-        return GM_OK; /* the broker has removed it, and the record stands */
+        return GM_OK; /* The broker has removed the job, so keep the saved record. */
     GM_TRY(status);
     job->step = view.step;
     if (job->phase == JOB_ENDED)
@@ -411,9 +422,10 @@ static enum gm_status jobs_poll(struct sweep *sweep, unsigned phase, struct gm_e
     return GM_OK;
 }
 
-/* ---- all of it ---- */
+/* ---- running the whole sweep ---- */
 
-/* A cheat in the last job puts the first ones in doubt, so all are looked at again in the end. */
+/* Submits and polls the jobs until all have ended. A cheater caught in the last job makes earlier
+   results suspect too, so all jobs are polled once more at the end. */
 static enum gm_status jobs_run(struct sweep *sweep, struct gm_error *err)
 {
     for (struct job *next = sweep->jobs, *end = next + sweep->count;;) {

@@ -14,7 +14,8 @@
 #include "train/compose/compose.h"
 #include "trust/blake3/blake3.h"
 
-/* How many states a broker keeps of a job, with its default options (docs/reference/broker.md). */
+/* How many training states of a job a broker stores by default, after the job's end and at most
+   (docs/reference/broker.md). */
 enum { STATES_ENDED = 3, STATES_MOST = 28 };
 
 void gm_sweep_total_fini(struct gm_sweep_total *total)
@@ -26,7 +27,8 @@ void gm_sweep_total_fini(struct gm_sweep_total *total)
 
 /* ---- adding up ---- */
 
-/* An outline has no roots of weights, so bases are told apart by what the job file says. */
+/* Identifies the job's base model by the hash of the job file's "model" section, since the weights'
+   own hashes are not known when quoting. */
 static struct gm_hash model_name(const struct gm_composed *composed)
 {
     char *text = json_dumps(json_object_get(composed->job->doc->root, "model"), JSON_SORT_KEYS);
@@ -58,7 +60,7 @@ enum gm_status gm_sweep_total_add(struct gm_sweep_total *total, struct gm_market
                                   struct gm_market_budget budget, struct gm_error *err)
 {
     struct gm_market_quote quoted;
-    budget.nano = 0; /* the job's share follows from its quote */
+    budget.nano = 0; /* Quote without a budget, since the job's share is derived from the quote. */
     GM_TRY(gm_market_quote_composed(market, composed, 0, &budget, &quoted, err));
     const struct gm_sweep_part part = {
         job, gm_market_quote_json(&quoted, &budget, gm_market_currency(market)),
@@ -77,9 +79,10 @@ enum gm_status gm_sweep_total_add(struct gm_sweep_total *total, struct gm_market
     return GM_OK;
 }
 
-/* ---- saying it ---- */
+/* ---- formatting the quote ---- */
 
-/* Jobs that differ in a value have mostly the same notes. */
+/* Collects the notes of all jobs' quotes without duplicates, since most are the same for every
+   job. */
 static json_t *notes_make(const struct gm_sweep_total *total)
 {
     json_t *notes = json_array(), *seen = json_object();
@@ -203,7 +206,7 @@ static enum gm_status budget_check(const struct gm_sweep_total *total, uint64_t 
     return gm_error_because(err, GM_REASON_NEEDS_CREDITS, GM_REFUSED);
 }
 
-/* Each job takes its part of what is left, so rounding never exceeds the budget. */
+/* Each job gets its proportion of the remaining budget, so rounding never exceeds the total. */
 enum gm_status gm_sweep_total_divide(const struct gm_sweep_total *total, uint64_t budget_nano,
                                      const char *currency, struct gm_error *err)
 {

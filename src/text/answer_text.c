@@ -4,13 +4,14 @@
 #include "text/tool_calls.h"
 #include "text/unicode.h"
 
-enum { OPENING_TOKENS = 3 }; /* a mark, its heading and a line feed */
+enum { OPENING_TOKENS = 3 }; /* Prompt tokens that can open a part: marker, heading, line feed. */
 
 static const struct gm_answer_marks {
-    const char *open, *close; /* tokens; "": the part goes on to the end */
-    const char *heading;      /* follows the first, and is no part of the text */
+    /* The marker tokens. An empty `close` means that the part runs to the end. */
+    const char *open, *close;
+    const char *heading; /* text that follows `open` and is not part of the answer */
     enum gm_answer_part part;
-    bool stays; /* without a response template, transformers gives it as readable content */
+    bool stays; /* Without a response template, transformers leaves this part in the content. */
 } all_marks[] = {
     {"<|channel>", "<channel|>", "thought\n", GM_PART_REASONING, false},
     {"<think>", "</think>", "", GM_PART_REASONING, false},
@@ -22,7 +23,8 @@ static const struct gm_answer_marks {
     {"<|python_tag|>", "", "", GM_PART_CALL, true},
 };
 
-/* These count only in an answer that is compared (gm_tool_calls_read_compared). */
+/* LFM2's call markers are recognised only in answers that are parsed for comparison
+   (gm_tool_calls_read_compared). */
 static const struct gm_answer_marks lfm2_marks = {"<|tool_call_start|>", "<|tool_call_end|>", "",
                                                   GM_PART_CALL, true};
 
@@ -42,7 +44,8 @@ static void text_put(struct gm_answer_text *text, const void *data, size_t size_
                   bytes + from, size_bytes - from);
 }
 
-/* How many bytes at the start could begin a character. Unicode replaces them all by one. */
+/* Returns how many leading bytes could be the start of a UTF-8 character. Unicode replaces such a
+   truncated sequence with a single U+FFFD. */
 static size_t begun_size(struct gm_bytes rest)
 {
     uint32_t code;
@@ -55,8 +58,8 @@ static size_t begun_size(struct gm_bytes rest)
     return 1;
 }
 
-/* Unless `all`, bytes at the end that are no character yet stay. In transformers, one bad byte
-   spoils a whole run of fallback tokens. */
+/* Flushes the pending bytes as valid UTF-8. Unless `all` is set, an incomplete last character stays
+   pending. As in transformers, one bad byte invalidates a whole run of byte-fallback tokens. */
 static void held_put(struct gm_answer_text *text, bool all)
 {
     static const char replacement[] = "\xef\xbf\xbd";
@@ -78,7 +81,7 @@ static void held_put(struct gm_answer_text *text, bool all)
     text->held.size_bytes = rest.size_bytes;
 }
 
-/* ---- parts ---- */
+/* ---- splitting into content, reasoning and tool calls ---- */
 
 static bool is_named(const struct gm_answer_text *text, uint32_t token, const char *name)
 {
@@ -88,7 +91,7 @@ static bool is_named(const struct gm_answer_text *text, uint32_t token, const ch
                           (struct gm_bytes){(const uint8_t *)name, strlen(name)});
 }
 
-/* The marks that are open after the token. */
+/* Returns the markers of the part that is open after `token`, or NULL for plain content. */
 static const struct gm_answer_marks *marks_after(const struct gm_answer_text *text, uint32_t token)
 {
     if (text->kind != GM_ANSWER_CHAT)
@@ -102,7 +105,7 @@ static const struct gm_answer_marks *marks_after(const struct gm_answer_text *te
     return text->compared && is_named(text, token, lfm2_marks.open) ? &lfm2_marks : NULL;
 }
 
-/* Nothing that the model wrote is lost: a call that cannot be read is content. */
+/* Ends the open part. A tool call that cannot be parsed becomes content, so no output is lost. */
 static void part_end(struct gm_answer_text *text)
 {
     struct gm_buf *call = &text->parts[GM_PART_CALL];

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-/* `word` is all that stands between two marks of JSON. */
+/* Returns whether `word`, a whole JSON token, is an integer outside the range of int64_t. */
 static bool is_big_integer(const uint8_t *word, size_t size)
 {
     const size_t sign = word[0] == '-';

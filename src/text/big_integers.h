@@ -5,10 +5,11 @@
 
 #include "base/bytes.h"
 
-/* This is the only key of such an object. */
+/* A big integer is stored as an object with this single key, whose value is the digits. */
 #define GM_JSON_BIG_INTEGER "$integer"
 
-/* Appends the JSON text to `out`, with such an object in the place of each larger integer. */
+/* Appends the JSON text to `out`, replacing each integer beyond 64 bits by {"$integer":
+   "DIGITS"}. */
 void gm_big_integers_wrap(struct gm_bytes json, struct gm_buf *out);
 
 #endif

@@ -8,10 +8,10 @@
 #define END UINT32_MAX
 
 struct gm_symbol {
-    uint32_t id, before, after; /* neighbours; END: none */
+    uint32_t id, before, after; /* `before` and `after` index the neighbours, or are END. */
 };
 
-/* Two neighbours that may become one. Stale when either has changed since. */
+/* A possible merge of the symbol `at` with the next one. It is stale once either has changed. */
 struct gm_candidate {
     uint32_t rank, at, id;
 };
@@ -89,7 +89,7 @@ static struct gm_candidate heap_pop(struct gm_bpe_room *room)
     return first;
 }
 
-/* The merge of a symbol with the one after it; NULL: there is none. */
+/* Returns the merge of the symbol `at` with the next one, or NULL if there is none. */
 static const struct gm_merge *merge_at(const struct gm_bpe *bpe, const struct gm_symbol *symbols,
                                        uint32_t at)
 {
@@ -107,9 +107,10 @@ static void candidate_add(const struct gm_bpe *bpe, struct gm_bpe_room *room, ui
         heap_push(room, (struct gm_candidate){merge->rank, at, merge->id});
 }
 
-/* ---- a word ---- */
+/* ---- encoding a word ---- */
 
-/* Every merge takes a symbol away and brings two candidates at most. */
+/* Grows the scratch memory for a word. Each merge removes a symbol and adds at most two candidates,
+   so the heap needs three entries per symbol. */
 static enum gm_status room_make(struct gm_bpe_room *room, size_t size_bytes)
 {
     if (size_bytes >= END / 3)
@@ -164,7 +165,8 @@ static void merge_do(const struct gm_bpe *bpe, struct gm_bpe_room *room,
 {
     struct gm_symbol *symbols = room->symbols;
     struct gm_symbol *symbol = &symbols[candidate.at];
-    if (symbol->id == GM_VOCAB_ENTRY_NONE) /* merged into the one before it */
+    /* The symbol was already merged into the previous one. */
+    if (symbol->id == GM_VOCAB_ENTRY_NONE)
         return;
     const struct gm_merge *merge = merge_at(bpe, symbols, candidate.at);
     if (merge == NULL || merge->id != candidate.id)

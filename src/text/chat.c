@@ -5,21 +5,22 @@
 #include "text/unicode.h"
 #include "trust/blake3/blake3.h"
 
-/* What stands around a message. */
+/* The fixed text before and after a message. */
 struct around {
     const char *before, *after;
 };
 
 struct gm_chat_format {
-    const char *begin;         /* before everything */
-    const char *system_text;   /* of a conversation that brings none; NULL: none is written */
-    const char *system_before; /* in every such message, before its text */
-    const char *joint;         /* no system messages: its text goes before the first question, with
-                                  this between them; NULL: it cannot be said at all */
-    struct around messages[3]; /* by role; before NULL: see joint */
-    bool trims;                /* white space around texts is left out */
-    bool thinks;               /* the answer that ends the conversation begins with its thoughts,
-                                  the others have none */
+    const char *begin;         /* the text that starts every conversation, such as BOS */
+    const char *system_text;   /* the default system prompt, or NULL for none */
+    const char *system_before; /* fixed text at the start of every system message */
+    /* In a format without system messages, the system prompt is joined to the first user message
+       with this separator. If it is NULL, such a format refuses system prompts. */
+    const char *joint;
+    struct around messages[3]; /* Indexed by role. If `before` is NULL, see `joint`. */
+    bool trims;                /* White space around each message is removed. */
+    /* Only the conversation's last answer has a <think> block; earlier answers lose theirs. */
+    bool thinks;
 };
 
 #define ENTRY(role) "<|im_start|>" role "\n"
@@ -34,8 +35,8 @@ struct gm_chat_format {
                  {HEADER("user"), "<|eot_id|>"},                                                   \
                  {HEADER("assistant"), "<|eot_id|>"}}
 
-/* The date is the one that the template itself has where nobody says today's: with today's, a job
-   would be another one tomorrow. */
+/* This is the template's own fallback date. Using today's date would give the same job different
+   tokens tomorrow. */
 static const char llama31_system[] =
     "Cutting Knowledge Date: December 2023\nToday Date: 26 Jul 2024\n\n";
 
@@ -58,7 +59,7 @@ static const struct gm_chat_format mistral = {
 static const struct gm_chat_format mistral3 = {
     .begin = "<s>", .messages = {{NULL, NULL}, {"[INST] ", " [/INST]"}, {"", "</s>"}}};
 
-/* BLAKE3 of templates as they were published. */
+/* The BLAKE3 hashes of published chat templates, each with its built-in format. */
 static const struct {
     const char *hash;
     const struct gm_chat_format *format;
@@ -105,7 +106,7 @@ struct gm_bytes gm_chat_trim(struct gm_bytes text)
     for (size_t at = 0, size; at < text.size_bytes; at += size) {
         size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
         if (size == 0)
-            return text; /* whoever encodes it says what is wrong */
+            return text; /* The tokenizer reports the invalid UTF-8 later. */
         if (gm_char_class(code) == GM_CHAR_SPACE)
             continue;
         from = at < from ? at : from;
@@ -148,7 +149,7 @@ static struct gm_bytes lines_trim(struct gm_bytes text, bool both)
     return text;
 }
 
-/* Where `mark` begins in the text, from the end or from the start; SIZE_MAX: nowhere. */
+/* Returns the offset of the first or `last` occurrence of `mark`, or SIZE_MAX if there is none. */
 static size_t mark_find(struct gm_bytes text, const char *mark, bool last)
 {
     const size_t size = strlen(mark);
@@ -162,7 +163,7 @@ static size_t mark_find(struct gm_bytes text, const char *mark, bool last)
 
 static const char think[] = "<think>", thought[] = "</think>";
 
-/* Takes the thoughts out of an answer that has any. */
+/* Removes the <think> block, if any, from the front of an answer, and returns its contents. */
 static struct gm_bytes thoughts_take(struct gm_bytes *text)
 {
     const size_t last = mark_find(*text, thought, true);

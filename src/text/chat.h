@@ -1,6 +1,6 @@
-/* The built-in chat templates: those of the best-known models, recognised by their hash and written
-   here by hand, for conversations of text alone. Federated sites use no others, so that no
-   stranger's program runs on private records. chat_template.h renders any template. */
+/* Hand-written equivalents of the best-known models' chat templates, recognised by the template's
+   hash, for text-only conversations. Federated learning sites use only these, so that no untrusted
+   template program runs on private records. chat_template.h renders any template. */
 #ifndef GM_TEXT_CHAT_H
 #define GM_TEXT_CHAT_H
 
@@ -8,14 +8,14 @@
 
 struct gm_chat_format;
 
-/* NULL: nobody here knows the template. */
+/* Returns the built-in format for this Jinja source, or NULL if the template is not a known one. */
 const struct gm_chat_format *gm_chat_find(struct gm_bytes template);
 
-/* The text without the white space around it. */
+/* Returns the text without leading and trailing white space. */
 struct gm_bytes gm_chat_trim(struct gm_bytes text);
 
 enum gm_role { GM_ROLE_SYSTEM, GM_ROLE_USER, GM_ROLE_ASSISTANT };
-/* False: "tool" and others, which no format here has. */
+/* Looks up a role by name. Returns false for "tool" and other roles that no built-in format has. */
 bool gm_role_find(const char *name, enum gm_role *out);
 
 struct gm_chat_message {
@@ -24,8 +24,8 @@ struct gm_chat_message {
     bool learned;
 };
 
-/* Appends the conversation. `asks`: the text ends where the model's answer begins. GM_UNSUPPORTED
-   says what the model's conversations do not have. */
+/* Appends the rendered conversation. If `asks` is set, the text ends with the generation prompt.
+   Returns GM_UNSUPPORTED if the format cannot express the messages, and `err` says why. */
 enum gm_status gm_chat_write(const struct gm_chat_format *format,
                              const struct gm_chat_message *messages, size_t count, bool asks,
                              struct gm_text_sample *out, struct gm_error *err) GM_MUST_USE;

@@ -10,7 +10,7 @@ enum { KEY_SIZE = 96, PHRASE_MAX_BYTES = 64 };
 
 #define ADVICE "; remove it, or set \"chat_template\" in the job to a template that writes it"
 
-/* ---- what was read ---- */
+/* ---- which fields the template read ---- */
 
 static const char *read_key(char out[static KEY_SIZE], const json_t *object, const char *key)
 {
@@ -43,8 +43,8 @@ static bool was_read(const struct gm_chat_check *check, const json_t *object, co
            json_object_get(check->reads, read_key(name, object, NULL)) != NULL;
 }
 
-/* Some templates write only the first call. Names do not show that if a function is called twice.
- */
+/* Returns whether the template read only some of the tool calls; some templates write only the
+   first. Searching for the names would miss that if one function is called twice. */
 static bool skips_calls(const struct gm_chat_check *check, const json_t *calls)
 {
     size_t read = 0;
@@ -63,7 +63,8 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
     size_t i;
     json_array_foreach(check->messages, i, message)
     {
-        /* It got past gm_chat_check_text because its words are in another text, too. */
+        /* Unread reasoning can pass gm_chat_check_text if its words also occur in another field, so
+           report it here. */
         if (!check->writes_reasoning &&
             gm_json_is_filled(json_object_get(message, "reasoning_content")) &&
             !was_read(check, message, "reasoning_content") &&
@@ -84,9 +85,10 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
     return GM_OK;
 }
 
-/* ---- what was written ---- */
+/* ---- which texts appear in the rendering ---- */
 
-/* The rendering, and where the last phrase was found in it: the next is most likely behind. */
+/* The rendered text, and the offset of the last phrase found, after which the next is likely to
+   be. */
 struct written {
     struct gm_bytes text;
     size_t at;
@@ -112,8 +114,8 @@ static bool is_letter(uint8_t byte)
            ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z');
 }
 
-/* Templates trim, escape and split texts, but leave a phrase of plain words as it is. A text
-   counts as written if its longest phrase is, or its last one. */
+/* Returns whether `text` appears in the rendering. Templates trim, escape and split texts, but
+   leave a phrase of plain words alone, so it is enough to find the longest or the last phrase. */
 static bool is_written(struct written *written, struct gm_bytes text)
 {
     struct gm_bytes longest = {0}, last = {0};
@@ -129,14 +131,15 @@ static bool is_written(struct written *written, struct gm_bytes text)
     }
     if (phrase_find(written, longest) || phrase_find(written, last))
         return true;
-    /* Trimming may have taken white space beyond ASCII off its ends. */
+    /* The template may have trimmed non-ASCII white space off the phrase, so try its middle
+       third. */
     const size_t third = longest.size_bytes / 3;
     const bool wide = longest.data[0] >= 0x80 || longest.data[longest.size_bytes - 1] >= 0x80;
     return wide && (longest.size_bytes < 12 ||
                     phrase_find(written, (struct gm_bytes){longest.data + third, third}));
 }
 
-/* The size of the letters and digits that the text begins with. */
+/* Returns the length in bytes of the letters and digits that the text begins with. */
 static size_t word_size(struct gm_bytes text)
 {
     size_t at = 0;
@@ -151,8 +154,8 @@ static size_t word_size(struct gm_bytes text)
     return at;
 }
 
-/* Whether every word of the text follows in the rendering, but for the names of the marks around
-   reasoning. Templates that split an answer at marks may keep only some of its parts. */
+/* Returns whether every word of `text` appears in order in the rendering, ignoring the "think" of
+   reasoning tags. Templates that split an answer at such tags may keep only some of its parts. */
 static bool is_written_whole(struct written written, struct gm_bytes text)
 {
     for (size_t at = 0; at < text.size_bytes; at++) {
@@ -171,7 +174,7 @@ static bool is_written_whole(struct written written, struct gm_bytes text)
     return true;
 }
 
-/* Takes what stands between "<think>" and the last "</think>" off the front of an answer. */
+/* Removes everything up to the last "</think>" from an answer, and returns the reasoning in it. */
 static struct gm_bytes reasoning_take(struct gm_bytes *answer)
 {
     static const char open[] = "<think>", close[] = "</think>";
@@ -190,7 +193,7 @@ static struct gm_bytes reasoning_take(struct gm_bytes *answer)
     return reasoning;
 }
 
-/* Of tools and of tool calls. */
+/* Returns whether the name of each tool or tool call in `list` appears in the rendering. */
 static bool names_are_written(struct written written, const json_t *list)
 {
     const json_t *each;

@@ -5,7 +5,8 @@
 #include "text/chat_json.h"
 #include "text/jinja/jinja.h"
 
-/* No literal can imitate this line, since a literal holds no line feed. */
+/* This line ends the prepended defaults. No string literal in them can imitate it, since literals
+   escape their line feeds. */
 static const char last_line[] =
     "{#- The model was trained with the defaults above. Its original template: #}\n";
 
@@ -16,7 +17,7 @@ static void put(struct gm_buf *out, const char *text)
 
 /* ---- literals ---- */
 
-/* It uses only the escapes that all interpreters of chat templates know. */
+/* Appends a Jinja string literal, using only escapes that all chat template interpreters know. */
 static void string_put(struct gm_buf *out, struct gm_bytes text)
 {
     put(out, "'");
@@ -64,9 +65,10 @@ static void value_put(struct gm_buf *out, json_t *value)
     }
 }
 
-/* ---- the lines before a template ---- */
+/* ---- the preamble that sets the defaults ---- */
 
-/* A template cannot read a variable with any other name, so nothing is lost without it. */
+/* Returns whether `name` is a valid Jinja variable name. A template cannot read any other name, so
+   skipping such a default loses nothing. */
 static bool is_variable(const char *name)
 {
     static const char letters[] = "0123456789_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
@@ -79,7 +81,8 @@ static bool is_variable(const char *name)
     return name[0] > '9' && name[strspn(name, letters)] == '\0';
 }
 
-/* A null hides no default. Training reads records so, and transformers passes null for tools. */
+/* Appends Jinja that sets a variable if it is undefined or none. Training treats a null in a record
+   as missing too, and transformers passes null for absent tools. */
 static void variable_put(struct gm_buf *out, const char *name, json_t *value)
 {
     const char *const words[] = {
@@ -100,8 +103,8 @@ static void system_put(struct gm_buf *out, json_t *text, bool parts)
     put(out, " }] + messages %}\n{%- endif %}\n");
 }
 
-/* The last line feed is dropped by Jinja's trim_blocks. What follows thus begins a line, as it did
-   in its own file, and keeps its white space. */
+/* Appends the lines that set all defaults. Jinja's trim_blocks drops their last line feed, so the
+   original template starts a line, as it did in its own file, and keeps its white space. */
 static void preamble_put(struct gm_buf *out, const json_t *defaults, bool parts)
 {
     const char *name;
@@ -144,7 +147,8 @@ struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *def
     return (struct gm_bytes){source.data + skipped, source.size_bytes - skipped};
 }
 
-/* Jinja drops the line feed that ends a file, but not one that ends a branch. */
+/* Appends a template as one branch of an `if`, without its final line feed. Jinja drops that at the
+   end of a file, but not at the end of a branch. */
 static void branch_put(struct gm_buf *out, const char *tag, struct gm_bytes source)
 {
     const bool fed = source.size_bytes > 0 && source.data[source.size_bytes - 1] == '\n';
@@ -159,7 +163,8 @@ enum gm_status gm_chat_defaults_wrap(const struct gm_model_files *model, struct 
     const json_t *tool_use = json_object_get(model->templates, "tool_use");
     struct gm_chat_template *template;
     struct gm_jinja *parsed;
-    /* A job of plain texts may have a template that only other programs can render. */
+    /* Tolerate a template that cannot be rendered here, since a job on plain texts only passes it
+       on to other programs. */
     const bool renders = gm_chat_template_open(model, &template, NULL) == GM_OK;
     preamble_put(out, defaults, renders && gm_chat_template_needs_parts(template));
     gm_chat_template_free(template);

@@ -9,18 +9,20 @@
 
 #include "text/chat_template.h"
 
-/* Whether there is a system prompt or a variable. `defaults` may be NULL. */
+/* Returns whether `defaults`, which may be NULL, has a system prompt or a template variable. */
 bool gm_chat_defaults_exist(const json_t *defaults);
 
-/* Returns what follows the lines for any defaults, even edited ones, or else `source`. */
+/* Returns the template after any prepended defaults, even edited ones, or `source` if it has
+   none. */
 const char *gm_chat_defaults_skip(const char *source);
 
-/* Returns what follows the lines for exactly these defaults, or else all of `source`. */
+/* Returns the template after its prepended defaults if they are exactly `defaults`, and otherwise
+   all of `source`. */
 struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *defaults);
 
-/* Appends a template that is `original` with the defaults. `original` is the model's template,
-   without any earlier defaults. The model's template for tools becomes a branch of the new one,
-   since a folder with a chat_template.jinja has no other. */
+/* Appends a template that is `original` with the defaults prepended. `original` is the model's
+   template, without any earlier defaults. The model's separate template for tool use becomes a
+   branch of the new one, since a folder with a chat_template.jinja holds only one template. */
 enum gm_status gm_chat_defaults_wrap(const struct gm_model_files *model, struct gm_bytes original,
                                      const json_t *defaults, struct gm_buf *out,
                                      struct gm_error *err) GM_MUST_USE;

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 
-/* Empty for what is not a string. */
+/* Returns the bytes of a JSON string, or an empty view for any other value. */
 static inline struct gm_bytes gm_json_bytes(const json_t *text)
 {
     const char *data = json_is_string(text) ? json_string_value(text) : "";
@@ -22,7 +22,7 @@ static inline json_t *gm_json_from_bytes(struct gm_bytes text)
                                 text.size_bytes);
 }
 
-/* A string that holds `value` as JSON; NULL: no memory. */
+/* Returns a JSON string that holds the serialized `value`, or NULL without memory. */
 static inline json_t *gm_json_to_string(const json_t *value)
 {
     const size_t flags = JSON_ENCODE_ANY | JSON_REAL_PRECISION(15);
@@ -35,7 +35,8 @@ static inline json_t *gm_json_to_string(const json_t *value)
     return string;
 }
 
-/* NULL also for null, which is what tables and dataframes write for a missing value. */
+/* Returns the field, or NULL if it is absent or null. Tables and dataframes write null for a
+   missing value. */
 static inline json_t *gm_json_field(const json_t *object, const char *key)
 {
     json_t *value = json_object_get(object, key);

@@ -1,9 +1,11 @@
-/* Without {% generation %} blocks, a turn begins where the rendering of the messages before it
-   ends, with the generation prompt, and it ends where the rendering that includes it ends.
+/* Finds the assistant's turns in a rendered conversation. Without {% generation %} blocks, a turn
+   begins where the rendering of the earlier messages plus the generation prompt ends, and it ends
+   where the rendering that includes the turn ends.
 
-   Many templates render a prefix differently from the whole: they keep reasoning only in the last
-   turns, or close the text with an EOS token. Such a prefix still has as many end-of-turn marks as
-   the same messages have in the whole, so the two are compared from the prefix's last mark on. */
+   Many templates render a prefix of a conversation differently from the whole: they keep reasoning
+   only in the last turns, or close the text with an EOS token. Such a prefix still has as many
+   end-of-turn markers as the same messages have in the whole, so the two are compared from the
+   prefix's last marker on. */
 #include "text/chat_mask.h"
 
 #include "base/mem.h"
@@ -11,8 +13,8 @@
 #include "text/chat_json.h"
 
 enum {
-    WINDOW_MESSAGES = 32,       /* prefixes grow by this much before their middle is left out */
-    WORK_MAX_MESSAGES = 1 << 21 /* rendered for one conversation */
+    WINDOW_MESSAGES = 32, /* After this many more messages, the middle of a prefix is dropped. */
+    WORK_MAX_MESSAGES = 1 << 21 /* the most messages rendered in all for one conversation */
 };
 
 struct turn {
@@ -20,16 +22,16 @@ struct turn {
     bool learned;
 };
 
-/* Rendering every prefix would take quadratic time. So the search goes on in a shorter
-   conversation, the messages before `head` and those from `first` on, wherever its text ends as
-   that of the whole one does. */
+/* The state of the search for turns. Rendering every prefix would take quadratic time, so the
+   search uses a shortened conversation: the messages before `head` and those from `first` on. That
+   is valid wherever its text ends in the same way as the whole conversation's. */
 struct search {
     const struct gm_chat_rendering *in;
     size_t head, first;
     struct gm_buf shortened;
-    struct gm_bytes whole;        /* in->text, or `shortened` */
-    size_t same_bytes;            /* with which both end */
-    struct gm_buf prompt, prefix; /* with and without the generation prompt */
+    struct gm_bytes whole;        /* the text being searched: in->text, or `shortened` */
+    size_t same_bytes;            /* the length of the common suffix of `whole` and in->text */
+    struct gm_buf prompt, prefix; /* a rendered prefix, with and without the generation prompt */
     size_t work_messages;
 };
 
@@ -56,7 +58,7 @@ static size_t common_end(const uint8_t *a, size_t a_size, const uint8_t *b, size
     return size;
 }
 
-/* Where the next mark from `at` on ends; 0 if there is none. */
+/* Returns the offset just after the next `mark` from `at` on, or 0 if there is none. */
 static size_t mark_next(struct gm_bytes text, size_t at, struct gm_bytes mark)
 {
     const uint8_t *found =
@@ -72,13 +74,14 @@ static bool is_one_of(uint8_t byte, const char *set)
 }
 
 struct match {
-    size_t mark_end;   /* in the whole: where the prefix's last mark ends, or 0 */
-    size_t end;        /* in the whole: how far the prefix agrees with it */
-    size_t rest_bytes; /* of the prefix, beyond that */
-    bool anchored;     /* some text before that mark agrees too */
+    size_t mark_end;   /* the offset in the whole text just after the prefix's last marker, or 0 */
+    size_t end;        /* the offset in the whole text up to which the prefix agrees with it */
+    size_t rest_bytes; /* the bytes of the prefix that remain after the agreeing part */
+    bool anchored;     /* Some text before the last marker agrees too. */
 };
 
-/* False: the whole has fewer marks than the prefix. */
+/* Aligns a rendered prefix with the whole text by counting end-of-turn markers. Returns false if
+   the whole has fewer markers than the prefix. */
 static bool prefix_match(struct gm_bytes prefix, struct gm_bytes whole, struct gm_bytes mark,
                          struct match *out)
 {
@@ -92,7 +95,7 @@ static bool prefix_match(struct gm_bytes prefix, struct gm_bytes whole, struct g
     }
     const struct gm_bytes tail = from(prefix, at);
     size_t same = common_start(tail, from(whole, out->mark_end));
-    /* "<|user|>" and "<|endoftext|>" have nothing in common. */
+    /* Back up to a word boundary, so that "<|user|>" and "<|endoftext|>" do not match in "<|". */
     while (same > 0 && same < tail.size_bytes && !is_one_of(tail.data[same - 1], " \n>]"))
         same--;
     out->end = out->mark_end + same;
@@ -131,7 +134,8 @@ static enum gm_status prefix_render(struct search *search, size_t count, bool as
     return status;
 }
 
-/* A generation prompt may end by opening the reasoning, which a finished turn need not have. */
+/* Finds where message `index` begins in the text. The generation prompt may end by opening a
+   reasoning section, which a finished turn need not have. */
 static enum gm_status begin_find(struct search *search, size_t index, size_t *out,
                                  struct gm_error *err)
 {
@@ -169,7 +173,8 @@ static size_t size_unasked(struct gm_bytes text, struct gm_bytes prompt, struct 
     return last > 0 ? blanks_skip(text, last) : text.size_bytes;
 }
 
-/* Closes the prefix's last turn as the template closes earlier ones. False: it was already. */
+/* Replaces the prefix's final marker by the one that closes earlier turns. Returns false if there
+   was nothing to replace. */
 static bool last_mark_replace(const struct gm_chat_rendering *in, struct gm_buf *prefix)
 {
     const struct gm_bytes last = in->last_mark;
@@ -182,7 +187,8 @@ static bool last_mark_replace(const struct gm_chat_rendering *in, struct gm_buf 
     return true;
 }
 
-/* What follows the turn's own mark only in the prefix is the end of the text, not of the turn. */
+/* Finds where message `index` ends in the text. Anything that follows its end-of-turn marker only
+   in the rendered prefix, such as EOS, is not part of the turn. */
 static enum gm_status end_find(struct search *search, size_t index, size_t begin, size_t *out,
                                struct gm_error *err)
 {
@@ -208,7 +214,7 @@ static enum gm_status end_find(struct search *search, size_t index, size_t begin
     return next_mark && (match.anchored || empty) ? GM_OK : ambiguous(err);
 }
 
-/* `before` is where the turn before it ends. */
+/* Finds the byte range of message `index`. `before` is where the previous turn ends. */
 static enum gm_status turn_find(struct search *search, size_t index, size_t before,
                                 struct turn *out, struct gm_error *err)
 {
@@ -230,7 +236,8 @@ static void search_reset(struct search *search)
     search->same_bytes = search->whole.size_bytes;
 }
 
-/* Leaves out the messages from the first assistant's up to the assistant's at `first`. */
+/* Shortens the conversation by dropping the messages from the first assistant message up to, but
+   not including, the assistant message `first`. */
 static enum gm_status search_shorten(struct search *search, size_t first, struct gm_error *err)
 {
     const struct gm_chat_rendering *in = search->in;
@@ -244,7 +251,8 @@ static enum gm_status search_shorten(struct search *search, size_t first, struct
     return GM_OK;
 }
 
-/* Appends a turn for each learned message; with `all`, for each of the assistant's. */
+/* Appends the range of each message that counts in the loss, or with `all` of each assistant
+   message. */
 static enum gm_status turns_search(struct search *search, bool all, struct turn *turns,
                                    size_t *count, struct gm_error *err)
 {
@@ -266,7 +274,8 @@ static enum gm_status turns_search(struct search *search, bool all, struct turn 
         if (status == GM_OK)
             status = turn_find(search, i, before, turn, err);
         if (status != GM_OK && status != GM_NO_MEMORY && search->first > 0) {
-            shortens = false; /* this template numbers its turns, or the like */
+            /* Shortening changed the text, for example because the template numbers turns. */
+            shortens = false;
             search_reset(search);
             status = turn_find(search, i, before, turn, err);
         }
@@ -302,7 +311,8 @@ static enum gm_status turns_find(const struct gm_chat_rendering *in, bool all, s
 
 /* ---- the mask ---- */
 
-/* Appends the text up to the end of `turn`; *at is how much of it `out` has. */
+/* Appends the text up to the end of `turn`, if the turn counts in the loss. *at is how much of the
+   text `out` already has. */
 static void turn_add(struct gm_bytes text, struct turn turn, size_t *at, struct gm_text_sample *out)
 {
     const size_t begin = turn.begin > *at ? turn.begin : *at;
@@ -320,7 +330,8 @@ static struct turn block_of(const struct gm_buf *generations, size_t index)
     return (struct turn){ends[0], ends[1], true};
 }
 
-/* A block is learned if the turns that it touches are, or else the turn before it. */
+/* Decides whether a {% generation %} block counts in the loss. It does if the turns that it
+   overlaps do, or, if it overlaps none, if the previous turn does. */
 static enum gm_status block_weigh(const struct turn *turns, size_t count, size_t *next,
                                   struct turn *block, struct gm_error *err)
 {

@@ -8,21 +8,22 @@
 
 struct gm_chat_rendering {
     const json_t *messages;
-    const uint8_t *learned; /* a flag for each message */
-    struct gm_bytes text;   /* of all messages */
-    /* What closes an assistant's turn before another message, and at the end of the text. Each is a
-       word without white space, or empty. */
+    const uint8_t *learned; /* for each message, whether it counts in the loss */
+    struct gm_bytes text;   /* the rendering of all messages */
+    /* The markers that close an assistant's turn before another message, and at the end of the
+       text. Each is a word without white space, or empty. */
     struct gm_bytes end_mark, last_mark;
     /* The {% generation %} blocks as pairs of size_t; NULL if the template has none. */
     const struct gm_buf *generations;
-    /* Replaces `text` by the rendering of other messages. `asks` adds the generation prompt. */
+    /* Renders other `messages` into `text`, replacing it. `asks` adds the generation prompt. */
     enum gm_status (*render)(void *ctx, json_t *messages, bool asks, struct gm_buf *text,
                              struct gm_error *err);
     void *ctx;
-    bool *opening_lost; /* is set if the last turn lacks the end of the generation prompt */
+    bool *opening_lost; /* Receives whether the last turn lacks the end of the generation prompt. */
 };
 
-/* Appends the text to `out`. GM_UNSUPPORTED: the template leaves it open where a turn lies. */
+/* Appends the text with its loss mask to `out`. Returns GM_UNSUPPORTED if the template makes a
+   turn's boundaries ambiguous. */
 enum gm_status gm_chat_mask(const struct gm_chat_rendering *rendering, struct gm_text_sample *out,
                             struct gm_error *err) GM_MUST_USE;
 

@@ -9,12 +9,12 @@
 
 struct gm_chat_template {
     const struct gm_model_files *model;
-    struct gm_jinja *plain, *tool_use; /* the second is parsed when a conversation has tools */
-    /* Found by rendering small conversations: */
+    struct gm_jinja *plain, *tool_use; /* `tool_use` is parsed once a conversation has tools. */
+    /* These properties of the template are found by rendering small probe conversations. */
     bool takes_strings, takes_parts, writes_reasoning;
     uint32_t turn_end;
     struct gm_buf end_mark, last_mark;
-    /* Of the conversation at hand: */
+    /* These fields belong to the conversation being rendered. */
     const struct gm_jinja *jinja;
     json_t *variables;
     struct gm_buf text, generations;
@@ -67,12 +67,13 @@ static enum gm_status render(void *template, json_t *messages, bool asks, struct
     return render_to(template, messages, asks, &(struct gm_jinja_output){.text = text}, err);
 }
 
-/* ---- what kind of template it is ---- */
+/* ---- probing the template's behaviour ---- */
 
 static const char question[] = "Probe question", answer[] = "Probe answer",
                   reasoning[] = "Probe reasoning";
 
-/* What follows `phrase` in the last rendering; `data` is NULL if it does not have the phrase. */
+/* Returns the text after `phrase` in the last rendering. Its `data` is NULL if the phrase is
+   absent. */
 static struct gm_bytes text_after(const struct gm_chat_template *template, const char *phrase)
 {
     const struct gm_bytes text = gm_buf_view(&template->text);
@@ -92,7 +93,8 @@ static json_t *content_make(const char *text, bool parts)
 
 enum probe { PROBE_PARTS = 1, PROBE_REASONING = 2, PROBE_FOLLOWED = 4 };
 
-/* Renders a question and an answer; *written: both came out, and not as the text of a list. */
+/* Renders a test question and answer. *written is set if both appear as plain text, and not as a
+   printed Python list. */
 static enum gm_status probe(struct gm_chat_template *template, int kind, bool *written,
                             struct gm_error *err)
 {
@@ -126,8 +128,8 @@ static bool is_added_token(const struct gm_tokenizer *tokenizer, uint32_t id)
            (name[0] != '\0' && gm_tokenizer_find(tokenizer, name) == id);
 }
 
-/* Finds the first special token after the probe's answer, and the first word there. They differ if
-   the template was made for another tokenizer. */
+/* Finds the end-of-turn marker: the first special token after the probe's answer, and the first
+   word there. The two differ if the template was made for another tokenizer. */
 static enum gm_status mark_find(struct gm_chat_template *template, int kind, uint32_t *token,
                                 struct gm_buf *mark, struct gm_error *err)
 {
@@ -229,7 +231,7 @@ bool gm_chat_template_mentions(const struct gm_chat_template *template, const ch
     const json_t *source;
     json_object_foreach(template->model->templates, key, source)
     {
-        /* The words of a result's defaults say nothing about what its template can write. */
+        /* Skip any prepended defaults, whose words say nothing about what the template supports. */
         if (strstr(gm_chat_defaults_skip(json_string_value(source)), name) != NULL)
             return true;
     }
@@ -263,7 +265,7 @@ static enum gm_status contents_adapt(const struct gm_chat_template *template, js
     json_array_foreach(messages, i, message)
     {
         json_t *content = json_object_get(message, "content");
-        /* Templates that take parts often do so for the user and the assistant alone. */
+        /* Templates that accept lists of parts often do so only for user and assistant messages. */
         const bool speaks = gm_json_has_role(message, "user") ||
                             gm_json_has_role(message, "assistant") || !template->takes_strings;
         if (json_is_array(content) && !(template->takes_parts && speaks))
@@ -275,7 +277,8 @@ static enum gm_status contents_adapt(const struct gm_chat_template *template, js
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Some templates, such as DeepSeek's, take tool calls only as OpenAI's API has them. */
+/* Alternative encodings of tool calls. Some templates, such as DeepSeek's, accept calls only in the
+   form of OpenAI's API. */
 enum call_form { CALLS_NULL_CONTENT = 1, CALLS_STRING_ARGUMENTS = 2, CALL_FORM_COUNT = 4 };
 
 static int call_adapt(json_t *call)
@@ -287,7 +290,7 @@ static int call_adapt(json_t *call)
                : 0;
 }
 
-/* A copy of the messages; NULL: no memory. */
+/* Returns a copy of the messages with their tool calls in this `form`, or NULL without memory. */
 static json_t *calls_adapt(const json_t *messages, int form)
 {
     json_t *copy = json_deep_copy(messages), *message, *call;
@@ -329,14 +332,15 @@ static bool wants_mask(const struct gm_conversation *conversation)
     return conversation->learned != NULL && !conversation->only_built_in_mask;
 }
 
-/* Some releases of Llama 3's template end every text with the generation prompt, which the built-in
-   one leaves out. */
+/* Renders the built-in format into `out`, and returns whether it matches the Jinja template's text.
+   Some releases of Llama 3's template always add the generation prompt, which is ignored here. */
 static bool built_in_agrees(const struct gm_chat_template *template,
                             const struct gm_chat_message *messages, size_t count,
                             struct gm_text_sample *out)
 {
     const struct gm_chat_format *format = template->model->chat;
-    if (template->text.size_bytes == 0) /* the template refused it: Mistral's, an empty answer */
+    /* The Jinja template refused the conversation, as Mistral's does for an empty answer. */
+    if (template->text.size_bytes == 0)
         return gm_chat_write(format, messages, count, false, out, NULL) == GM_OK;
     for (int asks = 0; asks < 2; asks++) {
         gm_text_sample_clear(out);
@@ -353,8 +357,8 @@ static bool built_in_agrees(const struct gm_chat_template *template,
     return false;
 }
 
-/* Where a built-in template gives the same text, its sample is taken: that is fast, and the same at
-   federated sites and in all releases. *done says whether `out` has it. */
+/* Uses the built-in format's sample if it has the same text as the Jinja template's. That is fast,
+   and identical at federated sites and in all releases. *done says whether `out` has the sample. */
 static enum gm_status built_in_write(const struct gm_chat_template *template,
                                      const struct gm_conversation *conversation,
                                      struct gm_text_sample *out, bool *done, struct gm_error *err)
@@ -415,7 +419,8 @@ static enum gm_status whole_render(struct gm_chat_template *template,
     return status;
 }
 
-/* Returns `status`, with `err` as it is, if no other form of the tool calls does better. */
+/* Retries a failed rendering with other encodings of the tool calls. If none works, it returns
+   `status` and leaves `err` unchanged. */
 static enum gm_status calls_retry(struct gm_chat_template *template,
                                   struct gm_conversation *conversation, enum gm_status status,
                                   struct gm_text_sample *out, struct gm_error *err)

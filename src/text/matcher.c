@@ -9,7 +9,7 @@ struct name {
     uint32_t size, id;
 };
 
-/* The names that share a state's ending, which is `depth` bytes long. */
+/* The range of sorted names that share a state's suffix, which is `depth` bytes long. */
 struct span {
     uint32_t from, to, depth;
 };
@@ -47,7 +47,8 @@ uint32_t gm_matcher_step(const struct gm_matcher *matcher, uint32_t state, uint8
     return matcher->first[byte];
 }
 
-/* Breadth first, so that a fallback, which is shorter, is complete before it is needed. */
+/* Builds the states breadth first, so that each fallback state, being shallower, is complete before
+   it is needed. */
 static void nodes_build(struct gm_matcher *matcher, const struct name *names, struct span *spans)
 {
     struct gm_matcher_node *nodes = matcher->nodes;
@@ -76,7 +77,7 @@ static void nodes_build(struct gm_matcher *matcher, const struct name *names, st
 
 enum gm_status gm_matcher_init(struct gm_matcher *matcher, const struct gm_vocab *names)
 {
-    const size_t node_count = names->text.size_bytes + 1; /* at most */
+    const size_t node_count = names->text.size_bytes + 1; /* an upper bound */
     *matcher = (struct gm_matcher){.nodes = gm_mem_new(node_count, sizeof *matcher->nodes)};
     struct name *sorted = gm_mem_new(names->place_count, sizeof *sorted);
     struct span *spans = gm_mem_new(node_count, sizeof *spans);

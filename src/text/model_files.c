@@ -9,8 +9,8 @@
 
 enum { FILE_MAX = 16 << 20 };
 
-/* *out is NULL if the file is missing or is not JSON: none of these files is required. One that is
-   beyond a limit is refused, because ignoring it would change the tokens. */
+/* Reads an optional JSON file. *out is NULL if the file is missing or is not JSON. A file that
+   exceeds a limit is an error, because ignoring it would change the tokens. */
 static enum gm_status json_read(const char *folder, const char *name, json_t **out,
                                 struct gm_error *err)
 {
@@ -64,7 +64,8 @@ static enum gm_status template_find(const char *folder, const char *file, const 
     return status;
 }
 
-/* Files go before the config, which has one template or a list of named ones. */
+/* Collects the folder's chat templates. Template files take precedence over the tokenizer's config,
+   which has either one template or a list of named ones. */
 static enum gm_status templates_find(const char *folder, const json_t *config, json_t *templates,
                                      struct gm_error *err)
 {
@@ -93,8 +94,8 @@ static bool has_type(const json_t *model, const char *wanted)
     return type != NULL && strcmp(type, wanted) == 0;
 }
 
-/* Mistral Small 3.1 is published with a template for its processor alone. Other families do not
-   look there, since a template would change the tokens of their Alpaca records. */
+/* Mistral Small 3.1 ships its template only in its processor's chat_template.json. That file is
+   ignored for other families, since a template would change the tokens of their Alpaca records. */
 static enum gm_status processor_template_find(const char *folder, const json_t *model,
                                               json_t *templates, struct gm_error *err)
 {
@@ -108,7 +109,8 @@ static enum gm_status processor_template_find(const char *folder, const json_t *
     return done ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Takes "bos_token" and its like, each a string or an object, unless an earlier file had it. */
+/* Copies "bos_token" and similar keys, each a string or an object, unless an earlier file set
+   them. */
 static enum gm_status special_tokens_take(json_t *config, json_t *tokens, struct gm_error *err)
 {
     const char *key;
@@ -124,7 +126,8 @@ static enum gm_status special_tokens_take(json_t *config, json_t *tokens, struct
     return GM_OK;
 }
 
-/* Where no file names a token, transformers has it from the tokenizer's class. */
+/* Sets the special token `key` to `id` if no file names it. transformers gets such defaults from
+   the tokenizer's class. */
 static enum gm_status special_token_assume(struct gm_model_files *files, const json_t *config,
                                            const char *key, uint32_t id, struct gm_error *err)
 {
@@ -169,7 +172,7 @@ static enum gm_status chat_find(const char *folder, const char *template_path, j
     return GM_OK;
 }
 
-/* ---- the end ---- */
+/* ---- the EOS and stop tokens ---- */
 
 /* Adds a token to `stops`, unless it is GM_TOKEN_NONE or there already. */
 static void model_files_stop_add(struct gm_model_files *voice, uint32_t id)
@@ -193,7 +196,8 @@ static void stops_add(struct gm_model_files *voice, const json_t *config)
         model_files_stop_add(voice, (uint32_t)json_integer_value(each));
 }
 
-/* The tokenizer's config names it, as a text or as an object; older models have only its id. */
+/* Finds the EOS and stop tokens. The tokenizer's config names EOS as a string or an object, while
+   older models give only its id. */
 static void end_find(struct gm_model_files *voice, const json_t *config, const json_t *model,
                      const json_t *use)
 {
@@ -210,8 +214,9 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
         voice->end = voice->stops[0];
 }
 
-/* Its LlamaTokenizer keeps only the vocabulary and the merges of tokenizer.json, unless it is
-   "legacy". Under other types of models it reads the file as it is. */
+/* Returns whether transformers loads this model with LlamaTokenizer, which keeps only the
+   vocabulary and merges of tokenizer.json unless "legacy" is set. For other model types it uses the
+   file as it is. */
 static bool is_rebuilt_by_transformers(const json_t *config, const json_t *model)
 {
     const char *class = json_string_value(json_object_get(config, "tokenizer_class"));
@@ -238,7 +243,7 @@ bool gm_model_files_config_fits(const char *adapter, const char *base)
     return fits;
 }
 
-/* `adapter` if it has the file, else `folder`. */
+/* Returns `adapter` if that folder has the file `name`, and otherwise `folder`. */
 static const char *folder_choose(const char *adapter, const char *folder, const char *name)
 {
     char *path = adapter != NULL ? gm_path_join(adapter, name) : NULL;

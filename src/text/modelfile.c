@@ -11,10 +11,10 @@ static const char system_mark[] = "GradmillProbeSystem";
 static const char *const roles[] = {"user", "assistant"};
 static const char *const marks[] = {"GradmillProbeQuestion", "GradmillProbeAnswer"};
 
-/* What a template writes around the messages. Some put the system prompt before the last question,
-   so that one has pieces of its own. */
+/* The fixed texts that a chat template writes around the messages. Some templates put the system
+   prompt before the last question, so the last question has pieces of its own. */
 enum piece {
-    BEFORE_ONLY, /* the question of a conversation that has no other */
+    BEFORE_ONLY, /* before the question, in a conversation that has only one */
     BEFORE_FIRST,
     BEFORE_LATER,
     BEFORE_LAST,
@@ -23,7 +23,8 @@ enum piece {
     PIECE_COUNT
 };
 
-/* The pieces lie in the renderings of one question and of three. */
+/* The template's fixed texts. `pieces` point into `one` and `three`, the renderings of
+   conversations with one and three questions. */
 struct layout {
     struct gm_buf one, three;
     struct gm_bytes pieces[PIECE_COUNT];
@@ -130,7 +131,7 @@ static bool layout_find(struct gm_chat_template *template, bool system, struct l
     return found;
 }
 
-/* Ollama puts this token before a prompt itself. */
+/* Removes the BOS token from the layout, because Ollama adds it to every prompt itself. */
 static void first_token_remove(struct layout *layout, const struct gm_tokenizer *tokenizer)
 {
     const uint32_t first = gm_tokenizer_first(tokenizer);
@@ -140,7 +141,8 @@ static void first_token_remove(struct layout *layout, const struct gm_tokenizer 
 
 /* ---- the Go template ---- */
 
-/* Ollama's parser drops what is not printable, and three quotes end a value. */
+/* Appends a Go string literal. Unprintable characters and quotes are escaped, because Ollama's
+   parser drops the former, and three quotes would end the value. */
 static void string_put(struct gm_buf *out, struct gm_bytes text)
 {
     uint32_t code;
@@ -207,7 +209,8 @@ static void layout_put(struct gm_buf *out, const struct gm_bytes pieces[static P
 
 /* ---- the other instructions ---- */
 
-/* A Modelfile has no escapes outside of its template. */
+/* Returns whether the text can stand between triple quotes. A Modelfile has no escapes outside its
+   template. */
 static bool is_quotable(struct gm_bytes text)
 {
     uint32_t code = '"';
@@ -231,8 +234,9 @@ static void instruction_put(struct gm_buf *out, const char *name, struct gm_byte
     put(out, "\"\"\"\n");
 }
 
-/* The default is what stands where a system prompt would. One that cannot be quoted is not lost,
-   since it is a part of the layout without a system prompt. */
+/* Writes the template's default system prompt, found by comparing the renderings without and with a
+   system message. A default that cannot be quoted still applies, since it is part of the layout
+   without a system prompt. */
 static void system_put(struct gm_buf *out, struct gm_bytes without, struct gm_bytes with)
 {
     struct gm_bytes before;
@@ -270,7 +274,8 @@ static void instructions_put(struct gm_buf *out, const struct layout *without,
     put(out, no_penalty);
 }
 
-/* With .Prompt, Ollama would put the earlier turns of a chat before it, which no sample had. */
+/* The template writes only the last message. With .Prompt, Ollama would prepend a chat's earlier
+   turns, which no training sample had. */
 void gm_modelfile_plain_write(const struct gm_model_files *model, struct gm_buf *out)
 {
     put(out, "TEMPLATE \"\"\"{{- range $i, $_ := .Messages }}\n"

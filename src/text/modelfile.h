@@ -11,7 +11,8 @@
    for repetitions. Returns false if the model has no chat template, or one that does more than put
    fixed text around messages. A lack of memory may also be left in out->status. */
 bool gm_modelfile_write(const struct gm_model_files *model, struct gm_buf *out) GM_MUST_USE;
-/* Appends the same for a model that continues its prompt as it stands. */
+/* Appends the Modelfile's instructions for a plain completion model, whose prompt is passed on
+   unchanged. */
 void gm_modelfile_plain_write(const struct gm_model_files *model, struct gm_buf *out);
 
 #endif

@@ -12,13 +12,16 @@
 
 static const struct rule {
     const char *regex;
-    bool modern;     /* contractions in any case; any one character may begin a word of letters;
-                        line ends belong to what is before them */
-    bool marks;      /* belong to letters */
-    uint8_t numbers; /* in a row at most; 0: any, and a space may begin them */
-    bool cased;      /* a capital after a small letter begins a word; contractions belong to the
-                        word before them, and slashes to the line ends before them */
-    bool plain;      /* there are no contractions */
+    /* Contractions match in either case, any one character may start a word of letters, and line
+       ends attach to the text before them. */
+    bool modern;
+    bool marks; /* Combining marks count as letters. */
+    /* The most digits in a word. 0 means any number, with an optional leading space. */
+    uint8_t numbers;
+    /* An uppercase letter after a lowercase one starts a word. Contractions attach to the preceding
+       word, and slashes to preceding line ends. */
+    bool cased;
+    bool plain; /* The rule has no contractions, such as 's. */
 } rules[] = {
     [GM_PRETOKENIZE_GPT2] =
         {"'s|'t|'re|'ve|'m|'ll|'d| ?\\p{L}+| ?\\p{N}+| ?[^\\s\\p{L}\\p{N}]+|\\s+(?!\\S)|\\s+",
@@ -45,7 +48,7 @@ static const struct rule {
 static const char llama3_short[] = "'(?i:[sdmt]|ll|ve|re)|" LEAD "\\p{L}+|\\p{N}{1,3}|"
                                    " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|\\s*[\\r\\n]|\\s+(?!\\S)|\\s";
 
-/* MiniCPM5's rule equals Llama 3's on a text without longer numbers. */
+/* MiniCPM5's regex is equivalent to Llama 3's once no number has more than three digits. */
 static const char llama3_any_number[] =
     CONTRACTIONS "|" LEAD "\\p{L}+|\\p{N}+| ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|" SPACES;
 
@@ -84,7 +87,7 @@ static struct mark look(const struct rule *rule, struct gm_bytes text, size_t at
     return found;
 }
 
-/* Where characters of the class that begin at `at` end; `most` of them. */
+/* Returns the end of the run of at most `most` characters of `class` that starts at `at`. */
 static size_t run_end(const struct rule *rule, struct gm_bytes text, size_t at,
                       enum gm_char_class class, size_t most)
 {
@@ -111,7 +114,7 @@ static size_t contraction(const struct rule *rule, struct gm_bytes text)
         if (same == size)
             return size + 1;
     }
-    /* In any case, a long s is an s. */
+    /* In a case-insensitive match, the long s (U+017F) counts as an s. */
     return rule->modern && text.size_bytes >= 3 && memcmp(text.data, "'\xc5\xbf", 3) == 0 ? 3 : 0;
 }
 
@@ -132,15 +135,16 @@ static size_t spaces(const struct rule *rule, struct gm_bytes text)
     return at == text.size_bytes || last == 0 ? at : last;
 }
 
-/* Whether any one character may stand before a word of letters. */
+/* Returns whether `first` may be the optional character before a word of letters. */
 static bool may_lead(struct mark first)
 {
     return first.class != GM_CHAR_LETTER && first.class != GM_CHAR_NUMBER && first.code != '\r' &&
            first.code != '\n';
 }
 
-/* Marks and letters without case count as both capitals and small letters. Returns where capitals
-   and then at least one small letter end, or 0; *capitals_end is where the capitals do. */
+/* Matches uppercase letters followed by at least one lowercase letter, and returns the end, or 0.
+   *capitals_end is then the end of the uppercase letters. Combining marks and caseless letters
+   count as both cases. */
 static size_t small_end(struct gm_bytes text, size_t at, size_t *capitals_end)
 {
     const struct rule *with_marks = &rules[GM_PRETOKENIZE_QWEN35];
@@ -158,7 +162,8 @@ static size_t small_end(struct gm_bytes text, size_t at, size_t *capitals_end)
     return end;
 }
 
-/* The expression's alternatives in their order. A mark may lead a word, or else be one. */
+/* Returns the length of a word under a case-sensitive rule, or 0, trying the regex's alternatives
+   in order. A combining mark may lead a word, or else be a word by itself. */
 static size_t cased_word(const struct rule *rule, struct gm_bytes text, struct mark first)
 {
     const size_t from = may_lead(first) ? first.size : 0;
@@ -172,8 +177,8 @@ static size_t cased_word(const struct rule *rule, struct gm_bytes text, struct m
     return end + contraction(rule, (struct gm_bytes){text.data + end, text.size_bytes - end});
 }
 
-/* Letters, numbers, or what is neither; the first character or, where it may stand before them, the
-   second decides. */
+/* Returns the length of the leading run of letters, digits or other symbols, or 0. The first
+   character decides which, or the second if the first may lead such a run. */
 static size_t word(const struct rule *rule, struct gm_bytes text, struct mark first)
 {
     const bool space = first.code == ' ';

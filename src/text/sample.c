@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-/* ---- passages ---- */
+/* ---- a sample's text ---- */
 
 void gm_text_sample_init(struct gm_text_sample *passage)
 {
@@ -38,7 +38,7 @@ void gm_text_sample_add(struct gm_text_sample *passage, struct gm_bytes text, bo
     gm_buf_append(&passage->text, text.data, text.size_bytes);
 }
 
-/* ---- lessons ---- */
+/* ---- a sample's tokens ---- */
 
 void gm_sample_tokens_init(struct gm_sample_tokens *lesson)
 {
@@ -66,9 +66,10 @@ void gm_sample_tokens_add(struct gm_sample_tokens *lesson, uint32_t id, bool lea
     gm_buf_append(&lesson->learned, &flag, 1);
 }
 
-/* ---- from one to the other ---- */
+/* ---- tokenizing a sample ---- */
 
-/* Walks along the tokens' texts beside the ends of the passage's parts. */
+/* Computes each token's loss mask by walking the tokens' texts alongside `ends`, the offsets where
+   the mask flips. */
 static enum gm_status tokens_mark(const struct gm_tokenizer *tokenizer, const size_t *ends,
                                   size_t end_count, size_t size, size_t first,
                                   struct gm_sample_tokens *out)

@@ -6,18 +6,20 @@
 
 struct gm_text_sample {
     struct gm_buf text; /* valid UTF-8 */
-    struct gm_buf ends; /* of its parts: what is learned begins and ends by turns, from "not" on */
-    bool learned;       /* the last part is */
+    /* Offsets (size_t) where the loss mask flips. The text starts out not learned. */
+    struct gm_buf ends;
+    bool learned; /* whether the last part of the text counts in the loss */
 };
 
 void gm_text_sample_init(struct gm_text_sample *passage);
 void gm_text_sample_fini(struct gm_text_sample *passage);
 void gm_text_sample_clear(struct gm_text_sample *passage);
-/* Faults stick to the buffers; gm_text_sample_encode reports them. */
+/* Appends text to the sample. Errors are kept in the buffers, and gm_text_sample_encode reports
+   them. */
 void gm_text_sample_add(struct gm_text_sample *passage, struct gm_bytes text, bool learned);
 
-/* Tokens of a passage: ids of 4 bytes, little-endian, and a byte for each that is 1 for what is
-   learned. A token on a border is learned. */
+/* A tokenized sample. `ids` has 4 little-endian bytes per token, and `learned` one byte, which is 1
+   if the token counts in the loss. A token that straddles a boundary of the mask counts. */
 struct gm_sample_tokens {
     struct gm_buf ids, learned;
 };
@@ -26,7 +28,7 @@ void gm_sample_tokens_fini(struct gm_sample_tokens *lesson);
 void gm_sample_tokens_clear(struct gm_sample_tokens *lesson);
 void gm_sample_tokens_add(struct gm_sample_tokens *lesson, uint32_t id, bool learned);
 
-/* Appends the passage's tokens. */
+/* Tokenizes the sample, and appends the ids and their loss mask to `out`. */
 enum gm_status gm_text_sample_encode(const struct gm_text_sample *passage,
                                      const struct gm_tokenizer *tokenizer,
                                      struct gm_sample_tokens *out,

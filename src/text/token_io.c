@@ -62,7 +62,8 @@ bool gm_token_io_ends(const struct gm_token_io *speech, uint32_t token)
     return false;
 }
 
-/* A token of bytes is one byte, kept in `*room`. Marks of the model say nothing. */
+/* Returns a token's text, which is empty for special tokens. For a byte-level model, the single
+   byte is stored in `*room`. */
 static struct gm_bytes token_text(const struct gm_token_io *speech, uint32_t token, uint8_t *room)
 {
     *room = (uint8_t)token;

@@ -6,21 +6,22 @@
 
 static const char image_token[] = "<image_soft_token>";
 
-/* Where offsets of a text come to lie, for gm_tokenizer_places. */
+/* The state of gm_tokenizer_places, which maps offsets in a text to offsets in its tokens'
+   texts. */
 struct places {
     const uint8_t *text;
     size_t *offsets;
-    size_t count, next; /* offsets; the first that is not known yet */
-    size_t size;        /* of the tokens' texts so far */
+    size_t count, next; /* the number of offsets, and the first one not mapped yet */
+    size_t size;        /* the total length of the tokens' texts so far */
     struct gm_buf normal;
 };
 
-/* A text on its way: what every stage needs besides the piece that it looks at. */
+/* The context that all stages of encoding one text share. */
 struct encode {
     const struct gm_tokenizer *tokenizer;
     struct gm_bpe_room room;
     struct gm_buf *ids;
-    struct places *places; /* asked for instead of ids; NULL: ids are */
+    struct places *places; /* If not NULL, offsets are mapped and no ids are produced. */
 };
 
 static struct gm_bytes part(struct gm_bytes text, size_t from, size_t to)
@@ -43,7 +44,7 @@ static enum gm_status words_encode(struct encode *encode, struct gm_bytes text)
     return GM_OK;
 }
 
-/* The neighbours of a group of digits do not see it: each side is cut as if it were alone. */
+/* Splits off groups of digits, and encodes each group and the text between groups independently. */
 static enum gm_status digits_encode(struct encode *encode, struct gm_bytes text)
 {
     size_t from = 0;
@@ -69,14 +70,15 @@ static enum gm_status digits_encode(struct encode *encode, struct gm_bytes text)
 
 /* ---- added tokens ---- */
 
-/* The matcher's states for a stretch of a text. It is longer than any name, so that no byte is read
-   more than twice. */
+/* Caches the added-token matcher's states for a stretch of the text. The stretch is longer than any
+   token's name, so no byte is read more than twice. */
 struct window {
     size_t from, to;
     uint32_t states[2 * GM_ADDED_BYTES_MAX];
 };
 
-/* The longest name that begins at `at`. From call to call `at` must not decrease. */
+/* Returns the node of the longest added token that begins at `at`, which must not decrease between
+   calls. */
 static const struct gm_matcher_node *added_at(const struct gm_added *added, struct window *window,
                                               struct gm_bytes text, size_t at)
 {
@@ -111,7 +113,7 @@ static size_t spaces_after(struct gm_bytes text, size_t at)
     return at;
 }
 
-/* Where the white space before `to` begins, not before `from`. */
+/* Returns the start of the white space that ends at `to`, looking back no further than `from`. */
 static size_t spaces_before(struct gm_bytes text, size_t from, size_t to)
 {
     size_t found = to, size;
@@ -126,14 +128,14 @@ static size_t spaces_before(struct gm_bytes text, size_t from, size_t to)
     return found;
 }
 
-/* The offsets up to `end` lie where the tokens' texts end. */
+/* Maps all remaining offsets up to `end` to the current end of the tokens' texts. */
 static void places_take(struct places *places, size_t end)
 {
     for (; places->next < places->count && places->offsets[places->next] <= end; places->next++)
         places->offsets[places->next] = places->size;
 }
 
-/* An added token that stands at `name`. */
+/* Emits the added token `id`, which was matched at the slice `name` of the text. */
 static enum gm_status added_put(struct encode *encode, uint32_t id, struct gm_bytes name)
 {
     struct places *places = encode->places;
@@ -156,12 +158,13 @@ static enum gm_status added_put(struct encode *encode, uint32_t id, struct gm_by
 typedef enum gm_status piece_encode(struct encode *encode, struct gm_bytes text,
                                     enum gm_place place);
 
-/* Calls `next` for what lies between the added tokens. */
+/* Emits the added tokens in `text`, and calls `next` for the text between them. */
 static enum gm_status added_cut(struct encode *encode, uint32_t normalized, struct gm_bytes text,
                                 enum gm_place place, piece_encode *next)
 {
     const struct gm_added *added = &encode->tokenizer->added[normalized];
-    struct window window; /* not cleared: a piece may be far shorter */
+    /* Left uninitialized for speed, since the text may be far shorter than it. */
+    struct window window;
     size_t from = 0;
     window.from = window.to = 0;
     for (size_t at = 0; added->size_max > 0 && at < text.size_bytes; at++) {
@@ -185,7 +188,7 @@ static enum gm_status added_cut(struct encode *encode, uint32_t normalized, stru
     return next(encode, part(text, from, text.size_bytes), place);
 }
 
-/* ---- normal forms ---- */
+/* ---- normalization ---- */
 
 static const uint8_t space_mark[] = {0xe2, 0x96, 0x81}; /* U+2581 */
 
@@ -273,10 +276,10 @@ enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct 
                : gm_error_set(err, status, "%zu bytes of text need more memory", text.size_bytes);
 }
 
-/* ---- places ---- */
+/* ---- mapping offsets ---- */
 
-/* What is cut anew from one offset to the next has no other normal form than all together, but for
-   the characters at the cut. */
+/* Maps the offsets in one piece by normalizing each stretch between two offsets separately. That
+   equals normalizing the whole piece, except for the characters at the cuts. */
 static enum gm_status piece_places(struct encode *encode, struct gm_bytes text, enum gm_place place)
 {
     struct places *places = encode->places;
@@ -316,9 +319,9 @@ enum gm_status gm_tokenizer_places(const struct gm_tokenizer *tokenizer, struct 
                : gm_error_set(err, status, "%zu bytes of text need more memory", text.size_bytes);
 }
 
-/* ---- parts ---- */
+/* ---- finding safe split points ---- */
 
-/* The character that ends at `at`, 0 at the start. */
+/* Returns the code point that ends at `at`, or 0 at the start of the text. */
 static uint32_t code_before(struct gm_bytes text, size_t at)
 {
     uint32_t code = 0;
@@ -328,8 +331,8 @@ static uint32_t code_before(struct gm_bytes text, size_t at)
     return gm_utf8_read(part(text, from, at), &code) == 0 ? 0 : code;
 }
 
-/* A word of letters ends where no letter follows, unless it takes a contraction or a token spans
-   the space. No rule looks back. */
+/* Returns whether a word must end at `at`. A word of letters ends where no letter follows, unless a
+   contraction may follow or a token spans the space. No pre-tokenizer rule looks backwards. */
 static bool is_border(const struct gm_tokenizer *tokenizer, struct gm_bytes text, size_t at)
 {
     uint32_t code;
@@ -346,7 +349,7 @@ static bool is_border(const struct gm_tokenizer *tokenizer, struct gm_bytes text
            gm_char_class(code_before(text, at)) == GM_CHAR_LETTER;
 }
 
-/* The last border up to `at`, or 0. */
+/* Returns the last certain word boundary at or before `at`, or 0. */
 static size_t border_before(const struct gm_tokenizer *tokenizer, struct gm_bytes text, size_t at)
 {
     while (at > 0 && !is_border(tokenizer, text, at))
@@ -354,7 +357,8 @@ static size_t border_before(const struct gm_tokenizer *tokenizer, struct gm_byte
     return at;
 }
 
-/* No name may begin before the border and reach it: what follows a token is a new piece. */
+/* No added token may start before the split point and reach it, because the text after an added
+   token is normalized as a new piece. */
 size_t gm_tokenizer_part(const struct gm_tokenizer *tokenizer, struct gm_bytes text)
 {
     uint32_t states[2] = {0, 0};

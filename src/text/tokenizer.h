@@ -1,8 +1,9 @@
-/* Text to tokens and back, as a published model's tokenizer.json says: byte pair encoding with the
-   cuts, normal forms and added tokens of GPT-2, SmolLM, Llama, Qwen, Mistral and Gemma. The ids are
-   those of Hugging Face's tokenizers. A file that asks for anything else is refused by its name.
+/* Converts text to tokens and back according to a published model's tokenizer.json. It supports
+   byte pair encoding with the pre-tokenizers, normalizers and added tokens of GPT-2, SmolLM, Llama,
+   Qwen, Mistral and Gemma, and gives the same ids as Hugging Face's tokenizers. A file that needs
+   any other feature is refused, with an error that names the feature.
 
-   Threads: constant once open, and may be shared. */
+   A tokenizer is immutable once open, and threads may share it. */
 #ifndef GM_TEXT_TOKENIZER_H
 #define GM_TEXT_TOKENIZER_H
 
@@ -16,50 +17,52 @@ enum gm_status gm_tokenizer_open(const char *path, struct gm_tokenizer **out,
                                  struct gm_error *err) GM_MUST_USE;
 void gm_tokenizer_free(struct gm_tokenizer *tokenizer); /* NULL is allowed */
 
-/* Appends the ids of `text`, valid UTF-8, 4 bytes each, little-endian. Names of added tokens in it
-   ("<|im_end|>") are these tokens. Nothing is put around it: gm_tokenizer_first says what the model
-   wants before a text. `begins` is false for the rest of a text that is given in parts. */
+/* Appends the token ids of `text`, which must be valid UTF-8, as 4 little-endian bytes each. Names
+   of added tokens in the text ("<|im_end|>") become those tokens. No BOS or EOS is added; see
+   gm_tokenizer_first. `begins` is false for the later parts of a text that is encoded in parts. */
 enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
                                    bool begins, struct gm_buf *ids,
                                    struct gm_error *err) GM_MUST_USE;
 
-/* Puts in place of each of the ascending offsets into `text` the one that it comes to in the texts
-   of its tokens, joined; `size` is all of these. */
+/* Maps the ascending byte `offsets` into `text`, in place, to offsets into the concatenated texts
+   of its tokens, which normalization can shift. *size is the length of that concatenation. */
 enum gm_status gm_tokenizer_places(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
                                    size_t *offsets, size_t count, size_t *size,
                                    struct gm_error *err) GM_MUST_USE;
 
-/* The size of the largest part of `text` that may be given alone, however the text goes on: both
-   sides have the tokens that they have together. 0: there is no such place. */
+/* Returns the length of the longest prefix of `text` that can be encoded separately without
+   changing any token, whatever follows `text`. Returns 0 if there is no such split point. */
 size_t gm_tokenizer_part(const struct gm_tokenizer *tokenizer, struct gm_bytes text);
 
-/* One more than the largest id. */
+/* Returns the vocabulary size, which is the largest id plus one. */
 uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer);
-/* Gemma 3's text-only models have a row for every token but the last, which stands for images. For
-   such a model that token is taken out, and texts that have it are refused. */
+/* Fits the vocabulary to a model with `rows` embedding rows. Gemma 3's text-only models have no row
+   for the last token, which stands for images. That token is then removed, and texts that contain
+   it are refused. */
 void gm_tokenizer_fit(struct gm_tokenizer *tokenizer, uint32_t rows);
-/* The bytes that a token stands for, perhaps a part of a character; empty for ids without one. */
+/* Returns a token's bytes, which may be part of a character, or an empty view for an unused id. */
 struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id);
-/* Stands for no text, but for something about it: its beginning, its end, who speaks. */
+/* Returns whether the token is a special one, such as BOS, EOS or a role marker, and not text. */
 bool gm_tokenizer_special(const struct gm_tokenizer *tokenizer, uint32_t id);
-/* Is one of the file's "added_tokens", as the marks of chat templates are. */
+/* Returns whether the token is among the file's "added_tokens", as chat markers are. */
 bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id);
-/* An added token by its name, or GM_TOKEN_NONE. */
+/* Returns the id of the added token with this name, or GM_TOKEN_NONE. */
 uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name);
-/* What the model wants before every text; GM_TOKEN_NONE: nothing. */
+/* Returns the BOS token that the model expects before every text, or GM_TOKEN_NONE. */
 uint32_t gm_tokenizer_first(const struct gm_tokenizer *tokenizer);
-/* What the file's decoder takes off the start of a text. */
+/* What the decoder in tokenizer.json strips from the start of a decoded text. */
 enum gm_token_strip {
     GM_STRIP_NOTHING,
-    GM_STRIP_SPACE,  /* one space: the decoder Strip */
-    GM_STRIP_SPACES, /* all that the first token begins with: the decoder Metaspace */
+    GM_STRIP_SPACE,  /* one space, as the Strip decoder does */
+    GM_STRIP_SPACES, /* all leading spaces of the first token, as the Metaspace decoder does */
 };
 enum gm_token_strip gm_tokenizer_strip(const struct gm_tokenizer *tokenizer);
-/* Whether the token is a byte such as <0x0A>, which stands in where the vocabulary has no other. */
+/* Returns whether the token is a byte fallback such as <0x0A>, used for characters that the
+   vocabulary lacks. */
 bool gm_tokenizer_is_fallback(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Whether a space is put after every added token, as in old files from SentencePiece. */
 bool gm_tokenizer_is_legacy(const struct gm_tokenizer *tokenizer);
-/* Whether both have the same tokens and split texts alike, however their files say it. */
+/* Returns whether both have the same tokens and split text alike, even if their files differ. */
 bool gm_tokenizer_equal(const struct gm_tokenizer *a, const struct gm_tokenizer *b);
 
 #endif

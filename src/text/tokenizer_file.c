@@ -1,5 +1,5 @@
-/* Reads tokenizer.json. What it may say is far more than what published models of the kinds we
-   train say; the rest is refused by its name, as a wrong id would be a silent misread. */
+/* Reads tokenizer.json. The format allows far more than the supported models use. Any other feature
+   is refused with an error that names it, since ignoring it would silently give wrong ids. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,7 +17,7 @@ struct load {
     const char *path;
     struct gm_tokenizer *tokenizer;
     bool by_bytes; /* the vocabulary writes bytes as printable characters */
-    uint8_t *text; /* room for a name */
+    uint8_t *text; /* a scratch buffer for decoding one token's name */
     size_t text_bytes;
     struct gm_error *err;
 };
@@ -48,7 +48,7 @@ static bool is(const char *text, const char *expected)
     return text != NULL && strcmp(text, expected) == 0;
 }
 
-/* ---- normal forms, cuts, what stands first ---- */
+/* ---- the normalizer, the pre-tokenizer and the BOS token ---- */
 
 static const char space_mark[] = "\xe2\x96\x81"; /* U+2581 */
 
@@ -86,13 +86,13 @@ static enum gm_status split_read(struct load *load, const json_t *object)
     const json_t *pattern = json_object_get(object, "pattern");
     const char *regex = text_of(pattern, "Regex");
     if (is(text_of(pattern, "String"), " ") && load->tokenizer->spaces)
-        return GM_OK; /* none is left */
-    /* The expressions match all of a text, so removing what they do not match removes nothing. */
+        return GM_OK; /* The normalizer has replaced all spaces, so this split does nothing. */
+    /* The known regexes match every part of a text, so an inverted "Removed" equals "Isolated". */
     const char *behavior = flag_of(object, "invert") ? "Removed" : "Isolated";
     if (regex == NULL || !is(text_of(object, "behavior"), behavior))
         return refuse(load, "the way to split", text_of(object, "behavior"));
     struct gm_tokenizer *t = load->tokenizer;
-    /* This one matches only a part of a text, and must be the first step that cuts. */
+    /* This regex matches only digits, and is supported only as the first splitting step. */
     if (is(regex, "\\p{N}{1,3}") && !flag_of(object, "invert") && t->digits == 0 &&
         t->cut == GM_PRETOKENIZE_NONE && !t->spaces && !load->by_bytes) {
         t->digits = 3;
@@ -103,14 +103,15 @@ static enum gm_status split_read(struct load *load, const json_t *object)
                : refuse(load, "the expression", regex);
 }
 
-/* Nothing has changed or split the text so far. */
+/* Returns whether no step read so far normalizes or splits the text. */
 static bool is_untouched(const struct gm_tokenizer *t)
 {
     return !t->nfc && !t->spaces && t->digits == 0 && t->prefix == GM_PREFIX_NONE &&
            t->cut == GM_PRETOKENIZE_NONE;
 }
 
-/* Older files leave fields out, which then mean "always" and to split. */
+/* Reads the Metaspace pre-tokenizer. Older files omit "prepend_scheme" and "split", which then
+   default to "always" and true. */
 static enum gm_status metaspace_read(struct load *load, const json_t *object)
 {
     struct gm_tokenizer *t = load->tokenizer;
@@ -169,8 +170,8 @@ static enum gm_status pre_tokenizer_read(struct load *load, const json_t *object
                                  : refuse(load, "the pre-tokenizer", type);
 }
 
-/* "<s> $A": the token before the text. What models want after it depends on the use, so it is the
-   caller's. */
+/* Reads the BOS token from a post-processor template such as "<s> $A". Any token after the text
+   depends on the use, and is left to the caller. */
 static void first_read(struct load *load, const json_t *object)
 {
     const json_t *each;
@@ -185,9 +186,10 @@ static void first_read(struct load *load, const json_t *object)
         load->tokenizer->first = (uint32_t)json_integer_value(json_array_get(ids, 0));
 }
 
-/* ---- names ---- */
+/* ---- decoding the names of tokens ---- */
 
-/* GPT-2's vocabulary writes the bytes that are no printable Latin-1 characters as U+0100 and on. */
+/* Returns the byte that a character of GPT-2's vocabulary stands for, or -1. Bytes that are not
+   printable in Latin-1 are written as U+0100 and up. */
 static int byte_of(uint32_t code)
 {
     if ((code > 0x20 && code < 0x7f) || (code > 0xa0 && code < 0x100 && code != 0xad))
@@ -199,7 +201,7 @@ static int byte_of(uint32_t code)
                           : -1;
 }
 
-/* The bytes that a name of the vocabulary stands for, in `load->text`. */
+/* Decodes a vocabulary entry's name into the bytes that it stands for, using `load->text`. */
 static enum gm_status name_read(struct load *load, const char *name, struct gm_bytes *out)
 {
     const struct gm_bytes raw = {(const uint8_t *)name, strlen(name)};
@@ -219,7 +221,8 @@ static enum gm_status name_read(struct load *load, const char *name, struct gm_b
                                                                : -1;
         if (size == 0)
             return broken(load, "a name is not valid UTF-8");
-        if (byte < 0 && load->by_bytes) { /* no text has it: it stays as it is */
+        /* No input can produce this name, so keep it undecoded. */
+        if (byte < 0 && load->by_bytes) {
             *out = raw;
             return GM_OK;
         }
@@ -258,7 +261,8 @@ static enum gm_status vocab_read(struct load *load, json_t *vocab)
         uint32_t id = 0;
         GM_TRY(id_read(load, value, &id));
         GM_TRY(name_read(load, name, &text));
-        if (t->spaces && strchr(name, ' ') != NULL) /* no text has it */
+        /* The normalizer replaces real spaces, so no input can produce this token. */
+        if (t->spaces && strchr(name, ' ') != NULL)
             continue;
         if (gm_vocab_add(&t->bpe.vocab, text, id) != GM_OK)
             return broken(load, "not enough memory");
@@ -266,7 +270,8 @@ static enum gm_status vocab_read(struct load *load, json_t *vocab)
             t->joins_space[text.data[i - 1]] |=
                 t->spaces && text.data[i] == ' ' && text.data[i - 1] != ' ';
     }
-    /* No merge crosses the other borders, so words need not be as long as the text. */
+    /* Merges cross a space only where `joins_space` says so. Splitting at the other spaces changes
+       no token, and keeps words short. */
     if (t->spaces && t->cut == GM_PRETOKENIZE_NONE)
         t->cut = GM_PRETOKENIZE_SPACES;
     if (t->cut != GM_PRETOKENIZE_SPACES)
@@ -282,7 +287,7 @@ static enum gm_status merge_read(struct load *load, const json_t *value, uint32_
     struct gm_bytes text;
     struct gm_buf whole;
     char *old = NULL;
-    if (json_is_string(value)) { /* "a b" */
+    if (json_is_string(value)) { /* The older format writes a merge as one string, "a b". */
         char *space;
         old = gm_mem_copy_text(json_string_value(value));
         sides[0] = old;
@@ -358,7 +363,7 @@ static enum gm_status model_read(struct load *load, const json_t *model)
 
 /* ---- tokens by id ---- */
 
-/* After token `id` has joined `added`. */
+/* Checks the size limits after the token `id` has been added to `added`. */
 static enum gm_status added_check(const struct load *load, const struct gm_added *added,
                                   uint32_t id)
 {
@@ -416,14 +421,16 @@ static void texts_note(struct gm_tokenizer *t, const struct gm_vocab *names)
         const struct gm_vocab_entry *name = &names->places[i];
         if (name->value == GM_VOCAB_ENTRY_NONE)
             continue;
-        /* Gemma's added tokens include runs of the mark for spaces, which merges make, too. */
+        /* Gemma's added tokens include runs of U+2581 that merges also produce. Keep their text as
+           spaces. */
         struct gm_bytes *text = &t->tokens[name->value].text;
         if (!t->spaces || names != &t->added[0].names || !is_blank(*text))
             *text = (struct gm_bytes){names->text.data + name->at, name->size};
     }
 }
 
-/* Once all names are there, they stay where they are. */
+/* Builds the table of tokens by id. It points into the names' buffers, which no longer move now
+   that all names are loaded. */
 static enum gm_status tokens_note(struct load *load, const json_t *added)
 {
     struct gm_tokenizer *t = load->tokenizer;
@@ -464,7 +471,8 @@ static void decoder_read(struct gm_tokenizer *t, const json_t *decoder)
         t->strip = GM_STRIP_SPACES;
 }
 
-/* Format 2.0 writes these parts differently, so a BOS token or a leading space would get lost. */
+/* Refuses format 2.0, which writes these sections differently, so that a BOS token or a leading
+   space would silently be lost. */
 static enum gm_status version_check(struct load *load, const json_t *root)
 {
     static const char *const parts[] = {"piece_normalizer", "pre_tokenizer", "post_processor"};

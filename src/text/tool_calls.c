@@ -22,7 +22,7 @@ const json_t *gm_tool_find(const json_t *tools, const json_t *name)
     return NULL;
 }
 
-/* Takes the word off the text, if that begins with it after any white space. */
+/* If *text starts with `word` after any white space, advances past it and returns true. */
 static bool word_take(const char **text, const char *word)
 {
     const char *at = *text + strspn(*text, " \t\r\n");
@@ -31,7 +31,8 @@ static bool word_take(const char **text, const char *word)
     return found;
 }
 
-/* A new string of what comes before `end`, which is taken too; NULL: there is no end. */
+/* Returns a new string of the text before `end`, and advances past `end`. Returns NULL if `end`
+   does not occur. */
 static json_t *string_take(const char **text, const char *end)
 {
     const char *begin = *text, *found = strstr(begin, end);
@@ -39,7 +40,7 @@ static json_t *string_take(const char **text, const char *end)
     return found != NULL ? json_stringn(begin, (size_t)(found - begin)) : NULL;
 }
 
-/* Takes the string. */
+/* Appends `string` as a JSON literal, and releases the reference to it. */
 static void quoted_append(struct gm_buf *out, json_t *string)
 {
     json_t *quoted = gm_json_to_string(string);
@@ -48,7 +49,8 @@ static void quoted_append(struct gm_buf *out, json_t *string)
     json_decref(string);
 }
 
-/* Returns NULL if the text is no JSON. Only calls that will be run may have large integers. */
+/* Parses JSON, and returns NULL if it is invalid. Integers beyond 64 bits are allowed only with
+   `tools`, which is given for calls that will be executed. */
 static json_t *json_read(struct gm_bytes text, const json_t *tools)
 {
     struct gm_buf wrapped;
@@ -69,7 +71,8 @@ static bool is_big_integer(const json_t *value)
     return json_object_get(value, GM_JSON_BIG_INTEGER) != NULL;
 }
 
-/* Gemma's keys are bare, and its strings stand between marks, without escapes. */
+/* Parses Gemma's call format, whose keys are unquoted and whose strings stand unescaped between
+   <|"|> markers. */
 static json_t *gemma_read(const char *text, const json_t *tools)
 {
     static const char quote[] = "<|\"|>";
@@ -115,8 +118,8 @@ static bool allows(const json_t *schema, const char *type)
     return found;
 }
 
-/* As in transformers, a value stays text unless the schema allows another type that it can have.
-   `text` is trimmed, and `parsed` is that text as JSON, or NULL. Returns NULL if it stays text. */
+/* Converts an untyped argument to a type that its schema allows, as transformers does. `text` is
+   trimmed, and `parsed` is that text as JSON, or NULL. Returns NULL if the value stays a string. */
 static json_t *value_type(const json_t *text, json_t *parsed, const json_t *schema)
 {
     const double number = json_real_value(parsed);
@@ -138,7 +141,8 @@ static json_t *value_type(const json_t *text, json_t *parsed, const json_t *sche
     return NULL;
 }
 
-/* The template writes one line feed on each side of a value. Any other white space is its own. */
+/* Strips the one line feed that the template writes on each side of a value. Any other white space
+   belongs to the value. */
 static json_t *string_unwrap(struct gm_bytes written)
 {
     const size_t from = written.size_bytes > 0 && written.data[0] == '\n';
@@ -147,7 +151,8 @@ static json_t *string_unwrap(struct gm_bytes written)
     return gm_json_from_bytes((struct gm_bytes){written.data + from, to - from});
 }
 
-/* Without schemas, a parameter that is no JSON is a string. */
+/* Parses Qwen3.5's <function=name> format. Without schemas, a parameter that is not valid JSON is a
+   string. */
 static json_t *tags_read(const char *text, const json_t *tools)
 {
     json_t *name = string_take(&text, ">"), *arguments = json_object();
@@ -179,7 +184,8 @@ static json_t *tags_read(const char *text, const json_t *tools)
 static bool call_add(json_t *calls, const json_t *given, bool may_omit)
 {
     json_t *name = json_object_get(given, "name"), *arguments = json_object_get(given, "arguments");
-    arguments = arguments != NULL ? arguments : json_object_get(given, "parameters"); /* Llama's */
+    /* Llama calls the arguments "parameters". */
+    arguments = arguments != NULL ? arguments : json_object_get(given, "parameters");
     const bool omits = may_omit && (arguments == NULL || json_is_null(arguments));
     return json_is_string(name) && (json_is_object(arguments) || omits) &&
            !is_big_integer(arguments) &&
@@ -188,7 +194,8 @@ static bool call_add(json_t *calls, const json_t *given, bool may_omit)
                                 "arguments", omits ? json_object() : json_incref(arguments))) == 0;
 }
 
-/* Takes `given`, which is a call or a list of calls. */
+/* Appends `given`, a call or a list of calls, if all are valid. It releases the reference to
+   `given`. */
 static bool calls_add(json_t *calls, json_t *given, const json_t *tools)
 {
     json_t *read = json_array();
@@ -213,14 +220,15 @@ bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls
     return calls_add(calls, given, tools);
 }
 
-/* ---- calls that are only compared ---- */
+/* ---- formats that are parsed only to compare answers ---- */
 
 static size_t name_size(const char *text)
 {
     return strcspn(text, "{}[]()=,:'\" \t\r\n");
 }
 
-/* Ministral's marks are not in the text if they are special tokens. */
+/* Parses Ministral's name[ARGS]{...} format. The markers are optional, since they are missing from
+   the text if they are special tokens. */
 static json_t *ministral_read(const char *text)
 {
     json_t *calls = json_array();
@@ -243,7 +251,7 @@ static json_t *ministral_read(const char *text)
     return calls;
 }
 
-/* Appends a string of Python as one of JSON, and returns its end. */
+/* Appends a Python string literal as a JSON one, and returns the position after it. */
 static const char *python_string_append(struct gm_buf *json, const char *text)
 {
     const char quote = *text++;
@@ -287,7 +295,7 @@ static const char *python_word_append(struct gm_buf *json, const char *word)
     return end;
 }
 
-/* LFM2 writes a list of calls in Python, whose values may also be JSON. */
+/* Parses LFM2's format, a list of Python calls whose values may also be JSON. */
 static json_t *python_read(const char *text)
 {
     struct gm_buf json;

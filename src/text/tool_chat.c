@@ -10,9 +10,9 @@ enum { ID_BYTES = 4, OPENING_TOKENS = 32, DEPTH_MAX = 64, MARK_CHARS = 64 };
 
 struct marks {
     const char *open, *close;
-    const char *heading; /* This follows the opening mark, and is no part of the text. */
-    /* Llama's call is the rest of the turn, from its mark on. This word tells it from other JSON.
-     */
+    const char *heading; /* text after the opening marker that is not part of the message */
+    /* Llama's call has no closing marker, and runs to the end of the turn. This word distinguishes
+       it from other JSON. */
     const char *bare_word;
 };
 
@@ -29,9 +29,10 @@ enum { CALL_FORMS = sizeof call_marks / sizeof *call_marks };
 enum { REASONING_FORMS = sizeof reasoning_marks / sizeof *reasoning_marks };
 
 static const char probe_name[] = "probe", probe_argument[] = "Probe argument";
-/* This takes the place of results that the template cannot write safely. */
+/* This text replaces tool results that the template cannot render safely. */
 static const char withheld_text[] = "The result cannot be shown";
-/* Text is tokenized in pieces between these marks. U+FDD0 is reserved for such internal use. */
+/* Text is tokenized separately on each side of this marker, which breaks up the names of control
+   tokens. U+FDD0 is reserved for such internal use. */
 static const char cut_mark[] = "\xef\xb7\x90";
 
 struct gm_tool_chat {
@@ -40,7 +41,7 @@ struct gm_tool_chat {
     const json_t *tools;
     const struct marks *call;
     uint32_t call_end;
-    json_t *closing; /* The probe's call ends with this text, from its argument to `call_end`. */
+    json_t *closing; /* The rendered end of a test call, from its argument through `call_end`. */
 };
 
 /* ---- text ---- */
@@ -85,7 +86,8 @@ static void append(struct gm_buf *out, struct gm_bytes text)
     gm_buf_append(out, text.data, text.size_bytes);
 }
 
-/* Returns the text with all marks, and with U+FFFD for invalid bytes, or NULL without memory. */
+/* Decodes the tokens, including special ones, with U+FFFD for invalid bytes. Returns NULL without
+   memory. */
 static json_t *tokens_text(const struct gm_tool_chat *chat, struct gm_token_run run)
 {
     struct gm_buf raw, valid;
@@ -129,7 +131,8 @@ static bool is_deeper(json_t *value, int depth)
     return deeper;
 }
 
-/* Arguments that are nested very deeply would break those who read the record. */
+/* Parses one tool call. Very deeply nested arguments count as malformed, since they would break
+   programs that read the recorded conversation. */
 static void call_read(struct turn *turn, struct gm_bytes body, struct gm_bytes whole)
 {
     json_t *read = json_array();
@@ -142,8 +145,8 @@ static void call_read(struct turn *turn, struct gm_bytes body, struct gm_bytes w
     json_decref(read);
 }
 
-/* Reads the part whose body begins at `from`, and returns the text after it. A part that is not
-   closed ends with the turn. */
+/* Reads the call or reasoning section whose body begins at `from`, and returns the text after it. A
+   section that is not closed ends with the turn. */
 static struct gm_bytes part_read(struct turn *turn, const struct marks *marks, struct gm_bytes text,
                                  size_t from)
 {
@@ -171,7 +174,7 @@ static const struct marks *reasoning_at(struct gm_bytes text)
     return NULL;
 }
 
-/* Returns the marks of the reasoning that the text has opened at its very end, or NULL. */
+/* Returns the markers of a reasoning section that opens at the very end of `text`, or NULL. */
 static const struct marks *reasoning_opened(struct gm_bytes text)
 {
     for (; text.size_bytes > 0; text = rest(text, 1)) {
@@ -266,8 +269,8 @@ static size_t control_count(const struct gm_tool_chat *chat, const struct gm_buf
     return count;
 }
 
-/* Returns the string with a cut after the first character of each control token's name, or NULL if
-   it cannot be tokenized. */
+/* Returns the string with `cut_mark` after the first character of each control token's name, so
+   that the name is tokenized as plain text. Returns NULL if it cannot be tokenized. */
 static json_t *string_escape(const struct gm_tool_chat *chat, const json_t *string)
 {
     struct gm_bytes text = gm_json_bytes(string);
@@ -294,7 +297,8 @@ static json_t *string_escape(const struct gm_tool_chat *chat, const json_t *stri
     return escaped;
 }
 
-/* Returns a question and a call of the tool `name`, which it takes. */
+/* Returns a test conversation with a question and a call of the tool `name`. It takes over the
+   reference to `name`. */
 static json_t *probe_make(json_t *name)
 {
     return json_pack("[{s:s, s:s}, {s:s, s:s, s:[{s:s, s:{s:o, s:{s:s}}}]}]", "role", "user",
@@ -303,7 +307,7 @@ static json_t *probe_make(json_t *name)
                      probe_argument);
 }
 
-/* Returns the probe with the results after it, or with neutral ones if they are `withheld`. */
+/* Returns the test conversation followed by the tool results, or by placeholders if `withheld`. */
 static json_t *conversation_make(const struct gm_tool_chat *chat, const json_t *results,
                                  bool withheld)
 {
@@ -326,7 +330,8 @@ static json_t *conversation_make(const struct gm_tool_chat *chat, const json_t *
     return failed == 0 ? messages : NULL;
 }
 
-/* The text begins with the turn's end token, which decides how its successor is tokenized. */
+/* Tokenizes `text` in pieces between the cut markers. The text begins with the turn's end token,
+   which affects how the next text is tokenized and is then removed from `ids`. */
 static enum gm_status pieces_encode(const struct gm_tool_chat *chat, struct gm_bytes text,
                                     struct gm_buf *ids, struct gm_error *err)
 {
@@ -341,8 +346,9 @@ static enum gm_status pieces_encode(const struct gm_tool_chat *chat, struct gm_b
     return GM_OK;
 }
 
-/* Only the end of the probe's call has to stay as it was. Qwen3's template, for one, drops an empty
-   reasoning from a turn once it is no longer the last. */
+/* Renders the tool results after a test call, and returns the text from that call's end token on.
+   Only the call's end must render unchanged, since Qwen3's template, for one, drops an empty
+   reasoning section from a turn that is no longer the last. */
 static enum gm_status reply_render(struct gm_tool_chat *chat, json_t *variables,
                                    const json_t *results, bool withheld, struct gm_bytes *reply,
                                    struct gm_error *err)
@@ -351,7 +357,8 @@ static enum gm_status reply_render(struct gm_tool_chat *chat, json_t *variables,
                                            .variables = variables};
     const struct gm_bytes closing = gm_json_bytes(chat->closing);
     struct gm_bytes text = {0};
-    if (conversation.messages == NULL) /* The tokenizer may also have refused a result. */
+    /* Besides a lack of memory, the tokenizer may have refused a result. */
+    if (conversation.messages == NULL)
         return withheld ? gm_error_no_memory(err)
                         : gm_error_set(err, GM_INVALID, "%s", withheld_text);
     const enum gm_status status = gm_chat_template_prompt_text(
@@ -366,7 +373,8 @@ static enum gm_status reply_render(struct gm_tool_chat *chat, json_t *variables,
     return GM_OK;
 }
 
-/* Escaping cannot foresee what a template makes of a text, so the outcome is checked as well. */
+/* Escaping cannot foresee how a template transforms a text. The results are therefore used only if
+   they yield no more control tokens than placeholders do. */
 enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
                                   const json_t *messages, struct gm_buf *ids, struct gm_error *err)
 {
@@ -386,7 +394,7 @@ enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
     return status != GM_NO_MEMORY && ids->status == GM_OK ? GM_OK : gm_error_no_memory(err);
 }
 
-/* ---- whether a template can serve ---- */
+/* ---- checking that a template supports tools ---- */
 
 static enum gm_status tools_probe(struct gm_tool_chat *chat, struct gm_conversation *probe,
                                   struct gm_error *err)
@@ -401,7 +409,7 @@ static enum gm_status tools_probe(struct gm_tool_chat *chat, struct gm_conversat
     return GM_OK;
 }
 
-/* The call's form is the one in which the probe can be read back. */
+/* Detects the template's tool call format, by trying which one can parse the rendered test call. */
 static enum gm_status form_find(struct gm_tool_chat *chat, struct gm_bytes turn,
                                 struct gm_error *err)
 {
@@ -420,7 +428,8 @@ static enum gm_status form_find(struct gm_tool_chat *chat, struct gm_bytes turn,
                         "this one does not write calls as those of Qwen, Llama 3.1 or Gemma 4 do");
 }
 
-/* `text` is the probe, and `ids` is empty. */
+/* Finds the end token and the format of tool calls from `text`, the rendered test conversation.
+   `ids` is an empty scratch buffer. */
 static enum gm_status call_probe(struct gm_tool_chat *chat, struct gm_bytes text,
                                  struct gm_buf *ids, struct gm_error *err)
 {

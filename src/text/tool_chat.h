@@ -16,13 +16,13 @@
 
 struct gm_tool_chat;
 
-/* `variables` are the template's, with the schemas in "tools". They and `model` outlive the chat.
-   GM_UNSUPPORTED says why the template cannot serve. */
+/* `variables` are the template's variables, with the tools' schemas in "tools". They and `model`
+   must outlive the chat. Returns GM_UNSUPPORTED, with the reason, if the template is unsuitable. */
 enum gm_status gm_tool_chat_open(const struct gm_model_files *model, json_t *variables,
                                  struct gm_tool_chat **out, struct gm_error *err) GM_MUST_USE;
 void gm_tool_chat_free(struct gm_tool_chat *chat); /* NULL is allowed. */
 
-/* Returns the token that ends a turn with calls. */
+/* Returns the token that ends an assistant's turn that contains tool calls. */
 uint32_t gm_tool_chat_call_end(const struct gm_tool_chat *chat);
 
 struct gm_token_run {
@@ -30,14 +30,15 @@ struct gm_token_run {
     size_t count;
 };
 
-/* Returns the assistant's message for a turn without its end token, or NULL without memory. The
-   tokens `before` it may have opened its reasoning, in which nothing is a call. The list `calls`
-   gets each call, or a null for one that is malformed and stays in the message's content. */
+/* Parses a generated turn, given without its end token, into the assistant's message. Returns NULL
+   without memory. The tokens `before` it may have opened a reasoning section, in which nothing
+   counts as a call. The list `calls` gets each call, or a null for a malformed one, whose text
+   stays in the message's content. */
 json_t *gm_tool_chat_turn_read(const struct gm_tool_chat *chat, struct gm_token_run before,
                                struct gm_token_run turn, json_t *calls) GM_MUST_USE;
 
-/* Replaces `ids` by the little-endian ids that follow a turn's end token: the `messages`, each with
-   a "name" and a "content" as strings, and the beginning of the next turn. */
+/* Replaces `ids` by the little-endian token ids that follow a turn's end token: the tool results in
+   `messages`, each with the strings "name" and "content", and the start of the next turn. */
 enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
                                   const json_t *messages, struct gm_buf *ids,
                                   struct gm_error *err) GM_MUST_USE;

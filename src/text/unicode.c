@@ -6,7 +6,8 @@
 
 /* ---- tables ---- */
 
-/* The value that the last boundary at or before `code` brings. */
+/* Looks `code` up in a sorted table of range starts. Each entry holds the range's first code point
+   above the low `bits` bits, which hold its value. */
 static uint32_t value_at(const uint32_t *starts, size_t count, unsigned bits, uint32_t code)
 {
     size_t low = 0, high = count;
@@ -76,18 +77,20 @@ static uint32_t order_of(uint32_t code)
     return code < 0x300 ? 0 : value_at(order_starts, COUNT_OF(order_starts), 8, code);
 }
 
-/* ---- NFC: taken apart, put in order, composed ---- */
+/* ---- NFC: decomposition, canonical ordering and composition ---- */
 
 enum {
     HANGUL = 0xac00,
     HANGUL_COUNT = 11172,
-    LEADING = 0x1100, /* then vowels and trailing consonants; one before the first means none */
+    /* The first leading consonant, vowel and trailing consonant of Hangul. TRAILING is one below
+       the first, and means none. */
+    LEADING = 0x1100,
     VOWEL = 0x1161,
     TRAILING = 0x11a7,
     LEADING_COUNT = 19,
     VOWEL_COUNT = 21,
     TRAILING_COUNT = 28,
-    PARTS_MAX = 4, /* of one character */
+    PARTS_MAX = 4, /* the longest decomposition of one character */
     PAIR_BITS = 21
 };
 
@@ -104,7 +107,7 @@ static uint32_t single_of(uint32_t code)
     return low < COUNT_OF(singles) && singles[low] >> 32 == code ? (uint32_t)singles[low] : code;
 }
 
-/* NULL: the character is not made of two. */
+/* Returns the table entry that decomposes `code` into two characters, or NULL if there is none. */
 static const uint64_t *pair_of(uint32_t code)
 {
     const uint64_t mask = (1u << PAIR_BITS) - 1;
@@ -121,7 +124,7 @@ static const uint64_t *pair_of(uint32_t code)
     return &pairs[pairs_by_code[low]];
 }
 
-/* The whole canonical decomposition; returns its length. */
+/* Writes the full canonical decomposition of `code`, and returns its length. */
 static uint32_t take_apart(uint32_t code, uint32_t out[static PARTS_MAX])
 {
     uint32_t tail[PARTS_MAX], tail_count = 0, count = 0;
@@ -144,7 +147,7 @@ static uint32_t take_apart(uint32_t code, uint32_t out[static PARTS_MAX])
     return count;
 }
 
-/* 0: they stay two. */
+/* Returns the canonical composition of two characters, or 0 if they do not compose. */
 static uint32_t compose(uint32_t first, uint32_t second)
 {
     if (first - LEADING < LEADING_COUNT && second - VOWEL < VOWEL_COUNT)
@@ -166,11 +169,12 @@ static uint32_t compose(uint32_t first, uint32_t second)
     return (uint32_t)(pairs[low] >> 1) & ((1u << PAIR_BITS) - 1);
 }
 
-/* No text has so many marks on one letter; more are put in order in parts, so that time grows no
-   faster than the text. */
+/* No real text has this many combining marks on one letter. Longer runs are normalized in parts,
+   which keeps the time linear. */
 enum { RUN_MAX = 256 };
 
-/* A character that begins anew, and what may join it: codes, with the combining class above. */
+/* A starter and the characters that may combine with it. Each entry is a code point, with its
+   combining class in the top 8 bits. */
 struct run {
     uint32_t codes[RUN_MAX + PARTS_MAX];
     uint32_t count;
@@ -190,7 +194,8 @@ static void run_sort(struct run *run)
 static void run_compose(struct run *run)
 {
     const uint32_t blocked = UINT8_MAX + 1;
-    uint32_t kept = 1, first = 0; /* what composes is the newest character of class 0 */
+    /* `first` indexes the last starter (class 0), which marks compose with. */
+    uint32_t kept = 1, first = 0;
     bool begun = run->codes[0] >> 24 == 0;
     uint32_t last = begun ? 0 : blocked;
     for (uint32_t i = 1; i < run->count; i++) {

@@ -1,5 +1,5 @@
-/* What tokenizers need of Unicode: classes of characters, and NFC. The tables are our own,
-   so that a text has the same tokens on every machine, whatever its libraries know. */
+/* The Unicode support that tokenizers need: character classes and NFC. The tables are built in, so
+   that a text gives the same tokens on every machine, whatever its libraries' Unicode version. */
 #ifndef GM_TEXT_UNICODE_H
 #define GM_TEXT_UNICODE_H
 
@@ -21,17 +21,17 @@ enum gm_char_case {
 };
 enum gm_char_case gm_char_case(uint32_t code);
 
-/* Is true for all but the controls, separators, format characters, private characters and empty
+/* Returns true except for control, separator, format and private-use characters and unassigned
    planes, as in Python and Go. */
 bool gm_char_is_printable(uint32_t code);
 
 bool gm_char_is_punctuation(uint32_t code); /* \p{P} */
 
-/* Appends the text in a form that is the same for all its cases, as Python's casefold does. `text`
-   is valid UTF-8. Faults stick to `out`. */
+/* Appends the case-folded text, as Python's casefold does. `text` is valid UTF-8. Errors are kept
+   in out->status. */
 void gm_text_case_fold(struct gm_bytes text, struct gm_buf *out);
 
-/* Appends the text in Normalization Form C; `text` is valid UTF-8. Faults stick to `out`. */
+/* Appends `text`, which is valid UTF-8, in Normalization Form C. Errors are kept in out->status. */
 void gm_text_nfc(struct gm_bytes text, struct gm_buf *out);
 
 #endif

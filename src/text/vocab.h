@@ -9,15 +9,16 @@
 struct gm_vocab {
     struct gm_buf text; /* all names, one after the other */
     struct gm_vocab_entry {
-        uint32_t at, size; /* in `text` */
-        uint32_t value;    /* GM_VOCAB_ENTRY_NONE: an empty place */
+        uint32_t at, size; /* the name's offset and length in `text` */
+        uint32_t value;    /* GM_VOCAB_ENTRY_NONE marks an empty slot. */
     } * places;
-    size_t place_count; /* a power of two, more than twice the names */
+    /* The number of slots: a power of two, and over twice the number of names. */
+    size_t place_count;
 };
 
 enum gm_status gm_vocab_init(struct gm_vocab *names, size_t name_count) GM_MUST_USE;
 void gm_vocab_fini(struct gm_vocab *names);
-/* Not more than were announced. A name that is there keeps its value. */
+/* Adds a name, up to the `name_count` given to gm_vocab_init. An existing name keeps its value. */
 enum gm_status gm_vocab_add(struct gm_vocab *names, struct gm_bytes name,
                             uint32_t value) GM_MUST_USE;
 uint32_t gm_vocab_find(const struct gm_vocab *names, struct gm_bytes name);

@@ -26,7 +26,7 @@ enum gm_status gm_tlog_assent_add(struct gm_tlog_assent *assent, struct gm_bytes
     struct gm_terms_token said;
     GM_TRY(gm_terms_token_open(&said, token, err));
     if (said.from_s == 0) {
-        /* A log of this broker holds no more of them than there are operators. */
+        /* An honest broker logs at most one approval per operator before an announcement. */
         if (assent->count == GM_TERMS_OPERATORS_MAX)
             return gm_error_set(err, GM_UNTRUSTED, "terms: more signatures than operators");
         assent->signed_by[assent->count++] = said;

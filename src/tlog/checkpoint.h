@@ -1,18 +1,19 @@
-/* What a log signs (c2sp.org/tlog-checkpoint): its name, how many leaves it has, and their root.
-   It signs twice with one key: as a log, and as a witness of its own, which says when. */
+/* A checkpoint is what a transparency log signs (c2sp.org/tlog-checkpoint): its name, its number of
+   leaves, and their Merkle root. The log signs twice with one key: once as a log, and once as its
+   own witness, which adds a timestamp. */
 #ifndef GM_TLOG_CHECKPOINT_H
 #define GM_TLOG_CHECKPOINT_H
 
 #include "tlog/note.h"
 
 struct gm_checkpoint {
-    uint64_t size; /* leaves */
+    uint64_t size; /* the number of leaves */
     struct gm_hash root;
     uint64_t unix_s; /* when the log signed it; 0 before the first publication */
 };
 
-/* The three lines that are signed, read again. `name` is the log's; false: they are something else.
- */
+/* Parses the three signed lines of a checkpoint, and stores the log's name in `name`. Returns false
+   if the text is anything else. */
 bool gm_checkpoint_parse(struct gm_checkpoint *out, char name[static GM_VKEY_NAME_SIZE],
                          struct gm_bytes text);
 

@@ -1,4 +1,5 @@
-/* Inclusion check: which of the entry tokens that somebody holds are in a transparency log. */
+/* Checks that the signed ledger entries (tokens) that a user holds are included in a transparency
+   log. */
 #ifndef GM_TLOG_ENTRIES_H
 #define GM_TLOG_ENTRIES_H
 
@@ -7,24 +8,26 @@
 
 struct gm_tlog_held {
     struct gm_hash entry;
-    const char *path; /* the argument that it came from */
+    const char *path; /* the command-line path that the token was read from */
     bool found;
 };
 
-/* Begins as zeros. */
+/* The hashes of the tokens to look for in the log. Start with a zeroed struct. */
 struct gm_tlog_entries {
     struct gm_tlog_held *list; /* sorted by entry */
     size_t count, capacity;
 };
 
-/* Files of one token, and folders of them (trust/token/token_folder.h). */
+/* Reads the tokens to look for. Each path is a file with one token, or a folder of tokens
+   (trust/token/token_folder.h). */
 enum gm_status gm_tlog_entries_read(struct gm_tlog_entries *entries, const char *const *paths,
                                     size_t path_count, struct gm_error *err) GM_MUST_USE;
 void gm_tlog_entries_fini(struct gm_tlog_entries *entries);
 
-/* An entry of the log; true: it is held. */
+/* Returns whether this entry of the log is among the user's tokens, and if so marks it as found. */
 bool gm_tlog_entries_find(struct gm_tlog_entries *entries, const struct gm_hash *entry);
-/* GM_UNTRUSTED names one that was not found. */
+/* Returns GM_UNTRUSTED, naming one of them, if any of the user's tokens was not found in the
+   log. */
 enum gm_status gm_tlog_entries_judge(const struct gm_tlog_entries *entries,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -1,5 +1,6 @@
-/* The tree of RFC 6962 over SHA-256, in tiles (c2sp.org/tlog-tiles): 256 hashes of a level in a
-   row, and a full tile's own hash stands in a tile of the level above. Pure functions. */
+/* The Merkle tree of RFC 6962 over SHA-256, stored in tiles (c2sp.org/tlog-tiles). A tile holds 256
+   adjacent hashes of one level, and a full tile's root is an entry in a tile of the next level. The
+   functions are pure. */
 #ifndef GM_TLOG_MERKLE_H
 #define GM_TLOG_MERKLE_H
 
@@ -10,16 +11,18 @@ enum { GM_MERKLE_TILE = 256, GM_MERKLE_LEVELS = 7, GM_MERKLE_PROOF_MAX = 64 };
 #define GM_MERKLE_SIZE_MAX ((UINT64_C(1) << 8 * GM_MERKLE_LEVELS) - 1)
 
 struct gm_hash gm_merkle_leaf(struct gm_bytes leaf);
-/* Of 1 or more hashes that stand beside one another; the last may be that of a smaller subtree. */
+/* Returns the Merkle root of one or more adjacent hashes. The last may be the root of a smaller
+   subtree. */
 struct gm_hash gm_merkle_row(const struct gm_hash *hashes, size_t count);
 
-/* All that is needed to go on with a tree: the last tile of every level. */
+/* The state needed to keep appending to a tree: the last tile of every level. */
 struct gm_merkle_tree {
-    uint64_t size; /* leaves */
+    uint64_t size; /* the number of leaves */
     struct gm_hash tiles[GM_MERKLE_LEVELS][GM_MERKLE_TILE];
 };
 
-/* Of a tree of so many leaves: the number of a level's last tile, and how many hashes it has. */
+/* For a tree of `size` leaves, these return the index of a level's last tile, and its number of
+   hashes. */
 static inline uint64_t gm_merkle_tile(uint64_t size, unsigned level)
 {
     return size >> 8 * (level + 1);
@@ -29,25 +32,28 @@ static inline unsigned gm_merkle_width(uint64_t size, unsigned level)
     return (unsigned)(size >> 8 * level & (GM_MERKLE_TILE - 1));
 }
 
-/* Returns how many tiles this filled: the last ones of levels 0, 1, ..., which stay until the next
-   leaf comes. */
+/* Appends a leaf, and returns how many tiles became full. Those are the last tiles of levels 0, 1
+   and so on, which stay readable until the next leaf is added. */
 unsigned gm_merkle_tree_add(struct gm_merkle_tree *tree, const struct gm_hash *leaf);
 struct gm_hash gm_merkle_tree_root(const struct gm_merkle_tree *tree);
 
-/* A proof is a list of hashes, each of the leaves [begin, end). Whoever checks it works out which
-   ranges those are. RFC 6962 leaves the first out where the checker has it: the leaf, or the old
-   root when that is a whole subtree's. */
+/* A proof is a list of hashes, each covering the leaves [begin, end). The verifier computes these
+   ranges itself. RFC 6962 omits the first hash when the verifier already has it: the leaf, or the
+   old root if that is the root of a complete subtree. */
 struct gm_merkle_range {
     uint64_t begin, end;
 };
 
-/* That a leaf, the first range, stands at `index` of `size` leaves. Returns how many ranges. */
+/* Computes the ranges of the inclusion proof for leaf `index` in a tree of `size` leaves, and
+   returns their number. The first range is the leaf itself. */
 size_t gm_merkle_inclusion(uint64_t index, uint64_t size,
                            struct gm_merkle_range out[GM_MERKLE_PROOF_MAX]);
-/* That the first `old` leaves, 1 or more, are still those of `size` leaves. */
+/* Computes the ranges of the proof that a tree of `size` leaves extends its first `old` leaves (at
+   least 1), and returns their number. */
 size_t gm_merkle_consistency(uint64_t old, uint64_t size,
                              struct gm_merkle_range out[GM_MERKLE_PROOF_MAX]);
-/* The root that the hashes lead to; *old_root: that of the old leaves, NULL if not wanted. */
+/* Returns the root that a proof's hashes lead to. Unless `old_root` is NULL, it receives the old
+   tree's root, for a consistency proof. */
 struct gm_hash gm_merkle_climb(const struct gm_merkle_range *ranges, const struct gm_hash *hashes,
                                size_t count, struct gm_hash *old_root);
 

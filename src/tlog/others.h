@@ -7,7 +7,7 @@
 
 enum { GM_TLOG_OTHERS_MAX = 16 };
 
-/* Begins as zeros. */
+/* The other brokers' logs that are available for comparison. Start with a zeroed struct. */
 struct gm_tlog_others {
     struct {
         const char *folder;
@@ -18,10 +18,12 @@ struct gm_tlog_others {
     uint64_t noted, compared;
 };
 
-/* `folder` holds another log's public files; it is not copied. */
+/* Adds the log whose public files are in `folder`. The string is not copied, and must stay
+   valid. */
 enum gm_status gm_tlog_others_add(struct gm_tlog_others *others, const char *folder,
                                   struct gm_error *err) GM_MUST_USE;
-/* A leaf's note. GM_UNTRUSTED: that log is here, and was another one then. */
+/* Checks another log's checkpoint, as recorded in a leaf of this log. Returns GM_UNTRUSTED if that
+   log is among `others` and its history no longer matches. */
 enum gm_status gm_tlog_others_check(struct gm_tlog_others *others, struct gm_bytes text,
                                     struct gm_error *err) GM_MUST_USE;
 

@@ -1,5 +1,5 @@
-/* Replay of a broker's transparency log: it checks every hash and every rule of the ledger, and
-   tells what each day came to. docs/internals/format-log.md. */
+/* Replays a broker's transparency log. It checks every hash and every rule of the ledger, and
+   reports each day's totals. See docs/internals/format-log.md. */
 #ifndef GM_TLOG_REPLAY_H
 #define GM_TLOG_REPLAY_H
 
@@ -7,42 +7,43 @@
 #include "tlog/entries.h"
 #include "tlog/others.h"
 
-/* What a day came to at its end. */
+/* The ledger's totals at the end of one day. */
 struct gm_tlog_day {
     uint64_t day;
-    int64_t from_outside_nano; /* in that day; the others are balances */
+    int64_t from_outside_nano; /* net inflow during this day; the other amounts are balances */
     int64_t totals_nano[GM_ACCOUNT_KINDS];
-    size_t accounts; /* that are not at 0 */
-    /* Of the account that is asked about: */
+    size_t accounts; /* the number of accounts with a nonzero balance */
+    /* The available and the escrowed balance of the key that the user asked about. */
     int64_t free_nano, held_nano;
-    uint64_t touched; /* entries that the busier of its two accounts had */
-    /* Of the tokens that are looked for: */
-    uint64_t held; /* tokens that are of that day */
+    uint64_t touched; /* the day's entries in the busier of that key's two accounts */
+    /* The remaining fields concern the signed ledger entries (tokens) that the user supplied. */
+    uint64_t held; /* how many of the user's tokens belong to this day */
     struct gm_hash chain;
-    bool whole; /* they are all that touched this account */
+    bool whole; /* The tokens are all of the day's entries for the account `whole_of`. */
     struct gm_account whole_of;
 };
 
-/* Begins as zeros, and is large. The caller fills in the first group of fields. */
+/* The state of a replay, which is large. The caller zeroes it and fills in the first group of
+   fields. */
 struct gm_tlog_replay {
     const char *folder;
     struct gm_vkey vkey;
     bool has_account;
-    struct gm_account free, held; /* of the key that is asked about */
+    struct gm_account free, held; /* the queried key's available and escrow accounts */
     struct gm_tlog_entries entries;
     struct gm_tlog_others others;
 
     struct gm_checkpoint checkpoint;
     struct gm_tlog_books books;
     struct gm_leaf leaf;
-    struct gm_tlog_day *days; /* the last one has not ended */
+    struct gm_tlog_day *days; /* The last element is the day that has not ended yet. */
     size_t day_count, capacity;
 };
 
-/* Is told the balances at the end of each day. */
+/* A callback that receives the balances at the end of each day. */
 typedef enum gm_status gm_tlog_day_end(void *ctx, const struct gm_tlog_books *books,
                                        struct gm_error *err);
-/* GM_UNTRUSTED and GM_INVALID name the file or the leaf that is wrong. */
+/* Replays the whole log. With GM_UNTRUSTED or GM_INVALID, `err` names the faulty file or leaf. */
 enum gm_status gm_tlog_replay_run(struct gm_tlog_replay *replay, gm_tlog_day_end *day_end,
                                   void *ctx, struct gm_error *err) GM_MUST_USE;
 void gm_tlog_replay_fini(struct gm_tlog_replay *replay);

@@ -1,13 +1,14 @@
-/* Writes a log into a folder:
-     log.key   its secret key, made at the first start; who has it can rewrite the log
-     public/   the files that anybody may read (tlog/files.h): serve this folder, and no other
+/* Writes a transparency log into a folder:
 
-   Leaves are added, then published: what they need is on the disk before the checkpoint that signs
-   them takes the place of the last one. Killed at any point it goes on from that last one; leaves
-   that no checkpoint signed have to be added again. Memory does not grow with the log.
+     log.key   the secret key, made at the first start; whoever has it can rewrite the log
+     public/   the files that anybody may read (tlog/files.h); serve only this folder
 
-   One process at a time, one thread at a time. After a failure publishes nothing more: close it,
-   open it anew, and add again from its size on. */
+   Leaves are added and then published. Their files reach the disk before the new checkpoint
+   replaces the old one, so after a crash at any point the writer resumes from the last checkpoint.
+   Leaves that no checkpoint covers must then be added again. Memory use does not grow with the log.
+
+   Only one process and one thread may use a log at a time. After a failure the writer publishes
+   nothing more: close it, reopen it, and add the leaves again from its reported size on. */
 #ifndef GM_TLOG_WRITER_H
 #define GM_TLOG_WRITER_H
 
@@ -15,22 +16,25 @@
 
 struct gm_tlog_writer;
 
-/* GM_UNTRUSTED, GM_INVALID: the newest files are not what the last checkpoint signs. */
+/* Opens or creates the log. Returns GM_UNTRUSTED or GM_INVALID if its newest files do not match the
+   last checkpoint. */
 enum gm_status gm_tlog_writer_open(const char *dir, struct gm_tlog_writer **out,
                                    struct gm_error *err) GM_MUST_USE;
 /* NULL is allowed. */
 void gm_tlog_writer_close(struct gm_tlog_writer *writer);
 
-/* Leaves that were published or added. */
+/* Returns the number of leaves, including those not yet published. */
 uint64_t gm_tlog_writer_size(const struct gm_tlog_writer *writer);
-/* At most GM_LEAF_BYTES_MAX. Writes to the disk now and then; a failure is told by the next
-   publication. */
+/* Adds a leaf of at most GM_LEAF_BYTES_MAX bytes. It occasionally writes to disk, and a failure is
+   reported by the next gm_tlog_writer_publish. */
 void gm_tlog_writer_add(struct gm_tlog_writer *writer, struct gm_bytes leaf);
-/* Signs all that was added; without new leaves it says that there are none until now. */
+/* Publishes a signed checkpoint of all added leaves. Without new leaves, the fresh timestamp
+   attests that the log has not grown. */
 enum gm_status gm_tlog_writer_publish(struct gm_tlog_writer *writer, uint64_t unix_ms,
                                       struct gm_error *err) GM_MUST_USE;
 
-/* gm_merkle_leaf (tlog/merkle.h) of the leaf that lies there; quick from one to the next. */
+/* Returns the hash (gm_merkle_leaf in tlog/merkle.h) of the leaf at `index`. Sequential calls are
+   fast, because the last tile read is cached. */
 enum gm_status gm_tlog_writer_leaf_hash(struct gm_tlog_writer *writer, uint64_t index,
                                         struct gm_hash *out, struct gm_error *err) GM_MUST_USE;
 

@@ -1,4 +1,5 @@
-/* How a builtin is found and called; the methods of dicts and lists, the tests, and the globals. */
+/* Looks up and calls builtins, and defines the methods of dicts and lists, the tests and the global
+   functions. */
 #include "text/jinja/value.h"
 
 const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name)
@@ -9,7 +10,8 @@ const struct builtin *gm_jj_builtin(const struct builtin *table, struct value na
     return NULL;
 }
 
-/* The position of `name` among words that stand between spaces, or their number. */
+/* Returns the index of `name` in the space-separated `words`, or the number of words if it is
+   absent. */
 static size_t word_index(const char *words, struct value name, bool *found)
 {
     size_t index = 0;
@@ -55,7 +57,7 @@ struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct
 
 /* ---- methods ---- */
 
-/* LEFT gives the keys, RIGHT the values, and BOTH the items. */
+/* Returns a view of the dict: its keys for LEFT, its values for RIGHT, and its items for BOTH. */
 struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum side side)
 {
     const struct value *pair = side == LEFT ? dict->pairs : gm_jj_dict_pairs(m, dict);
@@ -111,7 +113,7 @@ static struct value loop_cycle(struct machine *m, const struct call *c)
     return c->all.values[index % c->all.positional];
 }
 
-/* The sandbox hides the methods that change their object. */
+/* Declares a mutating method, which Jinja's sandbox forbids. */
 #define UNSAFE(method)                                                                             \
     {                                                                                              \
         .name = (method), .variant = 1                                                             \
@@ -152,7 +154,8 @@ static const struct builtin loop_methods[] = {
     {0},
 };
 
-/* Python's other attributes. They must not pass for undefined. */
+/* Python attributes that are not implemented here. Using one is refused, since treating it as
+   undefined would silently differ from Jinja. */
 static const char *const lacking[FUNCTION + 1] = {
     [INT] =
         ("as_integer_ratio bit_count bit_length conjugate denominator from_bytes imag is_integer "
@@ -231,7 +234,7 @@ static struct value is_same(struct machine *m, const struct call *c)
         return BOOL_OF(false);
     bool unique = a.kind == NONE || a.kind == BOOL || a.kind == NAMESPACE ||
                   (a.kind == INT && a.integer >= -5 && a.integer <= 256);
-    if (!unique) /* whether equal values are one object is Python's own business */
+    if (!unique) /* Whether other equal values are the same object depends on Python's internals. */
         gm_jj_refuse(m, "'sameas' between equal values of type %s", gm_jj_type_name(a));
     return BOOL_OF(true);
 }
@@ -328,12 +331,12 @@ static struct value make_dict(struct machine *m, const struct call *c)
 static struct value raise_exception(struct machine *m, const struct call *c)
 {
     struct value message = gm_jj_str(m, c->arg[0]);
-    m->line = 0; /* the message is the template's own, and about the conversation */
+    m->line = 0; /* Omit the line number, since the message is about the conversation. */
     gm_jj_raise(m, "%.*s", SHOWN(message));
 }
 
-/* A dataset must give the same tokens on every day, so it is always 26 July 2024, 00:00. That is
-   the date that Llama 3's templates fall back on. */
+/* Formats the fixed date 26 July 2024, 00:00, so that a dataset gives the same tokens every day. It
+   is the date that Llama 3's templates fall back on. */
 static struct value strftime_now(struct machine *m, const struct call *c)
 {
     static const char *const fields[][2] = {{"Y", "2024"},

@@ -89,7 +89,7 @@ struct node *gm_jj_parse_name(struct parser *p)
 
 /* ---- operands ---- */
 
-/* Whether another item follows in a list that `close` ends. */
+/* Consumes a comma or the closing bracket `close`, and returns whether another item follows. */
 static bool has_item(struct parser *p, const struct node *first, const char *close)
 {
     if (first && !gm_jj_sees(p, close))
@@ -97,7 +97,8 @@ static bool has_item(struct parser *p, const struct node *first, const char *clo
     return !gm_jj_accept(p, close);
 }
 
-/* A list or tuple of constants is built once, not in each turn of a loop. */
+/* Makes a list or tuple node. If all items are constants, the value is built once here, and not at
+   each evaluation. */
 static struct node *sequence(struct parser *p, enum node_kind kind, struct node *first)
 {
     for (const struct node *item = first; item; item = item->next)
@@ -148,14 +149,15 @@ static struct node *parse_primary(struct parser *p)
         while (node->value.kind == STRING && p->token->kind == T_LITERAL &&
                p->token->value.kind == STRING)
             node->value = gm_jj_append(p->m, node->value, advance(p));
-        node->value.growable = false; /* renders share it */
+        /* Renders share the constant, so none may extend it in place. */
+        node->value.growable = false;
     } else {
         gm_jj_unexpected(p, "an expression");
     }
     return node;
 }
 
-/* What follows "(". */
+/* Parses a call's arguments, after the opening "(". */
 static struct node *parse_arguments(struct parser *p)
 {
     struct node *first = NULL, **last = &first;
@@ -192,7 +194,7 @@ static struct node *parse_bound(struct parser *p)
                                                     : gm_jj_parse_expression(p);
 }
 
-/* What follows "[". */
+/* Parses a subscript or slice, after the opening "[". */
 static struct node *parse_subscript(struct parser *p, struct node *object)
 {
     struct node *key = gm_jj_sees(p, ":") ? parse_bound(p) : gm_jj_parse_expression(p);
@@ -335,7 +337,9 @@ static struct node *parse_comparison(struct parser *p)
 
 static struct node *parse_not(struct parser *p)
 {
-    enum { LEVELS = 4 }; /* all brackets pass here, each with many calls on the C stack */
+    /* Every nested bracket passes through here and uses many C stack frames, so it counts as
+       several levels. */
+    enum { LEVELS = 4 };
     p->m->depth += LEVELS - 1;
     gm_jj_descend(p->m);
     struct node *node =

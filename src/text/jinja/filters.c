@@ -85,7 +85,7 @@ static struct value indent(struct machine *m, const struct call *c)
 
 /* ---- numbers ---- */
 
-/* The number that a string spells, or MISSING. */
+/* Parses a string as a number, and returns MISSING if it is not one. */
 static struct value number_in(struct machine *m, struct value string)
 {
     string = gm_jj_strip(m, string, NOTHING, BOTH);
@@ -108,7 +108,8 @@ static struct value number_in(struct machine *m, struct value string)
     char *end;
     errno = 0;
     long long integer = strtoll(text, &end, 10);
-    if (*end == '\0' && errno == 0 && integer != 0) /* "-0" has a sign as a float */
+    /* Zero is parsed as a float, so that "-0" keeps its sign. */
+    if (*end == '\0' && errno == 0 && integer != 0)
         return INT_OF(integer);
     double real = strtod(text, &end);
     return *end == '\0' ? FLOAT_OF(real) : NOTHING;
@@ -202,7 +203,8 @@ static struct value first_or_last(struct machine *m, const struct call *c)
     if (list.size == 0)
         return gm_jj_undefined(LIST, TEXT(""));
     struct value item = list.items[c->variant == LEFT ? 0 : list.size - 1];
-    item.markup |= c->self.markup && c->variant == RIGHT; /* reversed() indexes, iter() does not */
+    /* Python's reversed() indexes a safe string and so keeps it safe, while iter() does not. */
+    item.markup |= c->self.markup && c->variant == RIGHT;
     return item;
 }
 
@@ -241,7 +243,7 @@ static struct value sum(struct machine *m, const struct call *c)
     for (size_t i = 0; i < list.size; i++) {
         gm_jj_charge(m, 2);
         total = gm_jj_operate(m, OP_ADD, total, pick(m, list.items[i], c->arg[0], NOTHING));
-        if (total.kind == FLOAT) /* Python 3.12 changed how it rounds */
+        if (total.kind == FLOAT) /* Python 3.12 changed how sum() rounds floats. */
             gm_jj_refuse(m, "the filter 'sum' on floating-point numbers");
     }
     return total;
@@ -280,7 +282,7 @@ static struct value sorted(struct machine *m, struct value list, struct value pa
 {
     struct value *pairs = gm_jj_alloc(m, 2 * (size_t)list.size * sizeof *pairs);
     for (size_t i = 0; i < list.size; i++) {
-        /* Jinja wraps each key in a list, so that equal keys need not have an order. */
+        /* Jinja wraps each sort key in a list, so equal keys need not support "<". */
         struct value *key = gm_jj_alloc(m, sizeof *key);
         *key = sort_key(m, list.items[i], path, case_sensitive);
         pairs[2 * i] = (struct value){.kind = LIST, .size = 1, .items = key};
@@ -334,7 +336,7 @@ static struct value apply(struct machine *m, const struct builtin *table, struct
     return item;
 }
 
-/* map and select take anything false for an empty sequence. */
+/* Returns the items of `v`. Jinja's map and select treat any false value as an empty sequence. */
 static struct value items_if_true(struct machine *m, struct value v)
 {
     return gm_jj_items(m, gm_jj_truth(v) ? v : TEXT(""));

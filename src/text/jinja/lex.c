@@ -8,8 +8,8 @@
 
 struct lexer {
     struct machine *m;
-    const char *begin, *at, *end; /* a zero byte follows the source, which has none itself */
-    const char *counted;          /* m->line is the line of this place */
+    const char *begin, *at, *end; /* The source ends with a zero byte, and contains no other. */
+    const char *counted;          /* Lines have been counted in m->line up to this position. */
     struct token **last;
 };
 
@@ -140,7 +140,8 @@ static void lex_number(struct lexer *x)
     errno = 0;
     struct value number = INT_OF(strtoll(x->at, &end, 10));
     bool fraction = *end == '.' && is_digit(end[1]);
-    if (x->at[-1] != '.' && (fraction || (*end | 32) == 'e')) { /* a.0.1 is two subscripts */
+    /* After a dot there is no fraction: a.0.1 is two subscripts. */
+    if (x->at[-1] != '.' && (fraction || (*end | 32) == 'e')) {
         char *real_end;
         double real = strtod(x->at, &real_end);
         number = real_end > end ? FLOAT_OF(real) : number;
@@ -154,7 +155,7 @@ static void lex_number(struct lexer *x)
     emit(x, T_LITERAL, number);
 }
 
-/* Returns by how much the sign changes the number of open brackets. */
+/* Emits an operator or bracket, and returns the change in the bracket depth. */
 static int lex_sign(struct lexer *x)
 {
     const char *sign = x->at;
@@ -195,7 +196,7 @@ static void lex_tag(struct lexer *x, bool statement)
     emit(x, T_SIGN, statement ? TEXT("%}") : TEXT("}}"));
 }
 
-/* Whether the statement that was just opened is this one word. If so, skips the word. */
+/* If the statement that was just opened consists of only `word`, skips it and returns true. */
 static bool skip_lone_word(struct lexer *x, const char *word)
 {
     struct lexer ahead = *x;
@@ -210,7 +211,7 @@ static bool skip_lone_word(struct lexer *x, const char *word)
     return true;
 }
 
-/* The next "{" that one of `seconds` follows, or NULL. */
+/* Returns the next "{" that is followed by one of the characters in `seconds`, or NULL. */
 static const char *find_tag(const char *at, const char *seconds)
 {
     while ((at = strchr(at, '{')) && !(at[1] && strchr(seconds, at[1])))
@@ -244,7 +245,7 @@ static void lex_comment(struct lexer *x)
             gm_jj_raise(x->m, "a comment is not closed");
 }
 
-/* A copy with "\n" for every line break, and without the last one. */
+/* Returns a copy of the source in which every line break is "\n", without a trailing one. */
 static struct value normalize(struct machine *m, struct gm_bytes source)
 {
     if (!gm_utf8_valid(source))

@@ -1,4 +1,5 @@
-/* The arena, the stack on which text is built, and the way out after a failure. */
+/* The interpreter's arena allocator, the stack on which text is built, and error exits by
+   longjmp. */
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -11,8 +12,8 @@ struct block {
     struct block *next;
 };
 
-/* Stands before the bytes of a growable value. Several values may be prefixes of these bytes; only
-   the longest may grow in place. */
+/* The header before the bytes of a growable value. Several values may be prefixes of those bytes,
+   and only the longest may grow in place. */
 struct growth {
     size_t used_bytes, capacity_bytes;
 };

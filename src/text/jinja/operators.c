@@ -69,7 +69,8 @@ static struct value operate_on_numbers(struct machine *m, enum op op, struct val
         gm_jj_refuse(m, "** with a negative or floating-point number");
     if (whole && op != OP_DIVIDE)
         return operate_on_integers(m, op, a.integer, b.integer);
-    gm_jj_charge(m, op > OP_DIVIDE ? 200 : 0); /* fmod takes a step for each bit of the quotient */
+    /* fmod is slow, with one iteration for each bit of the quotient. */
+    gm_jj_charge(m, op > OP_DIVIDE ? 200 : 0);
     return FLOAT_OF(operate_on_reals(op, gm_jj_real(m, a), gm_jj_real(m, b)));
 }
 
@@ -125,7 +126,8 @@ struct value gm_jj_negate(struct machine *m, struct value v)
 
 /* ---- attributes and subscripts ---- */
 
-/* Python's getattr: MISSING if there is none, and undefined if the sandbox hides it. */
+/* Implements Python's getattr. Returns MISSING if there is no such attribute, and an undefined
+   value if the sandbox hides it. */
 static struct value python_attribute(struct machine *m, struct value object, struct value name)
 {
     const struct builtin *method = gm_jj_method(m, object, name);

@@ -1,4 +1,4 @@
-/* Parses statements, and so a whole template. */
+/* Parses Jinja statements and whole templates. Expressions are parsed in expression.c. */
 #include "base/mem.h"
 #include "text/jinja/syntax.h"
 
@@ -6,7 +6,8 @@ enum { MAX_SOURCE_BYTES = 512 << 10, MAX_PARSE_STEPS = 10000000, MAX_TREE_BYTES 
 
 static struct node *parse_body(struct parser *p);
 
-/* The rest of an opening tag and the statements after it, up to the next tag's first word. */
+/* Parses the end of an opening tag and the statements after it. It stops at the first word of a tag
+   that starts no statement, such as endif. */
 static struct node *parse_block(struct parser *p)
 {
     gm_jj_accept(p, ":");
@@ -19,7 +20,7 @@ static void close_scope(struct parser *p)
     p->scope = p->scope->parent;
 }
 
-/* A name, an attribute of a namespace, or a tuple of these. */
+/* Parses an assignment's target: a name, a namespace's attribute, or a tuple of these. */
 static struct node *parse_targets(struct parser *p, bool with_attributes)
 {
     struct node *first = NULL, **last = &first;
@@ -84,8 +85,8 @@ static struct node *open_block(struct parser *p)
     return block;
 }
 
-/* A loop's condition and its body each have their own copy of the targets, which begin at `token`.
- */
+/* Opens a scope for a loop's condition or body. Each needs its own copy of the loop's targets, so
+   they are parsed again from `token`. */
 static struct node *open_loop_block(struct parser *p, const struct token *token)
 {
     struct node *block = open_block(p);
@@ -124,7 +125,7 @@ static void parse_for(struct parser *p, struct node *node)
     gm_jj_expect(p, "endfor");
 }
 
-/* {% set a | filters %} and {% filter filters %}, from the filters on. */
+/* Parses a block {% set a | filters %} or {% filter filters %}, starting at the filters. */
 static void parse_capture(struct parser *p, struct node *node)
 {
     node->kind = N_CAPTURE;
@@ -191,7 +192,7 @@ static void parse_jump(struct parser *p, struct node *node)
         gm_jj_raise(p->m, "'%s' is outside a loop", node->kind == N_BREAK ? "break" : "continue");
 }
 
-/* NULL if the tag does not begin a statement, as {% else %} does not. */
+/* Parses one statement. Returns NULL if the tag does not begin one, such as {% else %}. */
 static struct node *parse_statement(struct parser *p)
 {
     static const struct {

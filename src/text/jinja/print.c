@@ -20,7 +20,7 @@ static void put_formatted(struct machine *m, const char *format, ...)
     gm_jj_puts(m, text);
 }
 
-/* The fewest digits that read back as `x`, which is not negative, as "d.ddde+xx". */
+/* Writes the shortest "d.ddde+xx" that parses back to `x`, which must not be negative. */
 static void shortest(struct machine *m, double x, char text[static 32])
 {
     for (int decimals = 0; decimals <= 16; decimals++) {
@@ -29,7 +29,8 @@ static void shortest(struct machine *m, double x, char text[static 32])
         double back = strtod(text, NULL);
         if (back == x)
             return;
-        /* Above a power of two the gap is twice as wide, so the farther neighbour may do. */
+        /* Just above a power of two, doubles are twice as far apart as below it, so the next higher
+           decimal may still parse back to `x`. */
         char *last = strchr(text, 'e') - 1;
         if (back < x && *last < '9') {
             ++*last;

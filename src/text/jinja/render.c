@@ -1,4 +1,4 @@
-/* Walks the syntax tree. */
+/* Renders a template by walking its syntax tree. */
 #include <assert.h>
 
 #include "text/jinja/syntax.h"
@@ -6,7 +6,7 @@
 /* The variables of a scope while it runs. */
 struct frame {
     const struct scope *scope;
-    struct frame *parent; /* of the enclosing scope; in a spare frame, the next spare one */
+    struct frame *parent; /* the enclosing scope's frame, or the next frame in the free list */
     bool closed;
     struct value slots[];
 };
@@ -21,17 +21,18 @@ struct render {
     const struct gm_jinja *template;
     const json_t *json;
     struct value variables;
-    struct frame **spare; /* by scope */
+    struct frame **spare; /* free lists of reusable frames, indexed by scope */
     struct value captured;
     unsigned open_captures;
 };
 
-/* A loop's condition is tested only as far as the loop looks ahead, since the body may change what
-   the condition reads. */
+/* A running for loop. Its `if` filter is evaluated lazily, only as far as the loop looks ahead,
+   since the body may change what the filter reads. */
 struct loop {
     struct render *r;
     const struct node *condition;
-    struct frame *frame; /* around the loop; NULL while the condition runs and after the loop */
+    /* the frame around the loop; NULL while the filter runs and after the loop */
+    struct frame *frame;
     struct value source, kept;
     size_t tested, index;
 };
@@ -70,7 +71,8 @@ static struct frame *frame_open(struct render *r, struct frame *parent, const st
 static void frame_close(struct render *r, struct frame *f)
 {
     f->closed = true;
-    if (f->scope->defines_macro) /* a namespace may still hold the macro, and so the frame */
+    /* A namespace may still refer to the macro, so its frame cannot be reused. */
+    if (f->scope->defines_macro)
         return;
     f->parent = r->spare[f->scope->index];
     r->spare[f->scope->index] = f;
@@ -114,7 +116,7 @@ static void assign(struct render *r, struct frame *f, const struct node *target,
 
 /* ---- calls ---- */
 
-/* The index of a parameter's value among the arguments, or SIZE_MAX. */
+/* Returns the index of the argument that supplies a parameter, by position or name, or SIZE_MAX. */
 static size_t argument_for(struct machine *m, struct arguments given, size_t position,
                            struct value name)
 {
@@ -127,7 +129,7 @@ static size_t argument_for(struct machine *m, struct arguments given, size_t pos
     return SIZE_MAX;
 }
 
-/* Defaults come last, because they may use the other parameters. */
+/* Binds a macro's arguments. Defaults are evaluated last, because they may use other parameters. */
 static void bind_parameters(struct render *r, struct frame *f, const struct node *macro,
                             struct arguments given)
 {
@@ -162,7 +164,7 @@ static struct value call_macro(struct render *r, const struct macro *macro, stru
     return gm_jj_take(&r->m, mark, STRING);
 }
 
-/* The arguments with a dict's items as further named ones. */
+/* Implements **dict: returns the arguments with the dict's items added as named arguments. */
 static struct arguments spread(struct machine *m, struct arguments given, struct value dict)
 {
     if (gm_jj_defined(m, dict).kind != DICT)
@@ -185,14 +187,15 @@ static struct arguments spread(struct machine *m, struct arguments given, struct
     return given;
 }
 
-/* Calls a builtin on `self`, or without a builtin, `self` itself. */
+/* Evaluates the arguments, and calls `builtin` on `self`, or `self` itself if `builtin` is NULL. */
 static struct value call_with_arguments(struct render *r, struct frame *f, const struct node *n,
                                         const struct builtin *builtin, struct value self)
 {
     size_t count = 0;
     for (const struct node *argument = n->b; argument; argument = argument->next)
         count++;
-    struct value values[count + 1], names[count + 1]; /* at most MAX_ARGUMENTS */
+    /* The parser limits `count` to MAX_ARGUMENTS. */
+    struct value values[count + 1], names[count + 1];
     struct arguments given = {.values = values, .names = names};
     for (const struct node *argument = n->b; argument; argument = argument->next) {
         if (argument->kind == N_SPREAD) {
@@ -252,7 +255,8 @@ static bool evaluate_comparison(struct render *r, struct frame *f, const struct 
     return true;
 }
 
-/* Datasets hide a label as -1, which must not choose the last of the classes. */
+/* Evaluates a[key]. A strict render rejects a computed negative index, because datasets write a
+   hidden label as -1, which would silently select the last class. */
 static struct value evaluate_subscript(struct render *r, struct frame *f, const struct node *n,
                                        struct value a)
 {
@@ -265,7 +269,7 @@ static struct value evaluate_subscript(struct render *r, struct frame *f, const 
     return gm_jj_subscript(&r->m, a, key);
 }
 
-/* A node whose first operand has the value `a`. */
+/* Evaluates the node `n`, whose first operand has already been evaluated to `a`. */
 static struct value evaluate_on(struct render *r, struct frame *f, const struct node *n,
                                 struct value a)
 {
@@ -334,7 +338,8 @@ static struct value evaluate_loosely(struct render *r, struct frame *f, const st
     return v;
 }
 
-/* A strict render has Jinja's StrictUndefined. */
+/* Evaluates an expression. In a strict render an undefined result is an error, as with Jinja's
+   StrictUndefined. */
 static struct value evaluate(struct render *r, struct frame *f, const struct node *n)
 {
     struct value v = evaluate_loosely(r, f, n);
@@ -346,7 +351,7 @@ static struct value evaluate(struct render *r, struct frame *f, const struct nod
 
 /* ---- loops ---- */
 
-/* Whether the loop has an item of this index. */
+/* Returns whether the loop has an item at `index`, running its `if` filter as far as needed. */
 static bool loop_reaches(struct loop *loop, size_t index)
 {
     struct render *r = loop->r;
@@ -358,7 +363,7 @@ static bool loop_reaches(struct loop *loop, size_t index)
         struct frame *f = frame_open(r, around, loop->condition->scope);
         loop->frame = NULL;
         assign(r, f, loop->condition->a, item);
-        if (loop->condition->a->kind == N_TUPLE) { /* Jinja packs the targets again */
+        if (loop->condition->a->kind == N_TUPLE) { /* Jinja repacks unpacked targets as a tuple. */
             item = gm_jj_items(&r->m, item);
             item.kind = TUPLE;
         }
@@ -410,7 +415,7 @@ static enum flow execute_for(struct render *r, struct frame *around, const struc
         NEW(&r->m, struct loop, .r = r, .condition = n->c, .frame = around, .source = source,
             .kept = n->c ? none : source, .tested = n->c ? 0 : source.size);
     enum flow flow = GO_ON;
-    bool completed = false; /* Jinja runs `else` unless a turn reached the end of the body */
+    bool completed = false; /* Jinja runs `else` unless an iteration reached the end of the body. */
     for (size_t i = 0; flow != BREAK && loop_reaches(loop, i); i++) {
         struct frame *f = frame_open(r, around, n->b->scope);
         loop->index = i;
@@ -448,7 +453,8 @@ static void execute_generation(struct render *r, struct frame *f, const struct n
 {
     const struct gm_jinja_output *out = r->m.out;
     r->m.line = n->line;
-    if (out->generations && r->open_captures > 0) /* transformers would report a wrong place */
+    /* transformers would report wrong offsets for a block inside captured text. */
+    if (out->generations && r->open_captures > 0)
         gm_jj_refuse(&r->m,
                      "a generation block inside a macro or a set, filter or generation block");
     size_t span[2] = {out->text->size_bytes + gm_jj_mark(&r->m)};
@@ -500,7 +506,7 @@ static enum flow execute(struct render *r, struct frame *f, const struct node *n
     return flow;
 }
 
-/* ---- a render ---- */
+/* ---- rendering a whole template ---- */
 
 static void render(void *ctx)
 {

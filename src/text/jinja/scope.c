@@ -11,7 +11,8 @@ struct mention {
 
 struct scope *gm_jj_scope_open(struct parser *p)
 {
-    enum { MAX_SCOPES = 32 }; /* a variable is found by walking through them */
+    /* Nesting is limited, since a lookup walks through all enclosing scopes. */
+    enum { MAX_SCOPES = 32 };
     struct scope *parent = p->scope;
     int depth = 0;
     for (const struct scope *around = parent; around; around = around->parent)
@@ -47,7 +48,8 @@ static const struct symbol *find(struct machine *m, const struct scope *scope, s
     return NULL;
 }
 
-/* Whether Jinja would give the name a meaning of its own here. */
+/* Returns whether Jinja gives the name a special meaning in this scope, such as `kwargs` in a
+   macro. */
 static bool is_special(const struct scope *scope, struct value name, const struct symbol *found)
 {
     if (scope->in_macro && !(found && found->scope->in_macro) &&

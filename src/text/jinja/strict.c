@@ -1,4 +1,5 @@
-/* The uses of a dataset's values that Jinja allows, but that would silently spoil a sample. */
+/* The checks of a strict render. They reject uses of a dataset's values that Jinja allows, but that
+   would silently corrupt a training sample. */
 #include "text/jinja/value.h"
 
 #include <strings.h>
@@ -7,7 +8,8 @@ void gm_jj_check_printed(struct machine *m, struct value v)
 {
     if (!gm_jj_is_strict(m))
         return;
-    if (v.kind == UNDEFINED && !gm_jj_spells(v, "else")) /* which an `if` without it gives */
+    /* An inline `if` without `else` gives an undefined named "else", which may print as empty. */
+    if (v.kind == UNDEFINED && !gm_jj_spells(v, "else"))
         gm_jj_defined(m, v);
     if (v.kind == NONE)
         gm_jj_raise(m, "a value is null; remove the record, or write {{ VALUE or '' }}");
@@ -16,7 +18,8 @@ void gm_jj_check_printed(struct machine *m, struct value v)
                     gm_jj_type_name(v));
 }
 
-/* pandas writes a list into a CSV file as Python prints it. */
+/* Rejects indexing or iterating over a string that looks like "[...]". That is how pandas writes a
+   list into a CSV file. */
 void gm_jj_check_sequence(struct machine *m, struct value v)
 {
     if (gm_jj_is_strict(m) && v.kind == STRING && v.size > 1 && v.text[0] == '[' &&

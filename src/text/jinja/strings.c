@@ -1,4 +1,4 @@
-/* Python's strings on UTF-8, and their methods. */
+/* Python's string operations and methods, implemented on UTF-8. */
 #include "text/jinja/value.h"
 #include "text/unicode.h"
 
@@ -12,10 +12,10 @@ size_t gm_jj_read(struct value string, size_t offset, uint32_t *code)
     const uint8_t *at = (const uint8_t *)string.text + offset;
     *code = *at;
     size_t width = *at < 0x80 ? 1 : gm_utf8_read((struct gm_bytes){at, string.size - offset}, code);
-    return width ? width : 1; /* jansson can be made to hold invalid text */
+    return width ? width : 1; /* A Jansson string can hold invalid UTF-8, so always advance. */
 }
 
-/* The character at one end of a string that is not empty. */
+/* Returns the first or last character of a nonempty string. */
 static struct value edge(struct value s, enum side side, uint32_t *code)
 {
     size_t at = side == LEFT ? 0 : s.size - 1;
@@ -49,7 +49,8 @@ size_t gm_jj_char_count(struct machine *m, struct value string)
     gm_jj_charge(m, string.size / BYTES_PER_STEP);
     for (size_t i = 0; i < string.size; i++)
         length += i == 0 || !is_continuation(string.text[i]);
-    if (string.size > 4) { /* a single character must not displace the string that it is from */
+    /* Do not cache a single character, which would evict the string that it came from. */
+    if (string.size > 4) {
         m->cursor.string = string;
         m->cursor.length = length;
         m->cursor.index = m->cursor.offset = 0;
@@ -163,10 +164,12 @@ struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends)
 
 /* ---- case ---- */
 
-/* Maps the letters of the common alphabets, and refuses the others that may have a case. */
+/* Converts a letter of the common alphabets to upper or lower case. Other characters that may have
+   a case are refused. */
 static uint32_t recase(struct machine *m, uint32_t code, bool upper)
 {
-    /* Capitals, and how far their small letters are; at a distance of 1 the two alternate. */
+    /* Each row is a range of uppercase letters and the offset to their lowercase forms. With an
+       offset of 1, the two cases alternate. */
     static const uint32_t capitals[][3] = {
         {'A', 'Z', 32},      {0xc0, 0xd6, 32},    {0xd8, 0xde, 32},    {0x100, 0x12e, 1},
         {0x132, 0x136, 1},   {0x139, 0x147, 1},   {0x14a, 0x176, 1},   {0x179, 0x17d, 1},
@@ -238,8 +241,9 @@ static bool has_edge(struct machine *m, struct value s, struct value part, enum 
            memcmp(s.text + (side == LEFT ? 0 : s.size - part.size), part.text, part.size) == 0;
 }
 
-/* What the optional arguments `start` and `end` leave, and how many characters lie before it. False
-   if they cross, when not even the empty string is found. */
+/* Applies a method's optional `start` and `end` arguments. *part is the selected text, and *skipped
+   the number of characters before it. Returns false if start is beyond end, in which case not even
+   the empty string matches. */
 static bool window(struct machine *m, const struct call *c, struct value *part, int64_t *skipped)
 {
     *part = c->self;
@@ -310,7 +314,8 @@ static struct value replace(struct machine *m, const struct call *c)
                          c->arg[2]);
 }
 
-/* How many bytes lie between that side and the first separator, or whitespace if none is given. */
+/* Returns the number of bytes from the given side to the nearest separator, or to whitespace if no
+   separator is given. */
 static size_t field_size(struct machine *m, struct value s, struct value separator, enum side side)
 {
     if (gm_jj_given(separator)) {

@@ -15,35 +15,44 @@ struct token {
 };
 
 enum node_kind {
-    N_CONSTANT,  /* value */
-    N_NAME,      /* value, bound to symbol */
-    N_LIST,      /* [a...] */
-    N_TUPLE,     /* (a...) */
-    N_DICT,      /* {a...}, keys and values in turn */
-    N_ATTRIBUTE, /* a.value */
+    N_CONSTANT,  /* a literal, held in `value` */
+    N_NAME,      /* a variable named `value`, bound to `symbol` */
+    N_LIST,      /* [a, ...], with the items linked from `a` */
+    N_TUPLE,     /* (a, ...), with the items linked from `a` */
+    N_DICT,      /* {key: value, ...}, with keys and values alternating in the list `a` */
+    N_ATTRIBUTE, /* the attribute access a.value */
     N_SUBSCRIPT, /* a[b] */
-    N_SLICE,     /* a[b...], with three bounds */
-    N_CALL,      /* a(b...) */
-    N_BUILTIN,   /* a | value(b...), or a is value(b...); builtin is NULL if it is unknown */
-    N_KEYWORD,   /* value=a, among arguments; or a macro's parameter b with the default a */
-    N_SPREAD,    /* **a, the last argument */
-    N_NOT,       /* not a */
-    N_SIGN,      /* op a */
-    N_AND,       /* a and b */
-    N_OR,        /* a or b */
-    N_OPERATOR,  /* a op b */
-    N_COMPARE,   /* a b..., where each of b is an N_SIGN */
-    N_CHOICE,    /* b if a else c */
-    N_CAPTURED,  /* the text of the block that is being filtered */
+    N_SLICE,     /* a[start:stop:step], with the three bounds linked from `b` */
+    N_CALL,      /* a call of `a`, with the arguments linked from `b` */
+    /* The filter `a | value(b...)` or the test `a is value(b...)`. `builtin` is NULL if the name is
+       unknown. */
+    N_BUILTIN,
+    N_KEYWORD,  /* the named argument value=a, or a macro's parameter `b` with default `a` */
+    N_SPREAD,   /* **a, the last argument */
+    N_NOT,      /* not a */
+    N_SIGN,     /* the unary `op` applied to `a`, or one link of an N_COMPARE */
+    N_AND,      /* a and b */
+    N_OR,       /* a or b */
+    N_OPERATOR, /* the binary operation a `op` b */
+    /* A chained comparison such as x < y < z: `a`, then one N_SIGN in `b` for each operator. */
+    N_COMPARE,
+    N_CHOICE,   /* b if a else c */
+    N_CAPTURED, /* the text of the block that is being filtered */
 
-    N_PRINT,      /* a */
-    N_IF,         /* a..., each an N_CHOICE with statements b, and without a condition for else */
-    N_FOR,        /* for b's targets in a: the N_BLOCK b; if: the N_BLOCK c; else: the N_BLOCK d */
-    N_BLOCK,      /* the statements or the condition b, in a scope that binds the targets a */
-    N_SET,        /* a = b */
-    N_CAPTURE,    /* a = the text of the statements b through the filters c; printed without a */
-    N_MACRO,      /* a(c...) with the statements b */
-    N_GENERATION, /* the statements b */
+    N_PRINT, /* {{ a }}, or literal text */
+    /* An if statement. `a` lists its branches, each an N_CHOICE with the statements `b`; the else
+       branch has no condition. */
+    N_IF,
+    /* A loop over `a`. The N_BLOCKs `b`, `c` and `d` are its body (with the targets), its `if`
+       filter and its `else` part. */
+    N_FOR,
+    N_BLOCK, /* a scope that binds the targets `a`, around the statements or condition `b` */
+    N_SET,   /* a = b */
+    /* Renders the statements `b` through the filters `c`, and assigns the text to `a`, or prints it
+       if `a` is NULL. */
+    N_CAPTURE,
+    N_MACRO,      /* the macro `a`, with the parameters `c` and the body `b` */
+    N_GENERATION, /* a {% generation %} block with the body `b` */
     N_BREAK,
     N_CONTINUE,
 };
@@ -59,8 +68,9 @@ struct node {
     struct scope *scope;
 };
 
-/* Jinja binds names when it compiles: the template, a loop's body, a macro and a block each have
-   their own variables. One starts as a copy of `outer`, or undefined, or else as the caller's. */
+/* A variable of a scope. Jinja binds names at compile time: the template, a loop's body, a macro
+   and a block each have their own variables. A variable starts as a copy of `outer` if that is set,
+   else as undefined if `starts_undefined`, and else with the value that the caller passed. */
 struct symbol {
     struct value name;
     const struct scope *scope;
@@ -70,18 +80,18 @@ struct symbol {
     struct symbol *next;
 };
 
-/* How a name is mentioned. */
+/* How one occurrence of a name uses the variable. */
 enum use { LOAD, STORE, STORE_IN_BRANCH, PARAMETER };
 
 struct scope {
-    struct scope *parent, *next; /* `next` in the order of the source */
+    struct scope *parent, *next; /* `next` links all scopes in source order. */
     size_t index;
     struct mention *mentions, **last_mention;
     struct symbol *symbols;
     size_t symbol_count;
     unsigned open_branches;
     bool in_loop;  /* break and continue are allowed */
-    bool in_macro; /* or in a block that Jinja compiles as one */
+    bool in_macro; /* The scope is in a macro, or in a block that Jinja compiles as one. */
     bool defines_macro;
 };
 
@@ -98,8 +108,8 @@ struct parser {
     struct gm_bytes source;
     const struct token *token;
     struct scope *scope, *last_scope;
-    /* The first unknown filter or test. As in Jinja, one under a condition fails only if it runs.
-     */
+    /* The first unknown filter or test, which fails the parse. As in Jinja, one inside a
+       conditional is not recorded here, and fails only if it runs. */
     const struct node *unknown;
 };
 
@@ -107,7 +117,8 @@ struct parser {
 const struct token *gm_jj_lex(struct machine *m, struct gm_bytes source);
 
 /* scope.c */
-struct scope *gm_jj_scope_open(struct parser *p); /* p->scope = p->scope->parent closes it */
+/* Opens a nested scope. Setting p->scope to its parent closes it. */
+struct scope *gm_jj_scope_open(struct parser *p);
 void gm_jj_mention(struct parser *p, struct node *name, enum use use);
 void gm_jj_bind(struct machine *m, struct scope *root);
 
@@ -119,7 +130,7 @@ void gm_jj_expect(struct parser *p, const char *word);
 _Noreturn void gm_jj_unexpected(struct parser *p, const char *expected);
 struct node *gm_jj_parse_name(struct parser *p);
 struct node *gm_jj_parse_expression(struct parser *p);
-/* An expression, or several between commas. */
+/* Parses one expression, or a tuple of several separated by commas. */
 struct node *gm_jj_parse_tuple(struct parser *p, bool with_choice);
 struct node *gm_jj_parse_filter(struct parser *p, struct node *operand);
 _Noreturn void gm_jj_refuse_unknown(struct machine *m, const struct node *builtin);

@@ -1,4 +1,5 @@
-/* What all values have in common: type, truth, equality, order, length and iteration; and dicts. */
+/* Operations on all kinds of values (type, truth, equality, order, length and iteration), and
+   dicts. */
 #include "text/jinja/value.h"
 
 #include <math.h>

@@ -1,9 +1,9 @@
-/* Python's values as far as templates see them, and the machine that holds them. Private to this
-   folder.
+/* The Python values that templates see, and the interpreter state (struct machine) that holds them.
+   Private to this folder.
 
-   A parse or a render owns one machine. All that it makes lives in the machine's arena until the
-   end, so a failure simply jumps out (gm_jj_fail), and no function here returns a status. Strings
-   are valid UTF-8. Nothing but a namespace ever changes, so values share their bytes freely. */
+   Each parse or render owns one machine. Everything is allocated in the machine's arena and freed
+   at the end, so a failure simply longjmps out (gm_jj_fail), and no function here returns a status.
+   Strings are valid UTF-8. Only namespaces are mutable, so values share their bytes freely. */
 #ifndef GM_TEXT_JINJA_VALUE_H
 #define GM_TEXT_JINJA_VALUE_H
 
@@ -23,7 +23,7 @@ enum kind {
     LIST,
     TUPLE,
     RANGE,
-    VIEW, /* of a dict's keys, values or items */
+    VIEW, /* a view of a dict's keys, values or items */
     GENERATOR,
     DICT,
     NAMESPACE,
@@ -34,19 +34,22 @@ enum kind {
 
 struct value {
     uint8_t kind;
-    uint8_t owner; /* UNDEFINED: the kind that lacks the attribute `text`; MISSING for a variable */
-    bool markup : 1;  /* STRING: went through `safe`, so that + escapes the other operand */
-    bool of_keys : 1; /* VIEW */
-    bool growable;    /* STRING, LIST, TUPLE: was made by gm_jj_append */
-    uint32_t size;    /* bytes of `text`, or items of a list, tuple, range or view */
+    /* For UNDEFINED: the kind of object that lacks the attribute `text`, or MISSING for a
+       variable. */
+    uint8_t owner;
+    bool markup : 1;  /* For STRING: it is marked `safe`, so + escapes the other operand. */
+    bool of_keys : 1; /* For VIEW: it shows the dict's keys. */
+    /* For STRING, LIST and TUPLE: gm_jj_append made it, and may extend it in place. */
+    bool growable;
+    uint32_t size; /* bytes of `text`, or items of a list, tuple, range or view */
     union {
-        int64_t integer; /* also BOOL */
+        int64_t integer; /* for INT and BOOL */
         double real;
         const char *text;
         const struct value *items;
         const struct range *range;
         struct generator *generator;
-        struct dict *dict; /* also NAMESPACE */
+        struct dict *dict; /* for DICT and NAMESPACE */
         struct loop *loop;
         const struct macro *macro;
         const struct function *function;
@@ -59,13 +62,14 @@ struct range {
 };
 
 struct generator {
-    struct value rest; /* a list; MISSING once an unknown part of it was consumed */
+    /* The list of remaining items, or MISSING once an unknown number were consumed. */
+    struct value rest;
 };
 
 struct dict {
     struct value *pairs; /* key, value, key, value, in the order of insertion */
     size_t count, capacity;
-    const json_t *origin; /* NULL unless it is part of the variables */
+    const json_t *origin; /* the caller's JSON object that the dict was imported from, or NULL */
 };
 
 struct machine {
@@ -76,9 +80,10 @@ struct machine {
     struct block *blocks;
     char *room;
     size_t room_bytes;
-    /* The output, and on top of it the strings and lists that are being built. */
+    /* Holds the output so far, followed by any strings and lists that are being built. */
     struct gm_buf stack;
-    /* The string that was indexed last, so that a walk through it takes linear time. */
+    /* Caches the position in the string that was indexed last, so that a loop over its characters
+       takes linear time. */
     struct {
         struct value string;
         size_t length, index, offset;
@@ -88,26 +93,27 @@ struct machine {
 
 /* ---- machine.c ---- */
 
-/* Runs `work`; what it allocated stays in m->blocks, also after a failure. */
+/* Runs `work`, and catches gm_jj_fail. Its allocations stay in m->blocks, even after a failure. */
 enum gm_status gm_jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err);
 void gm_jj_free(struct block *blocks);
 _Noreturn void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
     GM_PRINTF(3, 4);
 #define gm_jj_raise(m, ...) gm_jj_fail(m, GM_INVALID, __VA_ARGS__)
 #define gm_jj_refuse(m, ...)                                                                       \
-    gm_jj_fail(m, GM_UNSUPPORTED, __VA_ARGS__) /* " is not supported" follows                      \
-                                                */
-/* The arguments of "%.*s" for a string in a message. */
+    gm_jj_fail(m, GM_UNSUPPORTED, __VA_ARGS__) /* appends " is not supported" to the message */
+/* Expands to the printf arguments for "%.*s", showing at most 400 bytes of a string value. */
 #define SHOWN(string) (int)((string).size < 400 ? (string).size : 400), (string).text
 
-void *gm_jj_alloc(struct machine *m, size_t size_bytes); /* not cleared */
+/* Allocates uninitialized memory from the arena. */
+void *gm_jj_alloc(struct machine *m, size_t size_bytes);
 #define NEW(m, type, ...)                                                                          \
     ((type *)memcpy(gm_jj_alloc(m, sizeof(type)), &(type){__VA_ARGS__}, sizeof(type)))
-/* Two strings, lists or tuples in a row. Appending to the result again and again is linear. */
+/* Concatenates two strings, lists or tuples. Repeated appends to the result take linear time. */
 struct value gm_jj_append(struct machine *m, struct value a, struct value b);
 
 void gm_jj_put(struct machine *m, const void *data, size_t size_bytes);
-/* Moves what was put since gm_jj_mark from the stack into a string, list, tuple or view. */
+/* Pops everything pushed onto the stack since `mark` (from gm_jj_mark), and returns it as a string,
+   list, tuple or view. */
 struct value gm_jj_take(struct machine *m, size_t mark, enum kind kind);
 
 enum { MAX_DEPTH = 1000, BYTES_PER_STEP = 8 };
@@ -119,7 +125,8 @@ static inline void gm_jj_charge(struct machine *m, size_t steps)
         gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on steps");
 }
 
-/* Guards a recursion; m->depth-- ends it. */
+/* Enters one level of recursion, and enforces the depth limit. The caller leaves with
+   m->depth--. */
 static inline void gm_jj_descend(struct machine *m)
 {
     gm_jj_charge(m, 1);
@@ -127,7 +134,7 @@ static inline void gm_jj_descend(struct machine *m)
         gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on nesting");
 }
 
-/* The parser's machine has no output. */
+/* Returns whether this is a strict render. During parsing, m->out is NULL. */
 static inline bool gm_jj_is_strict(const struct machine *m)
 {
     return m->out && m->out->strict;
@@ -188,7 +195,7 @@ static inline bool gm_jj_spells(struct value string, const char *word)
 
 const char *gm_jj_type_name(struct value v);
 struct value gm_jj_undefined(enum kind owner, struct value name);
-/* These raise what Python would if the value is undefined or of another type. */
+/* These check a value's type, and raise Python's error if it is undefined or of another type. */
 struct value gm_jj_defined(struct machine *m, struct value v);
 struct value gm_jj_string(struct machine *m, struct value v);
 int64_t gm_jj_integer(struct machine *m, struct value v);
@@ -196,14 +203,16 @@ double gm_jj_real(struct machine *m, struct value v);
 
 bool gm_jj_truth(struct value v);
 bool gm_jj_equal(struct machine *m, struct value a, struct value b);
-int gm_jj_order(struct machine *m, struct value a, struct value b); /* -1, 0 or 1 */
+/* Compares two values, and returns -1, 0 or 1. */
+int gm_jj_order(struct machine *m, struct value a, struct value b);
 bool gm_jj_contains(struct machine *m, struct value container, struct value item);
 size_t gm_jj_length(struct machine *m, struct value v);
-/* What iterating over it gives, as a list. It exhausts a generator. */
+/* Returns the items that iterating over `v` gives, as a list. A generator is exhausted. */
 struct value gm_jj_items(struct machine *m, struct value v);
-/* The same for a caller that may stop early. */
+/* Like gm_jj_items, for a caller that may stop early. A generator is then unusable afterwards. */
 struct value gm_jj_some_items(struct machine *m, struct value v);
-struct value gm_jj_at(struct value sequence, size_t index); /* of a list, tuple or range */
+/* Returns an item of a list, tuple or range. */
+struct value gm_jj_at(struct value sequence, size_t index);
 struct value gm_jj_generator(struct machine *m, struct value list);
 /* Sorts pairs of a key and a value by their keys, stably and in place. */
 void gm_jj_sort(struct machine *m, struct value *pairs, size_t count, bool reverse);
@@ -212,8 +221,8 @@ bool gm_jj_is_hashable(struct machine *m, struct value key);
 struct value gm_jj_dict(struct machine *m, enum kind kind, size_t capacity);
 void gm_jj_dict_set(struct machine *m, struct dict *dict, struct value key, struct value value);
 struct value gm_jj_dict_get(struct machine *m, const struct dict *dict,
-                            struct value key); /* or MISSING */
-/* The pairs, for a caller that takes all the values. */
+                            struct value key); /* Returns MISSING if the key is absent. */
+/* Returns the dict's key-value pairs, and reports to on_read that all values were read. */
 const struct value *gm_jj_dict_pairs(struct machine *m, const struct dict *dict);
 
 /* ---- operators.c ---- */
@@ -246,7 +255,7 @@ struct value gm_jj_slice(struct machine *m, struct value v, const struct value b
 
 /* ---- print.c ---- */
 
-void gm_jj_print(struct machine *m, struct value v); /* puts str(v) */
+void gm_jj_print(struct machine *m, struct value v); /* Writes Python's str(v) to the stack. */
 struct value gm_jj_str(struct machine *m, struct value v);
 struct value gm_jj_escape(struct machine *m, struct value v);
 struct value gm_jj_percent(struct machine *m, struct value format, struct value arguments);
@@ -256,13 +265,14 @@ struct value gm_jj_percent(struct machine *m, struct value format, struct value 
 enum side { LEFT = 1, RIGHT = 2, BOTH = 3 };
 enum casing { LOWER, UPPER, CAPITALIZE, TITLE_METHOD, TITLE_FILTER };
 
-size_t gm_jj_read(struct value string, size_t offset, uint32_t *code); /* returns its bytes */
+/* Decodes the character at a byte offset, and returns its length in bytes. */
+size_t gm_jj_read(struct value string, size_t offset, uint32_t *code);
 void gm_jj_put_char(struct machine *m, uint32_t code);
 size_t gm_jj_char_count(struct machine *m, struct value string);
 struct value gm_jj_chars(struct machine *m, struct value string, size_t begin, size_t end);
-/* The byte offset of the first match from that side, or -1. */
+/* Returns the byte offset of the first match of `part`, searching from the given side, or -1. */
 int64_t gm_jj_find(struct machine *m, struct value string, struct value part, enum side from);
-/* Strips whitespace unless `chars` is given. */
+/* Strips the characters in `chars`, or whitespace if `chars` is not given. */
 struct value gm_jj_strip(struct machine *m, struct value string, struct value chars,
                          enum side side);
 struct value gm_jj_recase(struct machine *m, struct value string, enum casing casing);
@@ -275,22 +285,24 @@ struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends)
 enum { MAX_ARGUMENTS = 64, MAX_PARAMETERS = 4 };
 
 struct arguments {
-    const struct value *values; /* the positional ones, then the named ones */
-    const struct value *names;  /* of the named ones */
+    const struct value *values; /* the positional arguments, then the named ones */
+    const struct value *names;  /* the names of the named arguments */
     size_t positional, named;
 };
 
 struct call {
-    struct value self; /* what is filtered or tested, or whose method is called */
+    struct value self; /* the value being filtered or tested, or the object of a method call */
     struct value arg[MAX_PARAMETERS];
     struct arguments all;
     int variant;
 };
 
 struct builtin {
-    const char *name;                                             /* NULL ends a table */
-    struct value (*run)(struct machine *m, const struct call *c); /* NULL: it is refused */
-    /* The names of c->arg, between spaces; "_" has no name. NULL takes anything, in c->all. */
+    const char *name; /* NULL ends a table */
+    /* The builtin's implementation, or NULL if calling it is refused. */
+    struct value (*run)(struct machine *m, const struct call *c);
+    /* The space-separated parameter names for c->arg, with "_" for a positional-only one. If it is
+       NULL, any arguments are accepted, and passed in c->all. */
     const char *parameters;
     unsigned required;
     int variant;
@@ -303,12 +315,14 @@ struct function {
 
 extern const struct builtin gm_jj_filters[], gm_jj_tests[], gm_jj_globals[], gm_jj_string_methods[];
 
-const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name); /* or NULL */
+/* Looks up a builtin by name, and returns NULL if the table has none. */
+const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name);
 const struct builtin *gm_jj_method(struct machine *m, struct value object, struct value name);
 struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct value self,
                         struct arguments arguments);
 struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum side side);
-void gm_jj_check_attribute(struct machine *m, struct value name); /* of a namespace */
+/* Raises an error if `name` is not allowed as a namespace's attribute. */
+void gm_jj_check_attribute(struct machine *m, struct value name);
 struct value gm_jj_tojson(struct machine *m, const struct call *c);
 struct value gm_jj_format(struct machine *m, const struct call *c);
 
@@ -320,7 +334,8 @@ struct value gm_jj_check_condition(struct machine *m, struct value v);
 
 /* ---- variables.c ---- */
 
-/* Also sets the machine's limits, and initializes its stack. */
+/* Converts the caller's JSON variables to values. It also sets the machine's limits from their
+   size, and initializes its stack. */
 struct value gm_jj_variables(struct machine *m, const json_t *object);
 
 /* ---- render.c ---- */

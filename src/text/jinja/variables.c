@@ -1,10 +1,11 @@
-/* The caller's variables as values, and the limits that follow from their size. */
+/* Converts the caller's JSON variables to template values, and derives the render's limits from
+   their size. */
 #include "text/jinja/value.h"
 
 struct importer {
     struct machine *m;
     uint64_t size_bytes;
-    uint64_t longest; /* of the lists and dicts */
+    uint64_t longest; /* the most items in any list or dict */
 };
 
 static struct value import(struct importer *im, const json_t *json);
@@ -20,7 +21,7 @@ static struct value import_container(struct importer *im, const json_t *json)
         return (struct value){.kind = LIST, .size = (uint32_t)count, .items = items};
     }
     struct value v = gm_jj_dict(im->m, DICT, count), *pair = v.dict->pairs;
-    json_t *object = (json_t *)json; /* jansson's iterators only read it */
+    json_t *object = (json_t *)json; /* Casting const away is safe, as the iterators only read. */
     for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
         *pair++ = SPAN(json_object_iter_key(at), json_object_iter_key_len(at));
         *pair++ = import(im, json_object_iter_value(at));
@@ -31,7 +32,7 @@ static struct value import_container(struct importer *im, const json_t *json)
     return v;
 }
 
-/* Strings stay where jansson has them. */
+/* Converts a JSON value. Strings are not copied, and point into Jansson's memory. */
 static struct value import(struct importer *im, const json_t *json)
 {
     im->size_bytes += 32 + json_string_length(json);
@@ -55,8 +56,9 @@ static int64_t at_most(uint64_t amount, uint64_t cap)
     return (int64_t)(amount < cap ? amount : cap);
 }
 
-/* The limits grow with the variables. Many templates look at all turns for each turn, hence the
-   squares. The caps keep every size within 32 bits. */
+/* Sets the limits on steps, memory and output, which grow with the variables' size. The quadratic
+   term allows for templates that scan all messages for each message. The caps keep every size
+   within 32 bits. */
 static void set_limits(struct importer *im)
 {
     uint64_t size = im->size_bytes, square = im->longest * im->longest;
