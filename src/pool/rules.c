@@ -12,8 +12,9 @@
 
 enum { STEADY_MS = 60000 };
 enum {
-    /* Hosts answer twice a second. The broker must hear of a cut before it misses three heartbeats,
-       of which the last one may have come a heartbeat before the cut. */
+    /* A host answers twice a second, so this much silence means that its SSH tunnel is down. The
+       broker must be told before it has missed three of the worker's heartbeats, the last of which
+       may have come a whole interval before the tunnel broke. */
     SILENT_MS = 2500,
     RENEW_MS = 5000,
     REGAIN_TIMES = 4,
@@ -74,7 +75,9 @@ bool gm_restart_helps(int exit_code)
 
 /* ---- outages ---- */
 
-/* Each report excuses a whole GM_BROKER_RETURN_MS, so that is what a short hiccup costs. */
+/* Returns whether to tell the broker that a host's tunnel is down. Each report gives workers a
+   whole GM_BROKER_RETURN_MS to reconnect, so even a short outage takes that much from the host's
+   allowance. */
 bool gm_outage_excuse(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms)
 {
     if (heard_ms == 0 || now_ms < heard_ms + SILENT_MS ||
@@ -111,7 +114,8 @@ static bool is_gone(json_t *machine)
     return strcmp(text_of(machine, "activity"), "gone") == 0;
 }
 
-/* Machines may share a key and a label, so those before `end` are counted rather than matched. */
+/* Counts the connected machines with this label among the first `end` of the list. Machines may
+   share a key and a label, so two lists can only be compared by counting. */
 static size_t present_count(const json_t *machines, size_t end, const char *label,
                             const char **why_gone)
 {
@@ -133,7 +137,7 @@ static bool has_one_present(const json_t *machines)
     return json_array_size(machines) == 1 && !is_gone(json_array_get(machines, 0));
 }
 
-/* Tells of the machines that are present in `workers`, but not in `others`. */
+/* Calls `tell` for each machine that is connected in the list `workers`, but not in `others`. */
 static void surplus_tell(const json_t *workers, const json_t *others, bool arrived,
                          void (*tell)(void *ctx, const struct gm_roster_change *change), void *ctx)
 {

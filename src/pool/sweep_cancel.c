@@ -12,7 +12,8 @@
 #include "train/result/provenance.h"
 #include "train/run/rewards.h"
 
-/* A broker never sees GRPO's rewards, so they come from the job's folder. */
+/* Returns the job's loss or reward curves, or NULL. A broker never sees GRPO's rewards, so they are
+   read from the job's folder. */
 static json_t *curves_get(struct gm_buyer *buyer, const struct gm_job_view *view)
 {
     struct gm_reward_history rewards = {.count = 0};
@@ -30,7 +31,8 @@ static json_t *curves_get(struct gm_buyer *buyer, const struct gm_job_view *view
     return curves;
 }
 
-/* The result describes the job as it is once it is cancelled, and the status is its outcome. */
+/* Sets the call's result to a description of the job as it will be once cancelled, and returns the
+   job's outcome as a status. */
 static enum gm_status end_describe(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct gm_job_view view;
@@ -57,7 +59,8 @@ static const char *folder_of(const char *out, json_t *job, char folder[static GM
     return folder;
 }
 
-/* The pool does not know a job that has ended in an earlier one, or that was never booked. */
+/* Ends a job that this pool's broker does not know, because it ended in an earlier pool or was
+   never submitted. It is marked as cancelled unless it has a final state already. */
 static enum gm_status unknown_end(struct gm_call *call, json_t *job, struct gm_error *err)
 {
     const char *state = gm_sweep_job_text(job, "state");
@@ -68,8 +71,9 @@ static enum gm_status unknown_end(struct gm_call *call, json_t *job, struct gm_e
     return gm_sweep_job_state_set(call, job, "cancelled", &why, err);
 }
 
-/* A sweep does not submit a job again that has a "fingerprint". Its value is only compared with
-   what a broker reports, and no broker will know this job again. */
+/* Cancels one job of a sweep, and notes its final state in `job`. A "fingerprint" keeps the sweep
+   from submitting the job again. Any value will do, since it is only compared with what a broker
+   reports, and no broker will know this job again. */
 static enum gm_status job_end(const struct gm_pool_results *results, const char *folder,
                               json_t *job, struct gm_error *err)
 {
@@ -116,7 +120,8 @@ static enum gm_status jobs_end(const struct gm_pool_results *results, const char
     size_t index;
     if (!json_is_array(jobs) || json_array_size(jobs) > GM_SWEEP_JOBS_MAX)
         return gm_error_set(err, GM_INVALID, "%s/sweep.json is not the record of a sweep", out);
-    GM_TRY(gm_sweep_record_read(out, jobs, err)); /* This refuses the record of a newer release. */
+    /* Reading the record fails if a newer release wrote it. */
+    GM_TRY(gm_sweep_record_read(out, jobs, err));
     json_array_foreach(jobs, index, job)
     {
         GM_TRY(job_end(results, folder_of(out, job, folder), job, err));
@@ -144,7 +149,7 @@ enum gm_status gm_pool_sweep_cancel(const struct gm_pool_results *results, const
     json_decref(record);
     if (status != GM_INVALID)
         return status;
-    /* A damaged record must not keep the run from being cancelled. */
+    /* A damaged sweep.json must not keep the run from being cancelled. */
     gm_call_log(results->pool->call, GM_LOG_WARN, "the jobs are not compared: %s", err->text);
     return GM_OK;
 }

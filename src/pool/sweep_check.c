@@ -16,7 +16,8 @@ static bool have_same(const json_t *first, const json_t *second, const char *nam
     return json_equal(json_object_get(first, name), json_object_get(second, name)) != 0;
 }
 
-/* Returns false if that cannot be told, which leaves the question to the submission. */
+/* Returns whether the job's settings or data differ from those submitted from `folder`. If that
+   cannot be determined, it returns false and leaves the check to the submission. */
 static bool origin_differs(struct gm_call *call, const struct gm_job_source *source,
                            const char *folder)
 {

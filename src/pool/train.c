@@ -25,13 +25,14 @@
 struct run {
     struct gm_call *call;
     const char *job_path, *out;
-    char folder[GM_PATH_MAX]; /* the pool's, in which the job lives until it is done */
+    char folder[GM_PATH_MAX]; /* The pool's folder holds the job until it is done. */
     size_t host_count;
     bool is_sweep, is_quote;
-    bool has_ended;  /* nothing is left to continue, although a job may have failed */
-    bool is_foreign; /* the folder has a job with other settings, which is left as it is */
-    bool is_new;     /* the folder had no pool */
-    bool is_revived; /* it has a sweep that had ended, and whose submissions are in force again */
+    bool has_ended;  /* Nothing is left to continue, although a job may have failed. */
+    bool is_foreign; /* The folder has a job with other settings, which must be left alone. */
+    bool is_new;     /* The output folder had no pool before this run. */
+    /* The folder has a sweep that had ended, and this run has restored its submission files. */
+    bool is_revived;
     bool has_submitted;
     struct gm_run_needs needs;
     struct gm_private_pool pool;
@@ -55,7 +56,7 @@ static bool has_file(const char *folder, const char *name)
     return gm_path_exists(path);
 }
 
-/* ---- before the first login ---- */
+/* ---- checks before the first SSH login ---- */
 
 static enum gm_status options_check(const struct gm_args *args, struct gm_error *err)
 {
@@ -85,7 +86,8 @@ static enum gm_status options_check(const struct gm_args *args, struct gm_error 
     return GM_OK;
 }
 
-/* What the folder holds that this command must leave alone, or NULL. */
+/* Describes whatever is in the --out folder that this command must not overwrite, or returns
+   NULL. */
 static const char *out_content(const struct run *run)
 {
     const char *out = run->out;
@@ -151,7 +153,8 @@ static bool jobs_fit(const struct gm_run_needs *needs, const struct gm_host_devi
     return true;
 }
 
-/* The broker would otherwise leave the whole job to this machine's CPU. */
+/* Fails if the job fits the memory of too few hosts. Without this check, the broker would leave the
+   whole job to this machine's CPU. */
 static enum gm_status memory_check(const struct run *run, struct gm_error *err)
 {
     char size[GM_TEXT_SIZE_CHARS];
@@ -173,7 +176,8 @@ static enum gm_status memory_check(const struct run *run, struct gm_error *err)
                               "writes one that fits");
 }
 
-/* Each host pulls the base at the same time, so neither download waits for the other. */
+/* Downloads the base model to this machine. The hosts download it at the same time, so neither
+   download waits for the other. */
 static enum gm_status base_pull(struct run *run, const struct gm_job_needs *job,
                                 struct gm_error *err)
 {
@@ -196,7 +200,7 @@ static enum gm_status hosts_ready(struct run *run, struct gm_error *err)
     const char *out = gm_args_given(&run->call->args, "--out");
     struct gm_host_need need = largest->host;
     char time[GM_HOST_WORD_CHARS], planned[GM_PATH_MAX] = "";
-    if (run->is_quote) /* it makes the run's checks, but no host pulls the base */
+    if (run->is_quote) /* A dry run makes the same checks, but no host downloads the base model. */
         need.base.name[0] = '\0';
     gm_text_append(planned, sizeof planned, "%s/pool", out != NULL ? out : ".");
     GM_TRY(gm_private_pool_open(pool, run->call, run->folder, &need, err));
@@ -235,8 +239,8 @@ static enum gm_status job_submit(struct run *run, struct gm_error *err)
     return status;
 }
 
-/* The pool is about to be deleted, so all that `train` would have written is fetched now. `last`
-   describes the job's result. */
+/* Fetches the best weights and the checkpoints that a local `train` would have written, because the
+   pool is about to be deleted. `last` describes the job's result. */
 static enum gm_status earlier_fetch(struct run *run, const struct gm_job_needs *needs,
                                     const char *job, json_t *last, struct gm_error *err)
 {
@@ -244,7 +248,8 @@ static enum gm_status earlier_fetch(struct run *run, const struct gm_job_needs *
                          : gm_pool_earlier_fetch(&run->results, job, needs->save_every, last, err);
 }
 
-/* A job that diverges leaves its best weights and its checkpoints, as it does on this machine. */
+/* Fetches the best weights and the checkpoints of a job that has diverged, since a local run leaves
+   them too. */
 static enum gm_status diverged_fetch(struct run *run, const struct gm_job_needs *needs,
                                      const char *job, struct gm_error *err)
 {
@@ -264,8 +269,9 @@ static const char *folder_of(const struct run *run, const struct gm_job_needs *j
     return out;
 }
 
-/* Nobody else can reach this broker, so a continued run itself recomputes what a banned host has
-   left in doubt. Whatever stays in doubt is reported with the result. */
+/* Recomputes the steps that are doubtful because their host was banned. A continued run must ask
+   for this itself, since nobody else can reach its broker. Steps that stay doubtful are reported
+   with the result. */
 static enum gm_status doubts_resolve(struct run *run, struct gm_error *err)
 {
     static const char *const options[] = {"wait", NULL};
@@ -288,7 +294,8 @@ static enum gm_status doubts_resolve(struct run *run, struct gm_error *err)
     return GM_OK;
 }
 
-/* A job that this pool does not know has ended in an earlier one, with all of its files. */
+/* Fetches the remaining files of one job of a sweep. If the broker does not know the job, it ended
+   in an earlier pool, and all of its files were fetched then. */
 static enum gm_status sweep_job_finish(struct run *run, json_t *job, struct gm_error *err)
 {
     const struct gm_job_needs *needs = run->needs.jobs;
@@ -335,11 +342,13 @@ static enum gm_status job_watch(struct run *run, struct gm_error *err)
     return status;
 }
 
-/* `run->out` stands for its job. */
+/* Waits for the job, fetches its weights and verifies it. The output folder `run->out` identifies
+   the job in these calls. */
 static enum gm_status result_get(struct run *run, struct gm_error *err)
 {
     struct gm_private_pool *pool = &run->pool;
-    if (!run->needs.jobs[0].is_fed) /* such a job has ended with its submit */
+    /* A job that this process feeds with data has already ended when its submission returns. */
+    if (!run->needs.jobs[0].is_fed)
         GM_TRY(job_watch(run, err));
     GM_TRY(gm_hosts_bans_check(pool->hosts, pool->context, err));
     GM_TRY(gm_pool_weights_fetch(&run->results, run->out, "", run->results.merge ? "merge" : NULL,
@@ -386,9 +395,10 @@ static enum gm_status job_run(struct run *run, struct gm_error *err)
     return status;
 }
 
-/* ---- the end ---- */
+/* ---- ending the run ---- */
 
-/* People stop when the loss is good enough, or lose their host, and may never continue. */
+/* Writes the weights of an unfinished job to the output folder. People stop when the loss is good
+   enough, or lose their host, and may never continue the job. */
 static void weights_leave(struct run *run)
 {
     struct gm_error why;
@@ -417,7 +427,8 @@ static void run_end(struct run *run, enum gm_status status, struct gm_error *err
         was_ours && is_used && !(run->is_foreign && run->is_new) &&
         (has_file(run->out, GM_SUBMISSION_FILE) || has_file(run->out, "sweep.json"));
     const bool goes_on = status != GM_OK && has_job && !run->has_ended;
-    /* A sweep that has ended with a cancelled job has that job's status. */
+    /* GM_CANCELLED means a pause only if the run has not ended, since a finished sweep with a
+       cancelled job also has that status. */
     const bool pauses = status == GM_CANCELLED && !run->is_quote && !run->has_ended;
     if (pauses && has_job && pool->has_supervisor)
         gm_call_log(run->call, GM_LOG_INFO,

@@ -10,7 +10,7 @@ struct gm_fine_tuning gm_fine_tuning_reported(const struct gm_report_device *dev
     return tuning;
 }
 
-/* The largest model comes first. */
+/* Returns the models that fit as a JSON array, with the largest first. */
 static json_t *fit_json(struct gm_fit fit)
 {
     json_t *list = json_array();

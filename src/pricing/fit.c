@@ -13,7 +13,8 @@ const struct gm_fit_row gm_fit_rows[] = {
 };
 const size_t gm_fit_row_count = sizeof gm_fit_rows / sizeof *gm_fit_rows;
 
-/* The rows ascend by shape, and then by context. */
+/* The table's rows are sorted by model size and then by context length, so the last row that fits
+   wins. */
 struct gm_fit gm_fit_find(enum gm_lora_kind kind, uint64_t memory_bytes, uint64_t host_bytes)
 {
     const struct gm_task_room room = {.recomputes = true, .host_bytes = host_bytes};

@@ -1,6 +1,6 @@
-/* Which well-known models (hw/shape.h) a device can fine-tune, by the broker's rule for leasing a
-   gradient task of one sample. Planning them takes a minute, so the planner's results are kept in
-   fit.def. Pure. */
+/* Tells which well-known models (hw/shape.h) fit into a device's memory for fine-tuning, by the
+   rule that the broker uses to assign a gradient task of one sample. Planning their memory takes a
+   minute, so the planner's results are stored in fit.def. The function is pure. */
 #ifndef GM_PRICING_FIT_H
 #define GM_PRICING_FIT_H
 
@@ -18,8 +18,9 @@ extern const struct gm_fit_row gm_fit_rows[];
 extern const size_t gm_fit_row_count;
 
 struct gm_fit {
-    uint32_t contexts[GM_SHAPE_COUNT]; /* the longest that fits; 0: the model does not */
-    enum gm_shape_id largest;          /* GM_SHAPE_COUNT: none fits */
+    /* the longest context that fits for each model, or 0 if the model does not fit */
+    uint32_t contexts[GM_SHAPE_COUNT];
+    enum gm_shape_id largest; /* the largest model that fits, or GM_SHAPE_COUNT if none does */
 };
 
 struct gm_fit gm_fit_find(enum gm_lora_kind kind, uint64_t memory_bytes, uint64_t host_bytes);

@@ -8,7 +8,7 @@
 
 enum { DAY_S = 86400 };
 
-/* A proof that holds by itself. */
+/* A proof of capacity that has passed its own checks, before it is compared with the others. */
 struct valid {
     const struct gm_report_proof *proof;
     struct gm_capacity_proven proven;
@@ -38,7 +38,8 @@ struct gm_capacity_proof gm_quote_proof(const struct gm_report_proof *proof)
     };
 }
 
-/* By any of the trusted keys; the reason of the last one stays. */
+/* Succeeds if the proof is valid for any of the trusted brokers' keys. Otherwise `err` has the
+   reason for the last key tried. */
 static enum gm_status proof_check(const struct pricing *pricing, const struct gm_report_proof *at,
                                   struct gm_capacity_proven *out, struct gm_error *err)
 {
@@ -63,7 +64,7 @@ static enum gm_status age_check(const struct pricing *pricing,
         (double)age_s / DAY_S, (double)pricing->basis->file->proof_age_ms_max / 1000 / DAY_S);
 }
 
-/* By itself: the others are not looked at. */
+/* Checks one proof's signatures and age, without regard to the report's other proofs. */
 static enum gm_status proof_take(const struct pricing *pricing, const struct gm_report_proof *proof,
                                  struct valid *out, struct gm_capacity_part *part,
                                  struct gm_error *err)
@@ -88,15 +89,16 @@ static void proof_use(struct gm_quote_device *priced, const struct valid *valid,
         return;
     }
     if (!priced->facts.flops_proven)
-        priced->facts.flops_per_s = 0; /* what was claimed */
+        priced->facts.flops_per_s = 0; /* The proven rate replaces the claimed one. */
     if (!priced->facts.flops_proven || valid->proven.issued_s > priced->proven.issued_s)
         priced->proven = valid->proven;
     priced->facts.flops_proven = true;
     priced->facts.flops_per_s += part->counted_flops_per_s;
 }
 
-/* The rates under tensor profiles, with those in f32 of the devices that have no such proof,
-   replace the rates in f32 if they add up to more. Mixing the two would count one device twice. */
+/* Prices the devices by their proven tensor-core rates, if that gives a higher total than the
+   proven f32 rates. A device without a tensor-core proof contributes its f32 rate. One device's two
+   rates are never added, since that would count it twice. */
 static void natives_use(const struct pricing *pricing, const struct valid *valid,
                         const struct gm_capacity_part *all, uint32_t all_count)
 {
@@ -138,7 +140,9 @@ static void exact_use(const struct pricing *pricing, const struct valid *valid,
         count += valid[i].proven.profile == GM_PROFILE_EXACT;
     }
     gm_capacity_together(parts, count);
-    /* A CPU proves its rate again beside tensor cores, and its spare proof needs no note. */
+    /* The proofs that count are applied first, so that a device with such a proof gets no note
+       about a spare one. A CPU has a spare, since it proves its rate again while tensor cores prove
+       theirs. */
     for (int counts = 1; counts >= 0; counts--) {
         for (uint32_t i = 0; i < count; i++) {
             struct gm_quote_device *priced = &pricing->quote->devices[chosen[i]->proof->device];
@@ -165,14 +169,17 @@ static void proofs_use(const struct pricing *pricing)
         const struct gm_capacity_proven *proven = &valid[count].proven;
         if (proven->memory_bytes > priced->memory.memory_bytes)
             priced->memory = *proven;
-        count += proven->recall_ns == 0; /* else its chain is the one for memory, not the fastest */
+        /* A proof with a recall time was made to prove memory rather than top speed, so it is left
+           out of the rates. */
+        count += proven->recall_ns == 0;
     }
     exact_use(pricing, valid, parts, count);
     natives_use(pricing, valid, parts, count);
 }
 
-/* The same memory can hold the products of several devices, one after the other: it counts once,
-   and only where it is worth more than the claim. */
+/* Credits proven memory only to the device that proves the most, because several devices could use
+   the same memory one after the other. The proof is used only where it is worth more than the
+   claim. */
 static void memory_use(const struct pricing *pricing)
 {
     struct gm_quote_device *most = NULL;
@@ -191,7 +198,7 @@ static void memory_use(const struct pricing *pricing)
     most->facts.memory_proven = true;
 }
 
-/* Claims that contradict one another count for nothing. */
+/* Starts from the device's claimed results, but drops them all if they contradict one another. */
 static void claims_use(struct gm_quote_device *priced, const struct gm_report_device *device)
 {
     const struct gm_figure *outside = gm_price_outside(device);
@@ -215,7 +222,7 @@ static void devices_price(const struct pricing *pricing)
         struct gm_quote_device *priced = &pricing->quote->devices[i];
         priced->price = gm_price_of(&priced->facts, &pricing->basis->file->policy);
         if (report->devices[i].info.cpu_again)
-            continue; /* a device that is counted already */
+            continue; /* This is the CPU again, under another backend. */
         pricing->quote->per_hour += priced->price.per_hour;
         pricing->quote->flops_per_s += gm_price_proven_rate(&priced->facts);
     }

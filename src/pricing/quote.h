@@ -1,15 +1,16 @@
-/* Price quote for a provider's hardware: which proofs of capacity in a benchmark report count, and
-   what its devices are then worth by the hour (hw/price.h). Pure. docs/reference/bench.md. */
+/* Makes a price quote for a provider's hardware. It decides which proofs of capacity (benchmarks
+   that a broker has timed and signed) in a report count, and what the devices are then worth per
+   hour (hw/price.h). The functions are pure. See docs/reference/bench.md. */
 #ifndef GM_PRICING_QUOTE_H
 #define GM_PRICING_QUOTE_H
 
 #include "pricing/policy_file.h"
 #include "proof/capacity/capacity_proof.h"
 
-/* What the reader of a report judges it by. */
+/* A benchmark report is priced by these inputs: a pricing policy, trusted keys and the time. */
 struct gm_price_basis {
     const struct gm_price_file *file;
-    const struct gm_key_public *trusted; /* the brokers whose proofs count */
+    const struct gm_key_public *trusted; /* Only proofs signed by these brokers count. */
     size_t trusted_count;
     uint64_t now_s; /* Unix time */
 };
@@ -17,29 +18,34 @@ struct gm_price_basis {
 struct gm_quote_device {
     struct gm_price_facts facts;
     struct gm_price price;
-    struct gm_capacity_proven proven; /* when facts.flops_proven: by its newest proof, alone */
-    struct gm_capacity_proven memory; /* the chain that proves most of it, if any does */
-    double claimed_flops_per_s;       /* whatever is proven */
-    char note[GM_ERROR_TEXT_SIZE];    /* why a proof that is there does not count; "" */
-    /* A figure outside the device's own roofline, for which no claim of it counts; "" */
+    /* If facts.flops_proven is set, this is what the device's newest proof shows by itself. */
+    struct gm_capacity_proven proven;
+    /* the proof that shows the most memory for this device, if any does */
+    struct gm_capacity_proven memory;
+    double claimed_flops_per_s; /* the rate that the report claims, regardless of any proof */
+    /* This says why a proof in the report does not count, or is empty. */
+    char note[GM_ERROR_TEXT_SIZE];
+    /* This names a benchmark result that is implausibly far above the device's own roofline, or is
+       empty. If there is one, none of the device's claims count. */
     char outside[GM_FIGURE_LABEL_SIZE];
 };
 
 struct gm_quote {
     struct gm_quote_device devices[GM_DEVICES_MAX]; /* in the report's order */
-    double per_hour;                                /* credits, for all devices */
+    double per_hour;    /* the hourly price of all devices together, in credits */
     double flops_per_s; /* the sum of the proven rates that the devices are priced by */
 };
 
 void gm_quote_make(struct gm_quote *quote, const struct gm_report *report,
                    const struct gm_price_basis *basis);
 
-/* These divide the hourly price by the proven rate, and return 0 if nothing is proven. The second
-   is in the unit of a broker's --price. */
+/* These divide the hourly price by the proven FLOP rate, and return 0 if no rate is proven. The
+   price per TFLOPS-hour is in the unit of a broker's --price. */
 double gm_quote_per_exaflop(const struct gm_quote *quote);
 double gm_quote_per_tflops_hour(const struct gm_quote *quote);
 
-/* The tokens of a proof that a report holds, as views of it. */
+/* Returns the signed tokens of one proof in a report. They point into the report, and are not
+   copied. */
 struct gm_capacity_proof gm_quote_proof(const struct gm_report_proof *proof);
 
 #endif

@@ -46,7 +46,8 @@ static json_t *plain_json(const char *text)
     return json_string(plain);
 }
 
-/* Takes `fields`. The row gets every column, with null in those that `fields` lacks. */
+/* Adds a row, and takes ownership of `fields`. The row gets every column, with null in those that
+   `fields` lacks. */
 static enum gm_status row_add(struct gm_ranking *ranking, const char *name, json_t *fields)
 {
     json_t *row = json_object();
@@ -67,7 +68,8 @@ enum gm_status gm_ranking_refuse(struct gm_ranking *ranking, const char *name, c
     return row_add(ranking, name, json_pack("{s:o}", "problem", plain_json(problem)));
 }
 
-/* The claim is taken under the profile that the device is priced by, so that the two compare. */
+/* These are sums over a machine's devices. A device's claimed rate is taken in the same numeric
+   profile as its proven rate, so that the two can be compared. */
 struct totals {
     double claimed_flops_per_s;
     uint64_t proven_bytes, claimed_bytes;
@@ -133,12 +135,13 @@ static json_t *machine_json(const struct gm_report *report, const struct gm_quot
         caution_json(throttled), "disturbed", caution_json(disturbed), "notes", totals.notes);
 }
 
-/* ---- repeats ---- */
+/* ---- detecting duplicate reports ---- */
 
 enum { MARK_SIZE = 2 * GM_HASH_SIZE + 1 };
 
-/* The mark of a proof includes the report's key, so that nobody can push a report out of the
-   ranking by copying its proof. The number after the last proof stands for the whole file. */
+/* Writes the hash by which a duplicate of proof `number` is recognized, or of the whole file if
+   `number` is the count of proofs. A proof's hash includes the report's key, so that nobody can
+   push a report out of the ranking by copying its proof. */
 static char *mark_of(char out[static MARK_SIZE], const struct gm_hash *file,
                      const struct gm_report *report, uint32_t number)
 {
@@ -177,7 +180,7 @@ enum gm_status gm_ranking_add(struct gm_ranking *ranking, const char *name,
     return row_add(ranking, name, machine_json(report, quote));
 }
 
-/* ---- order ---- */
+/* ---- sorting ---- */
 
 static double price_of(const json_t *row)
 {

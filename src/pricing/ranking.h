@@ -1,5 +1,6 @@
-/* Ranks the machines of many reports by their hourly price. A row is a JSON object with the fields
-   that docs/reference/bench.md lists, and its texts are safe to show. The functions are pure. */
+/* Ranks machines by the hourly price that their benchmark reports earn. A row is a JSON object with
+   the fields that docs/reference/bench.md lists, and its strings are safe to print. The functions
+   are pure. */
 #ifndef GM_PRICING_RANKING_H
 #define GM_PRICING_RANKING_H
 
@@ -8,16 +9,19 @@
 #include "base/bytes.h"
 #include "pricing/quote.h"
 
-/* A ranking begins zeroed. */
+/* Zero a ranking before its first use. */
 struct gm_ranking {
     json_t *rows; /* This is an array, or NULL before the first row. */
-    json_t *seen; /* This maps the hashes of ranked reports and of their proofs to their names. */
+    /* This maps the hashes of ranked reports and of their proofs to the reports' names, to detect
+       duplicates. */
+    json_t *seen;
 };
 
 void gm_ranking_fini(struct gm_ranking *ranking);
 
-/* Adds a machine. `file` is the hash of the report's bytes. A copy of an earlier report, or one
-   that shares a proof with an earlier one of its key, gets a row that says so and no rank. */
+/* Adds a row for one machine. `file` is the hash of the report's bytes. If the report is a copy of
+   an earlier one, or shares a proof with an earlier report of the same key, its row says so and
+   gets no rank. */
 enum gm_status gm_ranking_add(struct gm_ranking *ranking, const char *name,
                               const struct gm_hash *file, const struct gm_report *report,
                               const struct gm_quote *quote) GM_MUST_USE;
@@ -26,7 +30,8 @@ enum gm_status gm_ranking_refuse(struct gm_ranking *ranking, const char *name,
                                  const char *problem) GM_MUST_USE;
 /* Sorts and numbers the rows. The highest price comes first, and rows with a problem come last. */
 enum gm_status gm_ranking_sort(struct gm_ranking *ranking) GM_MUST_USE;
-/* Appends a header and the rows as CSV, in which no text can be a spreadsheet's formula. */
+/* Appends a header and the rows as CSV, escaped so that a spreadsheet takes no text for a
+   formula. */
 enum gm_status gm_ranking_csv(const struct gm_ranking *ranking, struct gm_buf *out) GM_MUST_USE;
 
 #endif

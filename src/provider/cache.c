@@ -1,6 +1,6 @@
-/* A subfolder is free only if it has a lock file that nobody holds. When a scratch disk is wiped, a
-   running worker makes its subfolder again, but without that file, so no other worker moves in.
-   New subfolders have random names for the same reason. */
+/* A cache subfolder is free only if it has a lock file that nobody holds. If a scratch disk is
+   wiped, a running worker recreates its subfolder, but without that file, so no other worker can
+   take it over. New subfolders have random names for the same reason. */
 #include "provider/cache.h"
 
 #include <stdio.h>
@@ -17,7 +17,8 @@ static bool path_make(char out[static GM_PATH_MAX], const char *folder, const ch
     return snprintf(out, GM_PATH_MAX, "%s/%s", folder, name) < GM_PATH_MAX;
 }
 
-/* Other users share a scratch disk, so their folders and any links are passed over. */
+/* Tries to lock a subfolder that an earlier worker has left. Other users may share the scratch
+   disk, so their folders and any symbolic links are skipped. */
 static bool subfolder_adopt(struct gm_worker_cache *cache, const char *parent, const char *name)
 {
     char path[GM_PATH_MAX];
@@ -42,7 +43,8 @@ static enum gm_status subfolder_make(struct gm_worker_cache *cache, const char *
         !path_make(cache->folder, parent, PREFIX "XXXXXX"))
         return gm_error_set(err, GM_USAGE, "the path is too long");
     GM_TRY(gm_dir_create_unique(cache->folder, err));
-    memcpy(path, cache->folder, strlen(cache->folder)); /* It replaces the X's. */
+    /* Copy the generated name over the X's in the lock file's path. */
+    memcpy(path, cache->folder, strlen(cache->folder));
     return gm_file_lock(path, &cache->lock, err);
 }
 

@@ -1,4 +1,4 @@
-/* The work behind the library's functions for a provider. */
+/* Implements the public library's functions for a provider, who runs a worker. */
 #ifndef GM_PROVIDER_CALLS_H
 #define GM_PROVIDER_CALLS_H
 
@@ -11,7 +11,7 @@ struct gm_provider_opening {
 
 enum gm_status gm_provider_open(struct gm_call *call, void *ctx, struct gm_error *err) GM_MUST_USE;
 void gm_provider_close(gradmill_worker *worker); /* NULL is allowed. */
-/* Here `ctx` is the worker. */
+/* For the next two functions, `ctx` is the gradmill_worker. */
 enum gm_status gm_provider_run(struct gm_call *call, void *ctx, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_provider_status_tell(struct gm_call *call, void *ctx,
                                        struct gm_error *err) GM_MUST_USE;

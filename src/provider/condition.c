@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* An order tells these causes apart only by its words, to which tests/limits/test_condition.c holds
-   this table. */
+/* A struct gm_limits_order tells these causes apart only by how its message begins.
+   tests/limits/test_condition.c checks that this table matches the messages. */
 static const char *const beginnings[][2] = {
     {"cannot read ", "unreadable"},
     {"cannot tell whether another program ", "unreadable"},

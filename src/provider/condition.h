@@ -1,5 +1,6 @@
-/* Names what keeps one device from work for a reason of its own, which its owner should see beside
-   the device's name. A pause or the hours, which hold for the whole machine, are not among them. */
+/* Tells why one particular device is not working, so that the machine's owner can see the reason
+   beside the device's name. Reasons that apply to the whole machine, such as a pause or the
+   schedule, are not included. */
 #ifndef GM_PROVIDER_CONDITION_H
 #define GM_PROVIDER_CONDITION_H
 
@@ -9,12 +10,14 @@
 enum { GM_CONDITION_WHY_SIZE = 320 };
 
 struct gm_condition {
-    /* This is "yields", "unreadable", "hot" or "unopened", or empty if nothing is the matter. */
+    /* This is "yields" (to another program), "unreadable", "hot" or "unopened", or empty if nothing
+       is wrong. */
     const char *word;
     char why[GM_CONDITION_WHY_SIZE];
 };
 
-/* `order` is the device's own. The function is pure. */
+/* `order` is what the owner's limits have decided for this device, not for the whole worker. The
+   function is pure. */
 struct gm_condition gm_condition_of(const struct gm_limits_order *order,
                                     const struct gm_runner_look *look, uint32_t device);
 

@@ -13,7 +13,8 @@ void gm_device_stable_name(char out[static GM_DEVICE_STABLE_NAME_SIZE],
                            const struct gm_device_info *info)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-";
-    const char *uuid = strstr(info->id, "GPU-"); /* Every backend knows the card by this part. */
+    /* The "GPU-" UUID in the id is the same under every backend. */
+    const char *uuid = strstr(info->id, "GPU-");
     (void)snprintf(out, GM_DEVICE_STABLE_NAME_SIZE, "%s", uuid != NULL ? uuid : info->id);
     for (char *at = out + strspn(out, plain); *at != '\0'; at += strspn(at, plain))
         *at = '-';
@@ -26,7 +27,8 @@ uint64_t gm_device_name_find(const struct gm_device_list *list,
     const struct gm_device_info *info;
     const char *colon = strchr(name, ':');
     uint64_t set = 0, number;
-    /* gm_device_select would count only the worker's devices, and so mistake cuda:1 for cuda:0. */
+    /* Numbered names are matched against the labels, because gm_device_select would count only the
+       worker's devices, and so mistake cuda:1 for cuda:0. */
     if (colon != NULL && gm_text_u64("", colon + 1, 0, GM_DEVICES_MAX - 1, &number, NULL) == GM_OK)
         (void)snprintf(label, sizeof label, "%.*s:%u", (int)(colon - name), name, (unsigned)number);
     if (strcmp(label, "cpu:0") == 0)

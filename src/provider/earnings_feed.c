@@ -73,7 +73,8 @@ enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struc
     return feed->started ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "no thread for the earnings");
 }
 
-/* Under the lock. Only the first to ask waits the whole time. */
+/* Wakes the feed's thread if the earnings are older than `fresh_ms`. The lock must be held. With
+   `wait`, all callers share one deadline, which is WAIT_MS after the request began. */
 static void refresh(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
 {
     if (!feed->wanted && (feed->answered_ms == 0 || now_ms() - feed->answered_ms >= fresh_ms)) {

@@ -1,5 +1,5 @@
-/* A worker's copy of its earnings in the broker's ledger. The broker is asked only when somebody
-   looks, in a thread of its own, so an absent broker delays nobody for long. */
+/* Caches a worker's earnings from the broker's ledger. The broker is asked only when somebody reads
+   them, and from a separate thread, so an unreachable broker delays nobody for long. */
 #ifndef GM_PROVIDER_EARNINGS_FEED_H
 #define GM_PROVIDER_EARNINGS_FEED_H
 
@@ -8,7 +8,8 @@
 #include "billing/earnings_view.h"
 
 struct gm_earnings_feed {
-    struct gm_market market; /* a second connection: it visits every partition */
+    /* The feed has its own connection, because it queries every partition of the broker. */
+    struct gm_market market;
     pthread_t thread;
     bool started;
     pthread_mutex_t lock; /* guards what follows */
@@ -21,15 +22,18 @@ struct gm_earnings_feed {
     char trouble[GM_ERROR_TEXT_SIZE];
 };
 
-/* `feed` is zeroed. `keys` is a market that has not been dialled. */
+/* `feed` must be zeroed. The keys and the broker's address are copied from `keys`, which need not
+   be connected. */
 enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struct gm_market *keys,
                                       struct gm_error *err) GM_MUST_USE;
-/* From any thread. With `fresh` it waits a moment for current figures. */
+/* Returns the earnings as JSON. With `fresh`, it waits up to a second for current numbers. Any
+   thread may call it. */
 json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh);
-/* Gives figures of the last five minutes without waiting, for a caller that looks all day. */
+/* Returns the earnings without waiting, and refreshes them only every five minutes. This is for a
+   caller that polls all day. */
 json_t *gm_earnings_feed_glance(struct gm_earnings_feed *feed);
-/* Gives the broker's price and fee as of the last five minutes, and returns false until the broker
-   has told them. It never waits, and any thread may call it. */
+/* Gets the broker's price and fee, which are refreshed every five minutes. Returns false until the
+   broker has reported them. It never waits, and any thread may call it. */
 bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint64_t *fee_ppm);
 void gm_earnings_feed_stop(struct gm_earnings_feed *feed);
 

@@ -17,18 +17,19 @@ enum { WATTS_MAX = 100000, WHY_SIZE = 512 };
 
 /* A longer gap between two ticks means that the process was stopped, and so computed nothing. */
 static const double TICK_MAX_S = 5;
-/* No stored figure is larger, so that each converts to an integer or a sum stays finite. */
+/* Larger numbers in the stored state are ignored, so that counts convert to integers and sums stay
+   finite. */
 static const double COUNT_MAX = 1e18, AMOUNT_MAX = 1e30;
 
 struct gm_energy {
-    pthread_mutex_t lock; /* This guards everything. */
+    pthread_mutex_t lock; /* guards all other fields */
     struct gm_profit profit;
     const char *names[GM_SLOTS_MAX];
     uint64_t ticked_ns[GM_SLOTS_MAX];
-    json_t *earlier; /* This has the stored devices, by name. */
+    json_t *earlier; /* the devices' state from earlier runs, by device name */
     uint64_t since_s;
     double joules, cost_nano;
-    double unmetered_s; /* Devices have computed this long at an unknown draw. */
+    double unmetered_s; /* the time that devices have computed at an unknown power draw */
 };
 
 enum gm_status gm_energy_options_read(const struct gm_args *args, struct gm_energy_options *out,
@@ -72,7 +73,7 @@ void gm_energy_close(struct gm_energy *energy)
     gm_mem_free(energy);
 }
 
-/* ---- across restarts ---- */
+/* ---- saving and restoring the state ---- */
 
 static double number_of(const json_t *object, const char *name, double max)
 {
@@ -172,7 +173,8 @@ static bool computes(const struct gm_runner_look *look, uint32_t device)
            !look->closed[device];
 }
 
-/* A device in another's group computes although its own request for a lease was in vain. */
+/* Returns whether a computing device is a helper in another device's multi-GPU group. That is so if
+   another device runs a segment, while this one's own request for work has failed. */
 static bool is_lent(const struct gm_runner_look *look, uint32_t device)
 {
     bool segment = false;
@@ -190,7 +192,9 @@ uint64_t gm_energy_tick(struct gm_energy *energy, uint32_t device,
     const double seconds = (double)(now_ns - energy->ticked_ns[device]) * 1e-9;
     energy->ticked_ns[device] = now_ns;
     own->flops_per_s = gm_u64_max(own->flops_per_s, look->flops_per_s[device]);
-    if (reading->has_power || !look->closed[device]) /* A closed device's sensors may go unread. */
+    /* The sensors of a closed device may not be read, so a missing reading says nothing about it
+       then. */
+    if (reading->has_power || !look->closed[device])
         own->blind = !reading->has_power;
     const struct gm_profit_estimate estimate = gm_profit_estimate(&energy->profit, device, unix_s);
     if (computes(look, device) && seconds <= TICK_MAX_S) {
@@ -208,7 +212,7 @@ uint64_t gm_energy_tick(struct gm_energy *energy, uint32_t device,
     return estimate.price_min;
 }
 
-/* ---- views ---- */
+/* ---- status reports ---- */
 
 bool gm_energy_is_unmetered(struct gm_energy *energy, uint32_t device)
 {

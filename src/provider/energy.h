@@ -1,8 +1,9 @@
-/* What a worker's electricity costs: its options, the count of energy, and the price below which a
-   device would lose money (provider/profit.h).
+/* Tracks what a worker's electricity costs. This covers the options, the energy used, and the price
+   below which a device would lose money (provider/profit.h).
 
-   Energy counts only while a device computes for the worker, so that of the owner's games does not.
-   provider/tally.h stores the count together with the pay. Any thread may call these functions. */
+   Energy counts only while a device computes for the worker, and not while it runs the owner's
+   games. provider/tally.h stores the total together with the pay. Any thread may call these
+   functions. */
 #ifndef GM_PROVIDER_ENERGY_H
 #define GM_PROVIDER_ENERGY_H
 
@@ -31,35 +32,41 @@ enum gm_status gm_energy_options_read(const struct gm_args *args, struct gm_ener
 
 struct gm_energy;
 
-/* Sets *out to NULL unless the options name a price of power. `folder` is the worker's. */
+/* Sets *out to NULL unless --power-price is given. `folder` is the worker's --dir. */
 enum gm_status gm_energy_open(const struct gm_args *args, const char *folder,
                               const struct gm_log *log, struct gm_energy **out,
                               struct gm_error *err) GM_MUST_USE;
-void gm_energy_close(struct gm_energy *energy); /* It may be NULL. */
+void gm_energy_close(struct gm_energy *energy); /* `energy` may be NULL. */
 
-/* Continues from what gm_energy_store has written, which may be nothing. Devices follow later. */
+/* Restores the totals that gm_energy_store has written; `stored` may be empty. Each device's own
+   numbers are restored when the device is added. */
 void gm_energy_restore(struct gm_energy *energy, const json_t *stored);
-/* Writes the state into the object, and keeps what that says of devices which are absent. */
+/* Writes the state into the JSON object `stored`, and keeps its entries for devices that the worker
+   does not have now. */
 void gm_energy_store(struct gm_energy *energy, json_t *stored);
 /* Adds the worker's next device. `name` is borrowed, and identifies it across restarts. */
 void gm_energy_device_add(struct gm_energy *energy, const char *name,
                           const struct gm_runner_slot *slot);
 void gm_energy_terms_note(struct gm_energy *energy, uint64_t price, uint64_t fee_ppm);
-/* Notes a priced lease that the broker has judged. `paid_flops` is 0 if the result was void. */
+/* Records a paid lease (a task assignment) on which the broker has given its verdict. `paid_flops`
+   is 0 if the result was not accepted. */
 void gm_energy_lease_note(struct gm_energy *energy, uint64_t paid_flops, uint64_t busy_ns);
 
-/* The keeper calls this for each device, at least once a second. It must not block. Returns the
-   lowest price at which the device covers its electricity, in the unit of --min-price. */
+/* The monitor thread calls this for each device, at least once a second, so it must not block.
+   Returns the lowest price at which the device's pay covers its electricity, in the unit of
+   --min-price. */
 uint64_t gm_energy_tick(struct gm_energy *energy, uint32_t device,
                         const struct gm_sensors_reading *reading,
                         const struct gm_runner_look *look);
 
-/* Returns whether neither a sensor nor --watts tells what the device draws. */
+/* Returns true if the device's power draw is unknown, because it has no sensor and --watts is not
+   given. */
 bool gm_energy_is_unmetered(struct gm_energy *energy, uint32_t device);
-/* Returns the object `energy` of `top`. `pay_nano` is the pay for the counted work, before the
-   fee. */
+/* Returns the JSON object "energy" that `gradmill top` shows. `pay_nano` is the pay, before the
+   broker's fee, for the work whose energy was counted. */
 json_t *gm_energy_json(struct gm_energy *energy, uint64_t pay_nano);
-/* Returns the object `energy` of a slot in `top`. Amounts in its text are in `currency`. */
+/* Returns the JSON object "energy" that `gradmill top` shows for one device. Amounts in its text
+   are in `currency`. */
 json_t *gm_energy_device_json(struct gm_energy *energy, uint32_t device, const char *currency);
 
 #endif

@@ -11,7 +11,8 @@
 
 enum { PATH_SIZE = 4096 };
 
-/* Absolute, or relative to the worker's folder. */
+/* Writes the path of the worker's key file, which is either absolute or relative to the worker's
+   folder. */
 static enum gm_status key_path_find(const struct gm_args *args, char out[static PATH_SIZE],
                                     struct gm_error *err)
 {
@@ -30,7 +31,7 @@ static enum gm_status key_path_find(const struct gm_args *args, char out[static 
     return GM_OK;
 }
 
-/* Only the owner can read it, because a proxy's URL may hold a password. */
+/* Only its owner can read worker.json, because a proxy's URL may hold a password. */
 enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm_market *market,
                                      struct gm_error *err)
 {
@@ -46,6 +47,6 @@ enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm
     (void)snprintf(path, sizeof path, "%s/worker.json", gm_args_value(args, "--dir"));
     const enum gm_status status =
         gm_file_write(path, 0600, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, err);
-    free(text); /* jansson took it */
+    free(text); /* jansson allocated the text with malloc. */
     return status;
 }

@@ -6,7 +6,8 @@
 #include "call/args.h"
 #include "client/market.h"
 
-/* `args` are the worker's, and `market` is what it made of them. */
+/* Writes worker.json. `args` are the worker's options, and `market` has the broker's address and
+   key that they led to. */
 enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm_market *market,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -28,7 +28,7 @@ enum gm_status gm_job_policy_read(struct gm_job_policy *deals, const struct gm_a
 enum gm_status gm_job_policy_consult(const char *command, const struct gm_policy_deal *deal,
                                      struct gm_error *err)
 {
-    /* A command need not expect to run beside itself. */
+    /* The policy's command never runs twice at once, so it need not be written for that. */
     static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
     const char *const argv[] = {command, NULL};
     char text[DEAL_SIZE], price[GM_TEXT_CREDITS_CHARS];

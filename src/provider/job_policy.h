@@ -1,4 +1,5 @@
-/* `worker --policy FILE`: which jobs a provider accepts, by rules and by external commands. */
+/* Implements `worker --policy FILE`, whose rules and external commands decide which jobs a provider
+   accepts. */
 #ifndef GM_PROVIDER_JOB_POLICY_H
 #define GM_PROVIDER_JOB_POLICY_H
 
@@ -20,9 +21,9 @@ struct gm_job_policy {
 
 enum gm_status gm_job_policy_read(struct gm_job_policy *deals, const struct gm_args *args,
                                   struct gm_error *err) GM_MUST_USE;
-/* The command gets the deal as JSON, and prints the lowest price at which it takes it. GM_REFUSED:
-   that is more than is paid. GM_NOT_FOUND: it cannot be started. GM_INVALID: it gave no price.
-   From any thread. */
+/* Runs the provider's command, which reads the offered job (`deal`) as JSON and prints the lowest
+   price that it accepts. Returns GM_REFUSED if that is more than the job pays, GM_NOT_FOUND if the
+   command cannot be started, and GM_INVALID if it gave no price. Any thread may call this. */
 enum gm_status gm_job_policy_consult(const char *command, const struct gm_policy_deal *deal,
                                      struct gm_error *err) GM_MUST_USE;
 

@@ -1,5 +1,5 @@
-/* `worker --join LINE`: takes the broker's address and key from the line that it prints when ready,
-   and creates the worker's key if there is none. */
+/* Implements `worker --join LINE`. It takes the broker's address and key from the line that the
+   broker prints when it is ready, and creates the worker's key if there is none. */
 #ifndef GM_PROVIDER_JOIN_H
 #define GM_PROVIDER_JOIN_H
 
@@ -14,11 +14,12 @@
      NULL}
 /* clang-format on */
 
-/* As gm_market_settings_read, but the key that comes with --join is the folder's. */
+/* Works like gm_market_settings_read, except that with --join the default key is the one in the
+   worker's --dir. */
 enum gm_status gm_join_settings_read(const struct gm_args *args, struct gm_market_settings *out,
                                      struct gm_error *err) GM_MUST_USE;
-/* Waits for an absent broker until the worker is to end, which is GM_CANCELLED; the market is of no
-   use then. */
+/* Redeems an invitation, and waits for as long as the broker is unreachable. Returns GM_CANCELLED
+   if the worker is told to exit first, after which `market` cannot be used. */
 enum gm_status gm_join_redeem(const char *invitation, struct gm_market *market,
                               struct gm_lending *lending, struct gm_error *err) GM_MUST_USE;
 

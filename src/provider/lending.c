@@ -70,7 +70,7 @@ static enum gm_status caps_read(const struct gm_args *args, struct gm_traffic_ca
                                  &out->month_bytes, err);
 }
 
-/* ---- between keeper and worker ---- */
+/* ---- callbacks between the monitor thread (the keeper) and the worker ---- */
 
 uint64_t gm_lending_traffic_left(void *ctx)
 {
@@ -115,7 +115,8 @@ static void leases_look(void *ctx, struct gm_limits_readings *sight)
     const struct gm_runner_look *look = &lending->look;
     const bool runs = gm_lending_look(lending, &lending->look);
     const uint64_t now_ns = gm_clock_monotonic_ns();
-    /* The deciding thread has looked at its slots lately. */
+    /* The worker counts as alive if the runner's main loop has updated its state recently, or has
+       not started yet. */
     if (look->now_ns == 0 || now_ns - look->now_ns < ALIVE_NS)
         atomic_store(&lending->alive_ns, now_ns);
     if (!runs) {
@@ -233,7 +234,8 @@ enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *run
     (void)pthread_mutex_lock(&lending->lock);
     lending->runner = runner;
     (void)pthread_mutex_unlock(&lending->lock);
-    gm_lending_tell(lending, GM_LIMITS_LOOK, 0); /* what was said before there was one */
+    /* Have the monitor repeat the orders that it gave before there was a runner. */
+    gm_lending_tell(lending, GM_LIMITS_LOOK, 0);
     return GM_OK;
 }
 

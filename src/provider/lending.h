@@ -1,5 +1,6 @@
-/* The provider's limits (idle time, hours, temperature, power): their options, and how they are
-   applied to the worker. */
+/* "Lending" is running a worker within the limits that the machine's owner sets (idle time, hours,
+   temperature, power). This file has their options, and applies the decisions of the monitor thread
+   (the keeper) to the worker's runner. */
 #ifndef GM_PROVIDER_LENDING_H
 #define GM_PROVIDER_LENDING_H
 
@@ -48,43 +49,55 @@
 struct gm_lending {
     struct gm_keeper *keeper;
     struct gm_traffic_caps caps;
-    struct gm_meter *meter;     /* not owned; there before the runner is */
-    struct gm_energy *energy;   /* It is NULL without --power-price. */
-    struct gm_runner_look look; /* Only the keeper's callbacks use this, their latest look. */
+    struct gm_meter *meter; /* The traffic meter is not owned, and exists before the runner does. */
+    struct gm_energy *energy; /* The energy count is NULL without --power-price. */
+    /* Only the monitor thread's callbacks use this latest snapshot of the runner's state. */
+    struct gm_runner_look look;
     struct gm_guest guest, device_guests[GM_SLOTS_MAX];
-    _Atomic uint64_t alive_ns; /* when keeper and runner were last seen to be awake */
+    /* when both the monitor thread and the runner were last seen to be responsive */
+    _Atomic uint64_t alive_ns;
     atomic_bool ending;
-    pthread_mutex_t lock; /* guards what follows; it has to be initialized */
+    pthread_mutex_t lock; /* The lock guards the fields below. The caller must initialize it. */
     struct gm_client *awaited;
     uint64_t awaited_ns;
-    struct gm_runner *runner;     /* NULL: not yet, or no more */
-    struct gm_presence *presence; /* NULL until the key may work at its broker */
+    struct gm_runner *runner; /* NULL before the runner starts and after it ends */
+    /* This reports the worker's state to the broker. It is NULL until the worker's key is allowed
+       to work there. */
+    struct gm_presence *presence;
     bool ended;
 };
 
-/* The guest's computing waits from here on whenever a limit says so. */
+/* Starts the monitor thread. From now on, the compute threads pause whenever a limit requires
+   it. */
 enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args *args,
                                 const struct gm_log *log, struct gm_error *err) GM_MUST_USE;
-/* Until it is called with NULL, the worker has no work, and its end stops this client. */
+/* Marks the worker as waiting for the broker on `client`, until this is called with NULL. Meanwhile
+   the worker counts as idle, and an order to exit stops that client. */
 void gm_lending_await(struct gm_lending *lending, struct gm_client *client);
-uint64_t gm_lending_awaited_ms(struct gm_lending *lending); /* 0: it does not wait */
-/* The worker is there, with these devices. */
+/* Returns how long the worker has been waiting for the broker, or 0 if it is not waiting. */
+uint64_t gm_lending_awaited_ms(struct gm_lending *lending);
+/* Attaches the worker's runner, and starts monitoring its devices. */
 enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
                                const struct gm_runner_slot *slots,
                                const struct gm_device_info *infos, uint32_t count,
                                struct gm_error *err) GM_MUST_USE;
-/* Before the runner goes; nothing is held from then on. */
+/* Call this before the runner is freed. Afterwards no limit pauses the compute threads. */
 void gm_lending_end(struct gm_lending *lending);
 bool gm_lending_has_ended(struct gm_lending *lending);
-/* False, with a zeroed look, while there is no runner. */
+/* Takes a snapshot of the runner's state. Returns false, with `out` zeroed, while there is no
+   runner. */
 bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out);
-/* Calls gm_runner_awaited, and returns false while there is no runner. */
+/* Appends the ids of the leases that the worker holds or awaits a verdict on, as gm_runner_awaited
+   does. Returns false while there is no runner. */
 bool gm_lending_leases(struct gm_lending *lending, struct gm_buf *out);
-/* From any thread, at any time between. */
+/* Sends an event, such as a pause, to the monitor thread. Any thread may call this between the
+   start and the end. */
 void gm_lending_tell(struct gm_lending *lending, enum gm_limits_event_kind kind, uint64_t for_ms);
-/* For gm_runner_config; `ctx` is the lending. */
+/* Returns the bytes left of the month's traffic cap. This is a callback for gm_runner_config, and
+   `ctx` is the struct gm_lending. */
 uint64_t gm_lending_traffic_left(void *ctx);
-/* From now until the end, the orders also drive these reports. */
+/* From now until the end, each decision of the monitor thread also updates the state that
+   `presence` reports to the broker. */
 void gm_lending_report(struct gm_lending *lending, struct gm_presence *presence);
 
 #endif

@@ -19,7 +19,7 @@
 
 enum { DECLINED_SHOWN_MS = 3600000, ALL_DEVICES = GM_SLOTS_MAX };
 
-/* Numbers and words of the state are for scripts, `why` is for people. */
+/* Returns the worker's state as one word for scripts, while `order->why` explains it to people. */
 static const char *state_name(const struct gm_limits_order *order)
 {
     return order->end                      ? "finishing"
@@ -28,7 +28,8 @@ static const char *state_name(const struct gm_limits_order *order)
                                                                             : "suspended";
 }
 
-/* A request fails only after many seconds, so the connection's own news come first. */
+/* The connection reports its trouble here directly, since a request would fail only after many
+   seconds. */
 void gm_owner_connection_note(struct gm_owner *owner, const char *text)
 {
     (void)pthread_mutex_lock(&owner->lock);
@@ -81,7 +82,7 @@ static void line_add(struct gm_buf *out, const char *kind, const char *text)
         gm_buf_print(out, "%s: %s\n", kind, line);
 }
 
-/* Lists what keeps single devices from work, and what the worker is not allowed to do. */
+/* Lists what keeps single devices from working, and which permissions the worker lacks. */
 static json_t *warnings_view(struct gm_owner *owner, bool with_closed)
 {
     char sleep[GM_AWAKE_GAP_SIZE], service[GM_SERVICE_GAPS_SIZE];
@@ -95,7 +96,7 @@ static json_t *warnings_view(struct gm_owner *owner, bool with_closed)
     return warnings;
 }
 
-/* A restart would not bring a lost broker back, so that is only a warning. */
+/* An unreachable broker is only a warning, since restarting the worker would not help. */
 bool gm_owner_health(struct gm_owner *owner, struct gm_buf *out)
 {
     struct gm_runner_look look;
@@ -139,7 +140,8 @@ static void pause_end_add(json_t *object, uint64_t end_s)
         (void)json_object_set_new(object, "paused_until", json_integer((json_int_t)end_s));
 }
 
-/* The worker's pause ends with the first of its devices' pauses. */
+/* Adds "paused_until" to each device and to the whole worker, whose pause ends when the first
+   device's does. */
 static void pause_ends_add(struct gm_keeper *keeper, json_t *view)
 {
     uint64_t first_s = gm_keeper_pause_end_s(keeper, 0);
@@ -152,7 +154,8 @@ static void pause_ends_add(struct gm_keeper *keeper, json_t *view)
     pause_end_add(view, first_s);
 }
 
-/* Returns the name of the worker's state, and completes the reason in its order. */
+/* Returns the name of the worker's state. `order` gets the monitor's current decision, with a
+   reason added if it has none. */
 static const char *state_read(struct gm_owner *owner, struct gm_limits_order *order)
 {
     gm_keeper_order(owner->lending->keeper, order);
@@ -199,8 +202,8 @@ static void glance_row_add(void *lines, const char *name, const char *text)
     (void)json_array_append_new(lines, gm_json_text(line, strlen(line)));
 }
 
-/* The tray icon asks for this every second. Unlike the whole view, it wakes no GPU to read its
-   sensors, and seldom asks the broker. */
+/* Returns a short status for the tray icon, which asks every second. Unlike the full status, it
+   wakes no GPU to read its sensors, and seldom asks the broker. */
 static json_t *glance_view(struct gm_owner *owner)
 {
     struct gm_limits_order order;
@@ -226,7 +229,8 @@ static json_t *glance_view(struct gm_owner *owner)
 
 /* ---- commands ---- */
 
-/* Earlier versions named the file by the device's label, which is `numbered`, such as cuda:1. */
+/* Writes the path of the file that stores a pause. With `numbered`, it is named by the device's
+   label, such as cuda:1, as earlier versions did. */
 static void pause_path(const struct gm_owner *owner, uint32_t device, bool numbered,
                        char out[static GM_PATH_MAX])
 {
@@ -247,7 +251,8 @@ static void keeper_tell(struct gm_owner *owner, uint32_t device, enum gm_limits_
                               (struct gm_limits_event){kind, for_ms});
 }
 
-/* The file holds the Unix time at which the pause ends, or 0. */
+/* Starts a pause, and saves it in a file. The file holds the Unix time at which the pause ends, or
+   0 if it has no end. */
 static enum gm_status pause_begin(struct gm_owner *owner, uint32_t device, uint64_t for_ms,
                                   struct gm_error *err)
 {
@@ -272,7 +277,7 @@ static enum gm_status pause_forget(const char *path, struct gm_error *err)
                               path);
 }
 
-/* This includes the pauses of devices that the worker has not opened yet. */
+/* Removes all pause files, including those of devices that the worker has not opened yet. */
 static enum gm_status pauses_forget(const struct gm_owner *owner, struct gm_error *err)
 {
     struct gm_names names;
@@ -305,7 +310,8 @@ static enum gm_status pause_end(struct gm_owner *owner, uint32_t device, struct 
     return pause_forget(path, err);
 }
 
-/* Adds the devices that the name means to the set. It is one of --device, or of top, or a slot. */
+/* Adds the devices that `name` selects to the bit set. The name is a value of --device, a device's
+   name in `gradmill top`, or a slot number. */
 static enum gm_status name_find(struct gm_owner *owner, const char *name, uint64_t *set,
                                 struct gm_error *err)
 {
@@ -326,8 +332,9 @@ static enum gm_status name_find(struct gm_owner *owner, const char *name, uint64
                         count > 0 ? "it has " : "none is open yet", known);
 }
 
-/* Pauses or resumes the named devices, or the whole worker if there is no name. A wrong name
-   changes nothing, and a file that cannot be changed does not spare the other devices. */
+/* Pauses or resumes the named devices, or the whole worker if there is no name. If any name is
+   wrong, nothing changes. If one device's pause file cannot be changed, the other devices are still
+   handled. */
 static enum gm_status pause_set(struct gm_owner *owner, const char *names, bool pauses,
                                 uint64_t for_ms, struct gm_error *err)
 {
@@ -348,7 +355,7 @@ static enum gm_status pause_set(struct gm_owner *owner, const char *names, bool 
     return status;
 }
 
-/* What follows the word and a space; NULL: the text begins otherwise. */
+/* Returns the text after `word` and a space, or NULL if the text does not begin with that word. */
 static const char *after_word(const char *text, const char *word)
 {
     const size_t length = strlen(word);
@@ -357,7 +364,8 @@ static const char *after_word(const char *text, const char *word)
     return text + length + (text[length] == ' ');
 }
 
-/* GM_USAGE: the words are no command. Otherwise it is carried out, but may not last. */
+/* Carries out "pause", "resume" or "finish". Returns GM_USAGE if the request is invalid. After any
+   other error the command is in effect, but may not survive a restart. */
 static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_error *err)
 {
     const char *pause = after_word(ask, "pause"), *resume = after_word(ask, "resume");
@@ -395,11 +403,12 @@ static void answer(void *ctx, const char *ask, struct gm_buf *out)
     char *text = view != NULL ? json_dumps(view, JSON_COMPACT | JSON_ENSURE_ASCII) : NULL;
     if (text != NULL)
         gm_buf_append(out, text, strlen(text));
-    free(text); /* jansson took it */
+    free(text); /* jansson allocated the text with malloc. */
     json_decref(view);
 }
 
-/* A file that cannot be read still shows that the owner wanted the machine. */
+/* Restores a saved pause. An unreadable pause file counts as a pause without an end, since it still
+   shows that the owner wanted the machine. */
 static void pause_restore(struct gm_owner *owner, uint32_t device, bool numbered)
 {
     char when[GM_TEXT_TIME_CHARS], path[GM_PATH_MAX];
@@ -424,7 +433,8 @@ void gm_owner_device_pauses_restore(struct gm_owner *owner)
         char numbered[GM_PATH_MAX], stable[GM_PATH_MAX];
         pause_path(owner, i, true, numbered);
         pause_path(owner, i, false, stable);
-        /* An earlier version's pause stays with the card that has its number now. */
+        /* A pause file from an earlier version, which is named by number, goes to the GPU that has
+           that number now. */
         if (strcmp(numbered, stable) != 0 && gm_path_rename(numbered, stable, NULL) != GM_OK)
             pause_restore(owner, i, true);
         pause_restore(owner, i, false);

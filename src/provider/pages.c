@@ -24,7 +24,7 @@ static void row_say(void *ctx, const char *name, const char *text)
     gm_buf_print(ctx, "%-8s%s\n", name, text);
 }
 
-/* As text: a browser shows it as it is, whatever a device is called. */
+/* Writes the status page as plain text, so that a browser cannot take a device's name for HTML. */
 static void page_write(const json_t *view, struct gm_buf *out)
 {
     const json_t *slots = json_object_get(view, "slots");
@@ -46,7 +46,8 @@ static void page_write(const json_t *view, struct gm_buf *out)
     gm_tally_rows(view, row_say, out);
 }
 
-/* A number of the view, or of one of its objects. Those that are not known are left out. */
+/* Each Prometheus metric is a field of the worker's JSON status, or of an object in it. Metrics
+   whose field is missing are left out. */
 static const struct metric {
     const char *name, *type, *object, *field, *help;
 } metrics[] = {
@@ -88,14 +89,15 @@ static void metric_write(struct gm_buf *out, const struct metric *metric, const 
         metric->name, metric->help, metric->name, metric->type, metric->name, value);
 }
 
-/* A label is a backend's name and a number, and so needs no escapes. */
+/* The device's label is a backend's name and a number, so it needs no escaping. */
 static void state_write(struct gm_buf *out, const json_t *slot, const char *state, bool holds)
 {
     gm_buf_print(out, "gradmill_worker_device_state{device=\"%s\",state=\"%s\"} %d\n",
                  word(slot, "label"), state, holds);
 }
 
-/* A device has a sample for every state, so that an alert sees one end. */
+/* Writes a sample of 0 or 1 for every state of every device, so that an alert also sees when a
+   state ends. */
 static void states_write(const json_t *view, struct gm_buf *out)
 {
     static const char *const conditions[] = {"yields", "unreadable", "hot", "unopened"};
@@ -150,7 +152,7 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
     const struct gm_worker_pages *pages = ctx;
     if (gm_page_serve_worker(path, answer))
         return;
-    if (strcmp(path, "/healthz") == 0) { /* it must not depend on the broker */
+    if (strcmp(path, "/healthz") == 0) { /* The health check must not wait for the broker. */
         answer->type = "text/plain; charset=utf-8";
         if (!gm_owner_health(pages->owner, &answer->body))
             answer->code = 503;

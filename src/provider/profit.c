@@ -7,11 +7,13 @@ static const double WINDOW_S = 3600, KWH_JOULES = 3.6e6, PRICE_MAX = 1e18;
 
 static bool has_expired(const struct gm_profit_mean *mean, uint64_t lasts_s, uint64_t unix_s)
 {
-    /* A clock that was set far back must not preserve a measurement for years. */
+    /* The difference is absolute, so that a clock set far back does not keep a measurement for
+       years. */
     return (unix_s > mean->unix_s ? unix_s - mean->unix_s : mean->unix_s - unix_s) > lasts_s;
 }
 
-/* Returns the weight that older measurements keep when so many seconds are added to them. */
+/* Returns the factor by which older measurements shrink in the moving average when `added_s`
+   seconds of new ones arrive. */
 static double older_weight(double older_s, double added_s)
 {
     if (older_s + added_s <= WINDOW_S)
@@ -42,7 +44,8 @@ static double lease_seconds(const struct gm_profit *profit)
     return seconds;
 }
 
-/* All devices age together, so that one which has stopped leaves the average, as its leases do. */
+/* The times of all devices decay together, so that a device that has stopped drops out of the
+   average, as its tasks do. */
 void gm_profit_time_add(struct gm_profit *profit, uint32_t device, double seconds, bool lent)
 {
     const double weight = lent ? 1 : older_weight(lease_seconds(profit), seconds);
@@ -53,9 +56,10 @@ void gm_profit_time_add(struct gm_profit *profit, uint32_t device, double second
     *(lent ? &profit->devices[device].lent_s : &profit->devices[device].own_s) += seconds;
 }
 
-/* Receipts do not say which device has computed a lease. So every device is taken to reach the same
-   share of its benchmark: the leases' mean rate, divided by the mean benchmark of the devices that
-   worked on a lease. A card that has never been opened has no benchmark, and gets the mean rate. */
+/* Estimates the rate that one device is paid for. Receipts do not say which device computed a task,
+   so every device is assumed to reach the same share of its benchmark: the tasks' mean rate,
+   divided by the mean benchmark of the devices that worked on them. A GPU that has never been
+   opened has no benchmark, and gets the mean rate. */
 static double paid_flops_per_s(const struct gm_profit *profit,
                                const struct gm_profit_device *device)
 {
@@ -71,7 +75,7 @@ static double paid_flops_per_s(const struct gm_profit *profit,
     if (device->flops_per_s == 0 || seconds <= 0)
         return mean;
     const double share = mean * seconds / benchmark_flops;
-    /* Tensor cores exceed the exact benchmark, but only on the devices that have them. */
+    /* Only a device with tensor cores can exceed its benchmark, which is measured in exact f32. */
     const bool lacks_them = tensor_cores && device->native_flops_per_s == 0;
     return (lacks_them && share > 1 ? 1 : share) * (double)device->flops_per_s;
 }
@@ -98,10 +102,11 @@ struct gm_profit_estimate gm_profit_estimate(const struct gm_profit *profit, uin
         mean_holds(&profit->rate, GM_PROFIT_RATE_NEEDS_S, GM_PROFIT_RATE_LASTS_S, unix_s);
     out.flops_per_s = out.measured ? paid_flops_per_s(profit, own)
                                    : (double)gm_u64_max(own->flops_per_s, own->native_flops_per_s);
-    /* Whoever joins a broker without a price means to give the work away. */
+    /* There is no minimum price if power is free, or if the broker pays nothing, since whoever
+       joins such a broker means to donate the work. */
     if (profit->kwh_nano == 0 || (profit->has_price && profit->price == 0))
         return out;
-    /* Unpaid work loses money at any draw, so the price is never less than 1. */
+    /* Unpaid work loses money at any power draw, so the minimum price is at least 1. */
     out.price_min = 1;
     if (out.watts <= 0 || (!out.measured && own->flops_per_s == 0))
         return out;

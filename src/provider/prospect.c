@@ -1,4 +1,4 @@
-/* What this machine's devices would earn at a broker. */
+/* Estimates what this machine's devices would earn at a broker. */
 
 #include <pthread.h>
 
@@ -21,7 +21,8 @@ static enum gm_status prospect_ask(struct gm_buyer *buyer, struct gm_error *err)
     return gm_market_prospect(&buyer->market, buyer->ctx, err);
 }
 
-/* With a throwaway key unless one is named, so that an invitation stays unused. */
+/* Asks the broker for its prices and load. A throwaway key is used unless --key is given, so that
+   an invitation is not used up. */
 static enum gm_status prospect_get(struct gm_call *call, struct gm_prospect *out,
                                    struct gm_error *err)
 {
@@ -54,7 +55,8 @@ static json_t *load_json(const struct gm_msg_load *load)
                      load->yield_ppm != 0 ? json_real((double)load->yield_ppm / 1e6) : NULL);
 }
 
-/* The benchmark is the one that a worker reports, on which the broker's yield is based. */
+/* Runs the same benchmark that a worker reports, since the broker's estimate of earnings (its
+   yield) is relative to that. */
 static enum gm_status device_measure(const struct gm_call *call, struct gm_device *device,
                                      uint64_t *flops_per_s, struct gm_fine_tuning *tuning,
                                      struct gm_error *err)
@@ -96,8 +98,9 @@ static void *sampler_main(void *arg)
     return NULL;
 }
 
-/* Repeats the benchmark for three seconds. The highest reading counts, because the device idles
-   between its runs as it does not in a job. *watts is 0 if there is no sensor. */
+/* Measures the power draw while repeating the benchmark for three seconds. The highest reading
+   counts, because the device idles between benchmark runs, as it would not in a job. *watts is 0 if
+   there is no sensor. */
 static enum gm_status draw_measure(struct gm_device *device, const struct gm_device_info *info,
                                    double *watts, struct gm_error *err)
 {
@@ -116,7 +119,8 @@ static enum gm_status draw_measure(struct gm_device *device, const struct gm_dev
     return status;
 }
 
-/* Adds the cost to an object of pay_json. An unknown draw leaves it null, and never 0. */
+/* Adds the electricity cost and the net pay to an object from pay_json(). If the power draw is
+   unknown, they are null rather than 0. */
 static void cost_add(json_t *pay, uint64_t kwh_nano, double watts)
 {
     const double cost = gm_profit_cost_nano(kwh_nano, watts * HOUR_S) / (double)GM_CREDIT_NANO;

@@ -1,5 +1,6 @@
-/* gradmill_worker_run. A thread of its own opens the devices and decides, because a device binds
-   the thread that opens it to a core; the caller's thread only delivers events. */
+/* Implements gradmill_worker_run. A separate thread opens the devices and runs the worker's main
+   loop, because opening a device pins the opening thread to a core. The caller's thread only
+   delivers events. */
 #include <stdio.h>
 #include <string.h>
 
@@ -16,14 +17,14 @@
 #include "provider/state.h"
 
 enum { TELL_FIRST_S = 60, TELL_MOST_S = 3600, ALIVE_MS = 1000, AWAIT_MS = 100 };
-/* Drivers that pin less than there is stop well below this. To try all that is offered would push
-   the owner's files out of the page cache. */
+/* The test of pinned host memory tries only this much. Drivers that limit pinning fail well below
+   it, and pinning all that is offered would push the owner's files out of the page cache. */
 enum { PINNING_TRIED_BYTES = 1 << 30 };
 
-/* What the owner is told of the verdicts of this run. */
+/* Times the log lines that tell the owner how many tasks were accepted in this run. */
 struct account {
     uint64_t start_ns;
-    uint64_t wait_s, due_ns; /* the next time */
+    uint64_t wait_s, due_ns; /* the current interval between log lines, and when the next is due */
 };
 
 struct run {
@@ -31,7 +32,8 @@ struct run {
     struct gm_call *call;
     struct gm_devices devices;
     struct gm_runner_slot slots[GM_SLOTS_MAX];
-    struct gm_guest starting, reopening; /* Devices are opened under these, which nobody holds. */
+    /* Devices are opened under these thread settings, which no limit ever pauses. */
+    struct gm_guest starting, reopening;
     struct gm_runner *runner;
     struct gm_presence *presence;
     struct account account;
@@ -39,7 +41,7 @@ struct run {
     struct gm_error *err;
 };
 
-/* ---- what it earns ---- */
+/* ---- reporting accepted work ---- */
 
 static json_t *totals_json(gradmill_worker *worker)
 {
@@ -72,7 +74,8 @@ static void account_begin(struct account *account)
     account->due_ns = account->start_ns + account->wait_s * 1000000000;
 }
 
-/* Tells after a minute and then more and more seldom, and only when there is something new. */
+/* Counts a signed token that the runner has stored. Only if it shows a newly accepted task, it
+   sends an event and may log the totals: first after a minute, and then at growing intervals. */
 static void token_kept(void *ctx, struct gm_bytes token)
 {
     struct run *run = ctx;
@@ -107,7 +110,8 @@ static enum gm_status slot_measure(struct gm_runner_slot *slot, struct gm_error 
                                    err);
 }
 
-/* A card that has never been opened is known only by what its driver lists. */
+/* Returns the device's description. For a GPU that is not open, only what its driver lists is
+   known. */
 static struct gm_device_info info_of(const struct run *run, uint32_t number)
 {
     struct gm_device *device = run->devices.devices[number];
@@ -117,7 +121,8 @@ static struct gm_device_info info_of(const struct run *run, uint32_t number)
     return info;
 }
 
-/* Measured once: a device that is opened again is not slower than it was, and lost time is lost. */
+/* Fills in a device's slot. The benchmark runs only at the first opening, since a reopened device
+   is no slower, and measuring again would waste time. */
 static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_device_notes notes,
                                 struct gm_error *err)
 {
@@ -132,13 +137,15 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_devi
     slot->unopened = run->devices.failures[number];
     slot->memory_bytes = slot->device != NULL ? info.memory_bytes : 0;
     slot->guest = &run->worker->lending.device_guests[number];
-    bool named = strncmp(info.id, info.backend, strlen(info.backend)) == 0; /* "opencl:0.0" */
+    /* An id such as "opencl:0.0" already names its backend. */
+    bool named = strncmp(info.id, info.backend, strlen(info.backend)) == 0;
     (void)snprintf(slot->name, sizeof slot->name, "%.15s%s%.63s", named ? "" : info.backend,
                    named ? "" : " ", info.id);
     return is_new ? slot_measure(slot, err) : GM_OK;
 }
 
-/* A rented machine whose driver is missing would offer its CPU at a GPU's rent. */
+/* Warns if --device all finds no GPU. A rented machine without its driver would otherwise silently
+   offer only its CPU, at a GPU's rent. */
 static void missing_gpu_tell(const struct run *run)
 {
     const char *asked = gm_args_value(&run->worker->args, "--device");
@@ -179,7 +186,8 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
     return GM_OK;
 }
 
-/* No device is opened while the owner is present. Returns false if the worker is to end instead. */
+/* Waits until the limits allow work, since no device is opened while the owner uses the machine.
+   Returns false if the worker is to exit instead. */
 static bool owner_await(const struct run *run)
 {
     for (;; gm_clock_wait_ms(AWAIT_MS)) {
@@ -192,8 +200,9 @@ static bool owner_await(const struct run *run)
     }
 }
 
-/* Start-up tests run to their end, because a device that stood still in them could not be closed.
-   The CPU's threads keep the guest under which they were started, so it obeys the worker later. */
+/* Opens the devices without pausing for the owner's limits, because a device that was paused in its
+   start-up test could not be closed. The CPU's threads keep the gm_guest that they were started
+   under, so that is linked to the worker's afterwards. */
 static enum gm_status devices_start(struct run *run, struct gm_error *err)
 {
     const struct gm_guest *whole = &run->worker->lending.guest;
@@ -210,9 +219,9 @@ static bool is_cpu(const struct run *run, uint32_t number)
     return strcmp(run->devices.infos[number].backend, "cpu") == 0;
 }
 
-/* These two run in the thread of the slot's work, and the slots share nothing here but the list,
-   in which each has its own place. The CPU stays open, since it has no context that holds memory.
- */
+/* device_close() and device_reopen() run in their slot's own thread. They need no lock, since each
+   slot has its own entry in the device list. The CPU stays open, since it has no driver context
+   that holds memory. */
 static void device_close(void *ctx, uint32_t number, struct gm_runner_slot *slot)
 {
     struct run *run = ctx;
@@ -246,11 +255,13 @@ static enum gm_status device_reopen(void *ctx, uint32_t number, struct gm_runner
     slot->device = run->slots[number].device = NULL;
     if (is_new)
         run->slots[number].flops_per_s = 0;
-    /* Waiting does not help a card that this program or its driver does not support. */
+    /* GM_REFUSED ends the retries, since waiting does not help a GPU that this program or its
+       driver does not support. */
     return is_new && status == GM_UNSUPPORTED ? GM_REFUSED : status;
 }
 
-/* A CPU that is the slot's device does without its vectors. */
+/* Opens a CPU device to double-check what the slot's device has computed. If that device is the CPU
+   itself, the check uses scalar code instead of SIMD. */
 static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_device **out,
                                      struct gm_error *err)
 {
@@ -259,9 +270,10 @@ static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_devic
     struct gm_device_list host = {0};
     struct gm_device_info info;
     GM_TRY(gm_backend_probe("cpu", &host, err));
-    /* A plan fills its limit before it recomputes, so that is what is free, not all there is. */
+    /* The limit is the free RAM rather than all RAM, because the memory planner fills its limit
+       before it resorts to recomputation. It is at least 1, since 0 would mean no limit. */
     const uint64_t free_bytes =
-        gm_u64_max(1, gm_room_ram_usable_bytes(gm_room_ram_free_bytes(), 0)); /* 0 is no limit */
+        gm_u64_max(1, gm_room_ram_usable_bytes(gm_room_ram_free_bytes(), 0));
     struct gm_device_options options = {
         .memory_bytes_max = free_bytes < host.devices[0].memory_bytes ? free_bytes : 0};
     device->ops->info(device, &info);
@@ -332,7 +344,8 @@ static enum gm_status runner_make(struct run *run, struct gm_error *err)
         gm_lending_join(&worker->lending, run->runner, worker->owner.slots, run->devices.infos,
                         config.slot_count, err);
     gm_owner_device_pauses_restore(&worker->owner);
-    gm_events_add(&worker->events, ready); /* only now does the status show the slots */
+    /* "ready" is sent only now, when the status lists the devices. */
+    gm_events_add(&worker->events, ready);
     return status;
 }
 
@@ -350,7 +363,7 @@ static enum gm_status work(struct run *run, struct gm_error *err)
     if (run->presence == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
     gm_lending_report(&worker->lending, run->presence);
-    /* A mistake is told now, and not only when the owner has left. */
+    /* Check --device now, so that a mistake is not reported only after the owner has left. */
     uint32_t count;
     GM_TRY(gm_devices_check(&worker->args, &count, err));
     GM_TRY(slots_check(run, count, err));

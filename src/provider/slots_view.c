@@ -10,7 +10,7 @@
 
 static const char WAITS[] = "waits for a task";
 
-/* What a slot does in each phase, if nothing holds it. */
+/* Returns the text that describes a device's slot in this phase, unless it is paused or hung. */
 static const char *phase_text(enum gm_worker_phase phase)
 {
     switch (phase) {
@@ -50,7 +50,7 @@ static json_t *hindrance_view(struct gm_owner *owner, const char *hindrance)
     return view;
 }
 
-/* Adds the round and the replica that the slot runs, counted from 1, if it runs one. */
+/* If the slot runs a DiLoCo replica, this adds its round and its number, both counted from 1. */
 static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
 {
     if (run.task.kind == GM_TASK_GRADIENT) {
@@ -74,7 +74,7 @@ static void segment_add(json_t *slot, const struct gm_worker_running *segment)
                       (json_int_t)segment->count));
 }
 
-/* What the device does not report is left out. */
+/* Adds the sensor readings to a slot's JSON, and omits those that the device does not report. */
 static void sensors_add(json_t *slot, struct gm_sensors_reading reading)
 {
     const struct {
@@ -111,7 +111,8 @@ static const char *download_text(char out[static GM_WORKER_HINDRANCE_SIZE],
     return out;
 }
 
-/* Adds the slot's fields that tell the device's own state. */
+/* Adds the device's label, its condition, and whether it is closed or about to yield to another
+   program. */
 static void state_add(json_t *slot, struct gm_owner *owner, const struct gm_runner_look *look,
                       uint32_t device, const char *condition)
 {

@@ -1,4 +1,5 @@
-/* A gradmill_worker: worker.c opens and closes it, and run.c runs it. */
+/* Defines the state behind a gradmill_worker handle. worker.c opens and closes it, and run.c runs
+   it. */
 #ifndef GM_PROVIDER_STATE_H
 #define GM_PROVIDER_STATE_H
 
@@ -12,20 +13,21 @@
 
 struct gradmill_worker {
     struct gm_args args;
-    struct gm_buf args_text; /* what they point to */
+    struct gm_buf args_text; /* holds the strings that `args` points to */
     struct gm_verb_text verb;
     struct gm_market_settings settings;
     struct gm_market keys;
     struct gm_earnings_feed feed;
     struct gm_dir_lock lock;
     struct gm_worker_cache cache;
-    struct gm_runner_config config; /* what is known before the devices are open */
+    /* the part of the runner's settings that is known before the devices are opened */
+    struct gm_runner_config config;
     struct gm_lending lending;
     struct gm_job_policy deals;
     struct gm_owner owner;
     struct gm_worker_pages pages;
     char *blobs;
-    char *downloads; /* from the Hub */
+    char *downloads; /* the folder for downloads from the Hugging Face Hub */
     char build[32];
     char *receipts;
     struct gm_log log;

@@ -18,13 +18,18 @@
 enum {
     VERSION = 1,
     LOOK_MS = 1000,
-    BEHIND_MS = 20, /* Old receipts are read in pieces, with this pause for others to look. */
+    /* A backlog of receipts is read in pieces, with this pause so that other threads can take the
+       lock. */
+    BEHIND_MS = 20,
     SAVE_MS = 60000,
     PIECE_BYTES = 256 << 10,
     STATE_BYTES = 16 << 20,
     OPEN_MAX = 1024,
-    FIRST_PIECES = 16, /* So many are read before the worker starts, which covers a crash. */
-    RESULT_WAIT_S = 2 * 86400,   /* A lease without a result by then was returned or lost. */
+    /* This many pieces of receipts are read before the worker starts, which is enough after a
+       crash. */
+    FIRST_PIECES = 16,
+    /* A lease that has no result after this long was returned or lost. */
+    RESULT_WAIT_S = 2 * 86400,
     VERDICT_WAIT_S = 31 * 86400, /* A worker asks for a verdict this long. */
     ROW_SIZE = 512,
 };
@@ -43,7 +48,7 @@ static void count_set(json_t *object, const char *name, uint64_t count)
     (void)json_object_set_new(object, name, json_integer((json_int_t)gm_u64_min(count, INT64_MAX)));
 }
 
-/* Returns the state's object of this name, which is made if need be. */
+/* Returns the JSON object of this name in the tally's state, and creates it if need be. */
 static json_t *part_of(const struct gm_tally *tally, const char *name)
 {
     if (!json_is_object(json_object_get(tally->state, name)))
@@ -51,7 +56,7 @@ static json_t *part_of(const struct gm_tally *tally, const char *name)
     return json_object_get(tally->state, name);
 }
 
-/* ---- tokens ---- */
+/* ---- counting the signed tokens: leases, attestations and verdicts ---- */
 
 #define LEASE_NAME_SIZE (2 * GM_TOKEN_ID_BYTES + 1)
 
@@ -63,7 +68,8 @@ static const char *lease_name(char out[static LEASE_NAME_SIZE], const uint8_t *l
 
 static void lease_note(struct gm_tally *tally, struct gm_bytes token)
 {
-    static const uint8_t no_job[GM_TOKEN_ID_BYTES]; /* A proof of capacity is nobody's work. */
+    /* A lease without a job is a benchmark (a proof of capacity), and does not count as work. */
+    static const uint8_t no_job[GM_TOKEN_ID_BYTES];
     char name[LEASE_NAME_SIZE];
     struct gm_lease_token lease;
     const struct gm_hash worker = gm_key_thumbprint(tally->key);
@@ -77,8 +83,9 @@ static void lease_note(struct gm_tally *tally, struct gm_bytes token)
     (void)json_object_set_new(part_of(tally, "open"), lease_name(name, lease.lease), open);
 }
 
-/* A result that an earlier process has left uncounted is not metered. That process was either an
-   older version, or was killed before it had saved the energy of that result. */
+/* Records a result from the worker's attestation. A result that an earlier process left uncounted
+   is not marked as metered, since its energy is unknown: that process was an older version, or was
+   killed before it had saved the energy. */
 static void result_note(struct gm_tally *tally, struct gm_bytes token)
 {
     char name[LEASE_NAME_SIZE];
@@ -93,7 +100,8 @@ static void result_note(struct gm_tally *tally, struct gm_bytes token)
                   (tally->caught_up || said.issued_s > tally->start_s));
 }
 
-/* The lease is forgotten with its first verdict, so a repeated one does not count. */
+/* Counts a verdict and removes its lease from the open ones, so that a repeated verdict does not
+   count twice. */
 static void verdict_note(struct gm_tally *tally, struct gm_bytes token)
 {
     char name[LEASE_NAME_SIZE];
@@ -127,8 +135,9 @@ static bool is_among(const struct gm_buf *leases, const uint8_t lease[static GM_
     return false;
 }
 
-/* Marks the results for which the worker no longer asks, such as those that a restored broker has
-   forgotten. New receipts must be read after this, because they may have the verdict. */
+/* Marks the results whose verdict the worker has stopped asking for, such as those that a broker
+   restored from a backup has forgotten. New receipts must be read after this, because they may have
+   the verdict. */
 static void dropped_mark(struct gm_tally *tally)
 {
     uint8_t lease[GM_TOKEN_ID_BYTES];
@@ -171,7 +180,8 @@ static void open_review(struct gm_tally *tally, bool behind)
 
 /* ---- receipts ---- */
 
-/* Counts the whole tokens at the start of the bytes, and returns their size. */
+/* Counts the complete signed tokens at the start of `bytes`, and returns how many bytes they
+   take. */
 static size_t tokens_note(struct gm_tally *tally, struct gm_bytes bytes)
 {
     for (size_t used = 0;;) {
@@ -237,7 +247,7 @@ static bool count(struct gm_tally *tally)
     return behind;
 }
 
-/* ---- the file ---- */
+/* ---- the file tally.json ---- */
 
 static const char *state_path(const struct gm_tally *tally, char out[static GM_PATH_MAX])
 {
@@ -285,7 +295,7 @@ static void state_load(struct gm_tally *tally)
         gm_energy_restore(tally->lending->energy, part_of(tally, "energy"));
 }
 
-/* Returns the file's new text, which the caller frees, or NULL without memory. */
+/* Returns the new text of tally.json, which the caller frees, or NULL if memory runs out. */
 static char *state_text(struct gm_tally *tally)
 {
     for (size_t i = 0; i < GM_TALLY_COUNTS; i++)
@@ -295,7 +305,8 @@ static char *state_text(struct gm_tally *tally)
     return json_dumps(tally->state, JSON_COMPACT);
 }
 
-/* Takes the text, and writes it unless it is *saved, so that an idle worker lets the disk sleep. */
+/* Writes `text` to tally.json and takes ownership of it. The write is skipped if it equals *saved,
+   so that an idle worker lets the disk sleep. */
 static void state_save(const struct gm_tally *tally, char *text, char **saved)
 {
     char path[GM_PATH_MAX];
@@ -311,8 +322,9 @@ static void state_save(const struct gm_tally *tally, char *text, char **saved)
     *saved = text;
 }
 
-/* The runner asks for the verdicts of the leases in receipts/unsettled, but writes that file only
-   when it exits. This adds what a killed worker had handed in, and what a worker has given up. */
+/* The runner asks for the verdicts of the leases listed in receipts/unsettled, but writes that file
+   only when it exits. This adds the results that a killed worker had submitted, and those whose
+   verdict a worker has stopped asking for. */
 static void unsettled_restore(struct gm_tally *tally)
 {
     char path[GM_PATH_MAX];
@@ -399,7 +411,7 @@ void gm_tally_stop(struct gm_tally *tally)
     (void)pthread_mutex_unlock(&tally->lock);
 }
 
-/* ---- views ---- */
+/* ---- status reports ---- */
 
 void gm_tally_view_add(struct gm_tally *tally, json_t *view)
 {
@@ -423,7 +435,8 @@ void gm_tally_view_add(struct gm_tally *tally, json_t *view)
                                   gm_energy_json(tally->lending->energy, metered_nano));
 }
 
-/* Writes an amount of the object, which may be negative, in the currency of the view. */
+/* Formats the amount `name` of `object`, which may be negative, in the currency of the status
+   `view`. */
 static const char *money(char out[static GM_MONEY_CHARS + 1], const json_t *view,
                          const json_t *object, const char *name)
 {

@@ -1,13 +1,14 @@
-/* Counts the work and the pay of this machine alone, since the broker's ledger knows only keys.
+/* Counts the work and the pay of this machine alone, since the broker's ledger only has totals per
+   key.
 
    The counts are a sum over the worker's receipts: a lease states the price, the attestation the
    operations, and the verdict whether they were accepted. The file "tally.json" in the worker's
-   folder keeps that sum, how far each file of receipts has been read, the leases that await their
-   verdict, and the count of energy. A thread writes it once a minute, so a worker that is killed
-   loses a minute of energy and of returned leases, and no pay.
+   folder stores that sum, how far each file of receipts has been read, the leases that await their
+   verdict, and the energy used. A thread writes it once a minute, so a worker that is killed loses
+   a minute's record of energy and of returned leases, but none of its pay.
 
-   The counts are those of one key at one broker, whose currency they are in. The file names both,
-   and after a change of either the counts are made anew from the receipts of the new pair. */
+   The counts are for one key at one broker, and in that broker's currency. The file names both, and
+   if either changes, the counts are rebuilt from the receipts of the new pair. */
 #ifndef GM_PROVIDER_TALLY_H
 #define GM_PROVIDER_TALLY_H
 
@@ -15,19 +16,19 @@
 #include "provider/lending.h"
 
 enum gm_tally_count {
-    GM_TALLY_PAID,     /* These leases had a price, and were accepted. */
-    GM_TALLY_UNPAID,   /* These had no price, and were accepted. */
-    GM_TALLY_VOID,     /* These were computed, but not accepted. */
-    GM_TALLY_RETURNED, /* These were given back. */
-    GM_TALLY_PAY,      /* This is the pay before the fee, in nano-credits. */
-    GM_TALLY_REST,     /* This is the fraction that gm_cost_nano carries. */
-    GM_TALLY_METERED,  /* This part of the pay is for work whose energy was counted. */
-    GM_TALLY_EXPIRED,  /* These results were forgotten after a month without a verdict. */
+    GM_TALLY_PAID,     /* leases that had a price, and were accepted */
+    GM_TALLY_UNPAID,   /* leases that had no price, and were accepted */
+    GM_TALLY_VOID,     /* leases that were computed, but not accepted */
+    GM_TALLY_RETURNED, /* leases that the worker gave back */
+    GM_TALLY_PAY,      /* the pay before the broker's fee, in nano-credits */
+    GM_TALLY_REST,     /* the fraction of a nano-credit that gm_cost_nano carries over */
+    GM_TALLY_METERED,  /* the part of the pay that is for work whose energy was counted */
+    GM_TALLY_EXPIRED,  /* results that were forgotten after a month without a verdict */
     GM_TALLY_COUNTS,
 };
 
 struct gm_tally {
-    struct gm_lending *lending; /* None of these six is owned. */
+    struct gm_lending *lending; /* The first six fields are borrowed pointers. */
     struct gm_earnings_feed *feed;
     const struct gm_log *log;
     const char *folder;
@@ -38,25 +39,28 @@ struct gm_tally {
     pthread_mutex_t lock; /* This guards what follows. */
     pthread_cond_t wake;
     bool closing;
-    bool foreign;   /* A later version has written the file, which is therefore left alone. */
-    bool caught_up; /* The receipts of all earlier processes have been read. */
+    bool foreign;   /* A newer release wrote tally.json, so the file is left alone. */
+    bool caught_up; /* The receipts from all earlier runs of the worker have been read. */
     uint64_t counts[GM_TALLY_COUNTS];
-    uint64_t returned_count; /* So many of this process's returned leases are counted. */
-    uint64_t pending_count;  /* So many results await their verdict. */
-    uint64_t dropped_count;  /* For so many other results the worker no longer asks. */
-    json_t *state;           /* This is the file's content, or NULL after the stop. */
+    /* how many of the leases that this process gave back are already in `counts` */
+    uint64_t returned_count;
+    uint64_t pending_count; /* the number of results that await the broker's verdict */
+    /* the number of results whose verdict the worker has stopped asking for */
+    uint64_t dropped_count;
+    json_t *state; /* the content of tally.json, or NULL after gm_tally_stop */
 };
 
-/* The first six fields are set, and the others are zero. A failure is logged and does not stop the
-   worker, whose pay does not depend on these counts. */
+/* Starts counting. The caller sets the first six fields, and zeroes the others. A failure is logged
+   and does not stop the worker, whose pay does not depend on these counts. */
 void gm_tally_start(struct gm_tally *tally);
-/* Adds the objects `machine` and, with --power-price, `energy` to the view of `top`. Any thread may
-   call this, also after the stop. */
+/* Adds the objects "machine" and, with --power-price, "energy" to the status that `gradmill top`
+   shows. Any thread may call this, also after gm_tally_stop. */
 void gm_tally_view_add(struct gm_tally *tally, json_t *view);
-/* Counts and saves for the last time. It does nothing if the tally does not run. */
+/* Updates and saves the counts one last time. It does nothing if the tally is not running. */
 void gm_tally_stop(struct gm_tally *tally);
 
-/* Calls `row` with a short name and a text for each row that shows those objects to people. */
+/* Formats the objects "machine" and "energy" of `view` for people, and calls `row` with a short
+   name and a text for each line. */
 void gm_tally_rows(const json_t *view, void (*row)(void *ctx, const char *name, const char *text),
                    void *ctx);
 

@@ -1,4 +1,4 @@
-/* Opening and closing a worker, and what other threads may do with it in between. */
+/* Opens and closes a worker, and has the calls that other threads may make while it is open. */
 #include <stdio.h>
 #include <string.h>
 
@@ -14,7 +14,8 @@
 
 /* ---- options ---- */
 
-/* The worker outlives the call's options and may outlive the environment's. */
+/* Copies the options and their strings, because the worker outlives the call's arguments and may
+   outlive environment variables too. */
 static enum gm_status args_keep(gradmill_worker *worker, const struct gm_args *args,
                                 struct gm_error *err)
 {
@@ -38,7 +39,7 @@ static enum gm_status args_keep(gradmill_worker *worker, const struct gm_args *a
     return GM_OK;
 }
 
-/* KIND, or KIND,after=N. */
+/* Reads --lie, which injects faults for tests. Its value is KIND or KIND,after=N. */
 static enum gm_status lie_read(const gradmill_worker *worker, struct gm_runner_config *config,
                                struct gm_error *err)
 {
@@ -102,7 +103,8 @@ static enum gm_status priority_take(gradmill_worker *worker, struct gm_error *er
     return GM_OK;
 }
 
-/* What it holds already counts as free, or the quota would shrink from start to start. */
+/* Sets the disk quota to a quarter of the free space, but at least 4 GiB. What the worker stores
+   already counts as free, or the quota would shrink with every restart. */
 static void disk_quota_choose(gradmill_worker *worker, const char *dir)
 {
     struct gm_disk disk;
@@ -187,7 +189,8 @@ static void traffic_read(void *ctx, uint64_t *up_bytes, uint64_t *down_bytes)
     *down_bytes = work.received_bytes + feed.received_bytes;
 }
 
-/* What the folder remembers, and what the owner can see and say before the devices are open. */
+/* Restores the state saved in the worker's folder, and opens the control socket and status page, so
+   that the owner can use them before the devices are open. */
 static enum gm_status owner_open(gradmill_worker *worker, struct gm_error *err)
 {
     const char *dir = gm_args_value(&worker->args, "--dir");
@@ -286,7 +289,7 @@ void gm_provider_close(gradmill_worker *worker)
     gm_mem_free(worker);
 }
 
-/* ---- from other threads ---- */
+/* ---- calls from other threads ---- */
 
 enum gm_status gm_provider_status_tell(struct gm_call *call, void *ctx, struct gm_error *err)
 {

@@ -15,7 +15,7 @@
 enum { GM_DECODE_SLOTS_MAX = 64 };
 
 struct gm_cache_run {
-    uint32_t first, count; /* An empty run needs no rows. */
+    uint32_t first, count; /* A run with a count of 0 is valid, and takes no rows. */
 };
 
 struct gm_cache_rows {

@@ -8,13 +8,16 @@
 #include "rollout/cache_rows.h"
 
 struct slot {
-    const struct gm_decode_request *request; /* NULL: the slot is free */
+    const struct gm_decode_request *request; /* NULL if the slot is free */
     uint32_t number;
-    uint32_t position; /* of the token that it takes next */
-    uint32_t filled;   /* The cache has so many tokens. Those up to `position` need a prefill. */
+    uint32_t position; /* the position of the next token to feed to the model */
+    /* The KV cache has this many of the sequence's tokens. The rest up to `position` need a
+       prefill. */
+    uint32_t filled;
     struct gm_cache_run shared, own;
-    bool waits;      /* Its turn has ended, and it has no reply yet. */
-    uint8_t *parked; /* An idle row loses its recurrent state, which therefore waits here. */
+    bool waits; /* The answer has ended a turn, and has no reply yet. */
+    /* A waiting answer's recurrent state is saved here, since padding its row would destroy it. */
+    uint8_t *parked;
     uint32_t *tokens;
     float *logprobs;
     bool *inserted;
@@ -23,10 +26,13 @@ struct slot {
 struct decoder {
     const struct gm_decoding *config;
     const struct gm_decode_request *next, *end;
-    uint32_t begun;             /* answers to the next request */
-    struct gm_cache_run shared; /* its prompt, held once the first of them has begun */
-    bool recurrent;        /* then an answer stays in the row of the batch that has its state */
-    uint8_t *prompt_state; /* This holds the prefill's state while replies are read. */
+    uint32_t begun; /* how many answers to the request `next` have begun */
+    /* the KV cache rows of that request's prompt, held once its first answer has begun */
+    struct gm_cache_run shared;
+    /* In a recurrent model, an answer stays in the row of the batch that has its state. */
+    bool recurrent;
+    /* This saves the prompt's recurrent state while the prefill is used for replies. */
+    uint8_t *prompt_state;
     struct gm_cache_rows rows;
     struct gm_decode_device *device;
     struct gm_decode_batch batch;
@@ -45,15 +51,17 @@ enum gm_status gm_decode_profile_check(enum gm_profile profile, struct gm_error 
         gm_profile_name(profile));
 }
 
-/* ---- room ---- */
+/* ---- fitting the batch into device memory ---- */
 
-/* All of the prompt but its last token, from which the first one of the answer is sampled. */
+/* Returns how many tokens of a prompt its answers share in the KV cache. That is all but the last,
+   from which each answer's first token is sampled. */
 static uint32_t shared_count(const struct gm_decode_request *request)
 {
     return request->count - 1;
 }
 
-/* Three quarters of the memory beside the weights. */
+/* Returns the memory that decoding may use: three quarters of what the weights leave on the
+   device. */
 static uint64_t affordable_bytes(const struct gm_decoding *config)
 {
     struct gm_device_info info;
@@ -64,7 +72,7 @@ static uint64_t affordable_bytes(const struct gm_decoding *config)
     return (info.memory_bytes - gm_u64_min(info.memory_bytes, weights_bytes)) / 4 * 3;
 }
 
-/* With which no answer ever waits for rows. */
+/* Returns the ideal shape, whose KV cache is so large that no answer ever waits for room in it. */
 static struct gm_decode_shape shape_wanted(const struct decoder *d)
 {
     const struct gm_decoding *config = d->config;
@@ -99,8 +107,8 @@ static enum gm_status shape_choose(struct decoder *d, struct gm_error *err)
     return GM_OK;
 }
 
-/* Gives up what costs the least speed. Returns false if the shape is the smallest for these keys.
- */
+/* Shrinks the shape where that costs the least speed. Returns false if it is already the smallest
+   for sequences of `keys` tokens. */
 static bool shape_shrink(struct gm_decode_shape *shape, uint32_t keys)
 {
     if (shape->rows == 1 && shape->cache_rows == keys)
@@ -112,7 +120,8 @@ static bool shape_shrink(struct gm_decode_shape *shape, uint32_t keys)
     return true;
 }
 
-/* The device may refuse the memory that was planned. */
+/* Prepares the device, and retries with smaller shapes if it cannot allocate the memory that was
+   planned. */
 static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
 {
     const struct gm_decoding *config = d->config;
@@ -136,7 +145,7 @@ static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
 
 /* ---- slots ---- */
 
-/* False: the cache has no room for the next answer now. */
+/* Starts the next answer in a free slot. Returns false if the KV cache has no room for it now. */
 static bool slot_begin(struct decoder *d, struct slot *slot)
 {
     const struct gm_decode_request *request = d->next;
@@ -208,7 +217,8 @@ static enum gm_status slot_end(struct decoder *d, struct slot *slot, struct gm_e
     return d->config->answered(d->config->ctx, &answer, err);
 }
 
-/* `*state` is allocated at its first use. */
+/* Saves a row's recurrent state to the host buffer `*state`, which is allocated at its first
+   use. */
 static enum gm_status state_park(struct decoder *d, bool samples, uint32_t row, uint8_t **state,
                                  struct gm_error *err)
 {
@@ -217,7 +227,8 @@ static enum gm_status state_park(struct decoder *d, bool samples, uint32_t row, 
     return gm_decode_state_save(d->device, samples, row, *state, err);
 }
 
-/* Takes what its row has given. */
+/* Appends the token that was sampled in the slot's row, and ends the turn or the answer if it is
+   complete. */
 static enum gm_status slot_advance(struct decoder *d, struct slot *slot, uint32_t row,
                                    struct gm_error *err)
 {
@@ -259,7 +270,7 @@ static enum gm_status batch_run(struct decoder *d, bool samples, struct gm_error
                                  : status;
 }
 
-/* Puts the keys and values of all new prompts and replies into the cache. */
+/* Prefills the KV cache with all new prompts and replies. */
 static enum gm_status slots_fill(struct decoder *d, struct gm_error *err)
 {
     uint64_t left = 0;
@@ -278,9 +289,9 @@ static enum gm_status slots_fill(struct decoder *d, struct gm_error *err)
     return GM_OK;
 }
 
-/* Starts an answer of a recurrent model. The first one to a prompt computes the prompt's state,
-   which then serves them all. Idle rows would change that state unless they stand before the
-   prompt's first token, so the one batch that is not full comes first. */
+/* Starts an answer of a recurrent model. The first answer to a prompt computes the prompt's state,
+   which the others reuse. Padding rows would change that state unless they come before the prompt's
+   first token, so the one batch that is not full runs first. */
 static enum gm_status state_fill(struct decoder *d, struct slot *slot, struct gm_error *err)
 {
     const uint32_t unit = gm_decode_fill_count(d->device, GM_DECODE_SLOTS_MAX);
@@ -298,7 +309,8 @@ static enum gm_status state_fill(struct decoder *d, struct slot *slot, struct gm
     return gm_decode_state_fork(d->device, (uint32_t)(slot - d->slots), err);
 }
 
-/* Reads a reply into a recurrent state. No row may be idle, so the batches are powers of two. */
+/* Feeds a reply into a saved recurrent state. Padding would change the state, so the batch sizes
+   are powers of two. */
 static enum gm_status state_resume(struct decoder *d, struct slot *slot, struct gm_error *err)
 {
     GM_TRY(gm_decode_state_load(d->device, slot->parked, err));
@@ -341,7 +353,8 @@ static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
     if (count == 0 || count < running)
         return GM_OK;
     GM_TRY(replier->reply(replier->ctx, turns, count, err));
-    /* The prefill has the state of a prompt that further answers will start from. */
+    /* The prefill's recurrent state must be preserved if more answers to the current prompt will
+       start from it. */
     const bool keeps_prompt = d->recurrent && d->begun > 0;
     if (keeps_prompt)
         GM_TRY(state_park(d, false, 0, &d->prompt_state, err));
@@ -350,7 +363,7 @@ static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
     return keeps_prompt ? gm_decode_state_load(d->device, d->prompt_state, err) : GM_OK;
 }
 
-/* One more token of every answer that does not wait. */
+/* Samples one more token for every answer that is not waiting for a reply. */
 static enum gm_status tokens_sample(struct decoder *d, struct gm_error *err)
 {
     uint32_t rows[GM_DECODE_SLOTS_MAX] = {0};

@@ -28,7 +28,7 @@ bool gm_decode_is_end(const struct gm_decode_ends *ends, uint32_t token);
 struct gm_decode_request {
     const uint32_t *tokens; /* The prompt has at least one token, and all are in the vocabulary. */
     uint32_t count;
-    /* This limit of an answer is at least 1, and within the model's kept_positions. */
+    /* The token limit of each answer is at least 1, and must fit the model's kept_positions. */
     uint32_t tokens_max;
     const struct gm_decode_ends *ends;
     uint32_t first_number, answer_count; /* A request has at least one answer. */
@@ -39,8 +39,9 @@ struct gm_answer {
     uint32_t number;
     uint32_t count;
     const uint32_t *tokens;
-    const float *logprobs; /* These are taken at temperature 1, and are 0 for inserted tokens. */
-    bool stopped;          /* The last token is an end token. */
+    /* The log-probabilities are taken at temperature 1, and are 0 for inserted tokens. */
+    const float *logprobs;
+    bool stopped; /* The last token is an end token. */
     /* This marks the tokens that were not sampled, such as a tool's result, or is NULL if all
        were. The first token is always sampled. */
     const bool *inserted;
@@ -51,30 +52,32 @@ static inline bool gm_answer_is_sampled(const struct gm_answer *answer, uint32_t
     return answer->inserted == NULL || !answer->inserted[position];
 }
 
-/* An answer that waits for a reply. */
+/* Describes an answer that has ended its turn and waits for a reply, such as a tool's result. */
 struct gm_turn {
     uint32_t number;
-    uint32_t room; /* The reply may have this many tokens. */
-    /* The replier sets these, and keeps the tokens until the answer's next turn has ended. An empty
-       reply ends the answer. */
+    uint32_t room; /* The reply may have at most this many tokens. */
+    /* The replier sets the reply's tokens, and keeps them valid until the answer's next turn has
+       ended. An empty reply ends the answer. */
     const uint32_t *reply;
     uint32_t reply_count;
 };
 
-/* The other party of answers with several turns. Either callback's failure ends decoding. */
+/* A replier supplies the replies, such as tool results, in answers with several turns. If either
+   callback fails, decoding ends. */
 struct gm_replier {
-    /* This hears of every end token, and says whether the answer waits for a reply or is over. */
+    /* This is called at every end token, and sets `waits` to say whether the answer waits for a
+       reply or is over. */
     enum gm_status (*turn_ended)(void *ctx, const struct gm_answer *answer, bool *waits,
                                  struct gm_error *err);
-    /* This gets all waiting answers, once they are at least half of the batch. Slow replies are
-       thus made side by side, and a long turn does not keep many others waiting. */
+    /* This is called with all waiting answers, once they are at least half of the batch. Slow
+       replies can thus be made in parallel, and a long turn does not keep many others waiting. */
     enum gm_status (*reply)(void *ctx, struct gm_turn *turns, uint32_t count, struct gm_error *err);
     void *ctx;
 };
 
 struct gm_decoding {
     struct gm_device *device;
-    const struct gm_model *model;     /* It must be a language model. */
+    const struct gm_model *model;     /* The model must be a language model. */
     struct gm_buffer *const *weights; /* There are gm_model_value_count buffers. */
     enum gm_profile profile;
     float temperature; /* At 0, decoding is greedy. */
@@ -84,10 +87,10 @@ struct gm_decoding {
     /* This callback gets the answers in the order in which they end. Its failure ends decoding. */
     enum gm_status (*answered)(void *ctx, const struct gm_answer *answer, struct gm_error *err);
     void *ctx;
-    const struct gm_replier *replier; /* If it is NULL, the first end token ends an answer. */
-    /* This device state stays prepared across calls with the same model, profile, temperature and
-       seed. Its owner sets the workspace and a shape that suits all requests. If it is NULL, the
-       call allocates and frees its own memory. */
+    const struct gm_replier *replier; /* Without a replier, the first end token ends an answer. */
+    /* This optional device state is reused across calls with the same model, profile, temperature
+       and seed. Its owner sets the workspace and a shape that suits all requests. If it is NULL,
+       the call allocates and frees its own memory. */
     struct gm_decode_device *kept;
     /* This optional callback is asked to free device memory before a smaller batch is tried. It
        returns false if it cannot. */

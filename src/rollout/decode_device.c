@@ -9,9 +9,10 @@
 
 static const uint32_t SIZES[GM_DECODE_SIZES] = {1, 2, 4, 8, 12, 16, 24, 32, 48, 64, 128, 256};
 
-enum { SCORES_MAX = 1 << 21 }; /* of one head, which GPUs hold for all rows of a batch */
+/* This limits one head's attention scores, which GPUs hold for all rows of a batch at once. */
+enum { SCORES_MAX = 1 << 21 };
 
-/* The least that has so many rows. */
+/* Returns the index in SIZES of the smallest batch size that is at least `count`. */
 static uint32_t size_find(uint32_t count)
 {
     uint32_t size = 0;
@@ -25,7 +26,8 @@ uint32_t gm_decode_batch_rows(uint32_t count)
     return SIZES[size_find(count)];
 }
 
-/* The largest batch that samples, or of a prefill. */
+/* Returns the size of the largest sampling batch or, if `samples` is false, of the largest prefill
+   batch. */
 static uint32_t rows_max(const struct gm_decode_shape *shape, bool samples)
 {
     uint32_t rows = shape->prefill_rows_max != 0 ? shape->prefill_rows_max : GM_DECODE_ROWS_MAX;
@@ -48,7 +50,7 @@ static uint64_t aligned(uint64_t size_bytes)
     return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
 }
 
-/* The keys and values of one token in one layer, in bf16 or f32. */
+/* Returns the size of one token's keys and values in one layer, in bf16 or f32. */
 static uint64_t cache_row_bytes(const struct gm_model *model, enum gm_profile profile,
                                 uint32_t layer)
 {
@@ -63,7 +65,7 @@ static uint64_t state_bytes(const struct gm_model *model, const struct gm_decode
     return gm_tensor_size_bytes(&model->state[part]) * (samples ? rows_max(shape, true) : 1);
 }
 
-/* The cache and the states, of which each has two buffers that take turns. */
+/* Returns the size of the KV cache and the recurrent states. Each state is double-buffered. */
 static uint64_t kept_bytes(const struct gm_model *model, const struct gm_decode_shape *shape)
 {
     uint64_t bytes = 0;
@@ -88,8 +90,9 @@ static enum gm_status program_plan(const struct gm_device *device, const struct 
                         err);
 }
 
-/* A smaller batch may need more scratch memory than a larger one, so the arena has the size of the
-   two largest together, unless there is no smaller one. */
+/* Returns the arena's size, given what the largest prefill and sampling programs need. A smaller
+   batch may need more scratch memory than a larger one, so the two are added for headroom, unless
+   there is no smaller batch. */
 static uint64_t arenas_join(const struct gm_decode_shape *shape, const uint64_t bytes[2])
 {
     return shape->prefill_rows_max == 1 ? aligned(gm_u64_max(bytes[0], bytes[1]))
@@ -136,7 +139,8 @@ enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_mod
             return GM_OK;
         const uint64_t excess_rows = (bytes - limit_bytes) / gm_u64_max(row_bytes, 1) + 1;
         const uint64_t left_rows = shape->cache_rows - gm_u64_min(shape->cache_rows, excess_rows);
-        /* Rows of the batch are of no use if the cache cannot hold an eighth of their answers. */
+        /* Shrink only the KV cache while it can still hold an eighth of the batch's answers at full
+           length. Below that, more batch rows are useless. */
         if (left_rows >= (uint64_t)shape->keys * ((shape->rows + 7) / 8)) {
             shape->cache_rows = (uint32_t)left_rows;
             continue;
@@ -221,7 +225,7 @@ static enum gm_status run_prepare(struct gm_decode_device *d, bool samples, uint
     return gm_exec_prepare(run->exec, spares_cache ? d->workspace : NULL, err);
 }
 
-/* ---- the cache and the states ---- */
+/* ---- the KV cache and the recurrent states ---- */
 
 static struct gm_buffer **states_of(const struct gm_decode_device *d, bool samples)
 {
@@ -236,7 +240,8 @@ static uint32_t state_count(const struct gm_decode_device *d)
     return count;
 }
 
-/* The outputs before a program's results. */
+/* Returns the number of outputs for KV caches and recurrent states, which precede the sampled
+   results. */
 static uint32_t kept_count(const struct gm_decode_device *d)
 {
     return d->model->kept_count + state_count(d) / 2;
@@ -265,7 +270,8 @@ static enum gm_status view_add(struct gm_decode_device *d, uint64_t *at_bytes, u
     return GM_OK;
 }
 
-/* Prefill comes first, and sampling shares its cache. */
+/* Creates the buffers for prefill or for sampling. Those for prefill must be made first, because
+   sampling shares their KV cache. */
 static enum gm_status buffers_make(struct gm_decode_device *d, bool samples, uint64_t *at_bytes,
                                    struct gm_error *err)
 {
@@ -348,8 +354,8 @@ enum gm_status gm_decode_state_load(struct gm_decode_device *d, const uint8_t *s
     return GM_OK;
 }
 
-/* A sequence ignores the state from before its first token, but hands parts of it on. Whatever the
-   workspace held could then be taken for a divergence. */
+/* Zeroes the recurrent states. A sequence ignores the state from before its first token, but passes
+   parts of it on, so garbage in the workspace could be mistaken for a diverged model. */
 static enum gm_status states_clear(struct gm_decode_device *d, struct gm_error *err)
 {
     for (uint32_t i = 0, count = state_count(d); i < count; i++) {
@@ -408,7 +414,8 @@ uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count)
     return (uint32_t)gm_u64_min(count, most);
 }
 
-/* The largest programs fitted together, so any one fits alone. */
+/* Prepares the program for a batch size. If memory is short, it releases the others and retries:
+   the largest programs fitted together, so any one fits alone. */
 static enum gm_status run_get(struct gm_decode_device *d, bool samples, uint32_t rows,
                               struct gm_error *err)
 {

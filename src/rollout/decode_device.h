@@ -16,7 +16,7 @@
 
 enum { GM_DECODE_ROWS_MAX = 256, GM_DECODE_SIZES = 12 };
 
-/* A batch holds the inputs and results of one forward pass. Rows from `count` on are made idle. */
+/* A batch holds the inputs and results of one forward pass. Rows from `count` on are padding. */
 struct gm_decode_batch {
     uint32_t count;
     uint32_t ids[GM_DECODE_ROWS_MAX], positions[GM_DECODE_ROWS_MAX];
@@ -31,7 +31,8 @@ struct gm_decode_run {
     struct gm_buffer *inputs[GM_DECODE_INPUTS], *results[GM_DECODE_RESULTS];
 };
 
-/* All prefill programs share one such set of buffers, and all sampling programs another. */
+/* All prefill programs share one set of input and output buffers, and all sampling programs
+   another. */
 struct gm_decode_buffers {
     struct gm_buffer **inputs, **outputs;
 };
@@ -40,21 +41,24 @@ struct gm_decode_buffers {
 struct gm_decode_device {
     struct gm_workspace *workspace;
     const struct gm_model *model;
-    struct gm_decode_shape shape; /* Its `rows` is the largest sampling batch. */
+    struct gm_decode_shape shape; /* `shape.rows` is the size of the largest sampling batch. */
 
     struct gm_workspace_user user;
-    /* The first index is 0 for prefill and 1 for sampling, and the second is the size. */
+    /* The first index is 0 for prefill and 1 for sampling, and the second selects the batch
+       size. */
     struct gm_decode_run runs[2][GM_DECODE_SIZES];
     struct gm_decode_buffers buffers[2];
-    struct gm_buffer *views[8 * GM_MODEL_LAYERS_MAX]; /* These are the buffers in the workspace. */
+    /* These buffers are views into the workspace. */
+    struct gm_buffer *views[8 * GM_MODEL_LAYERS_MAX];
     uint32_t view_count;
 };
 
 struct gm_decode_memory {
     uint64_t workspace_bytes, other_bytes;
 };
-/* Lowers the shape's `cache_rows`, and if need be its `rows`, until decoding takes at most so much
-   memory beside the weights, or else to one answer. Nothing is allocated on the device. */
+/* Lowers the shape's `cache_rows`, and if need be its `rows`, until decoding takes at most
+   `limit_bytes` beside the weights, or only one answer is left. Nothing is allocated on the
+   device. */
 enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_model *model,
                              uint64_t limit_bytes, struct gm_decode_shape *shape,
                              struct gm_decode_memory *out, struct gm_error *err) GM_MUST_USE;
@@ -66,23 +70,26 @@ bool gm_decode_prefill_halve(struct gm_decode_shape *shape);
    fails with GM_LIMIT or GM_NO_MEMORY if the shape does not fit. */
 enum gm_status gm_decode_device_begin(struct gm_decode_device *d, struct gm_buffer *const *weights,
                                       struct gm_error *err) GM_MUST_USE;
-/* Frees all but the workspace. Another round may follow, also with another shape. */
+/* Frees everything but the workspace. Another round of sampling may follow, also with another
+   shape. */
 void gm_decode_device_clear(struct gm_decode_device *d);
 
 void gm_decode_row_idle(struct gm_decode_batch *batch, uint32_t row);
-/* Returns how many of `count` tokens to prefill next, so that few rows are idle. */
+/* Returns how many of `count` tokens to prefill in the next batch, so that it needs little
+   padding. */
 uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count);
-/* Returns the size of the smallest batch with at least so many rows. */
+/* Rounds `count` up to the next batch size for which there is a program. */
 uint32_t gm_decode_batch_rows(uint32_t count);
-/* Gives a row of the sampling batch the recurrent state that the last prefill has left. */
+/* Copies the recurrent state that the last prefill has left into one row of the sampling batch. */
 enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row,
                                     struct gm_error *err) GM_MUST_USE;
 /* Returns the size of one sequence's recurrent state. */
 uint64_t gm_decode_state_size_bytes(const struct gm_decode_device *d);
-/* Copies the state of a row of the sampling batch, or of the prefill's row 0, to the host. */
+/* Copies the recurrent state of a row of the sampling batch, or of the prefill's row 0, to the
+   host. */
 enum gm_status gm_decode_state_save(struct gm_decode_device *d, bool samples, uint32_t row,
                                     uint8_t *state, struct gm_error *err) GM_MUST_USE;
-/* Makes such a copy the state from which the next prefill goes on. */
+/* Loads a state saved by gm_decode_state_save, for the next prefill to continue from. */
 enum gm_status gm_decode_state_load(struct gm_decode_device *d, const uint8_t *state,
                                     struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_decode_batch_run(struct gm_decode_device *d, struct gm_decode_batch *batch,

@@ -50,7 +50,8 @@ static void program_build(const struct gm_model *model, const struct gm_decode_s
     struct gm_kept past[GM_MODEL_LAYERS_MAX], now[GM_MODEL_LAYERS_MAX];
     gm_value in[GM_DECODE_INPUTS];
     gm_train_params_input(model, builder, params);
-    /* Only recurrent states need a batch dimension. One long row saves the copies around RoPE. */
+    /* Only recurrent states need a batch dimension. Otherwise all tokens form one long sequence,
+       which saves the copies around RoPE. */
     const uint32_t sequences = shape->samples && gm_decode_is_recurrent(model) ? shape->rows : 1;
     for (int i = 0; i < GM_DECODE_INPUTS; i++) {
         const uint64_t batch = i == GM_DECODE_DRAWS ? shape->rows : sequences;

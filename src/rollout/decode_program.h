@@ -23,15 +23,16 @@ struct gm_decode_shape {
     uint64_t seed;
 };
 
-/* These u32 inputs follow the model's weights, with gm_decode_input_words words for each row. After
-   them come the two parts of each stateful layer's state, whose rows are those of the batch. */
+/* These u32 inputs of the program follow the model's weights, with gm_decode_input_words words for
+   each row. After them come the two tensors of each recurrent layer's state, with one row for each
+   row of the batch. */
 enum gm_decode_input { GM_DECODE_IDS, GM_DECODE_POSITIONS, GM_DECODE_SPANS, GM_DECODE_DRAWS };
 enum { GM_DECODE_INPUTS = 4 };
 extern const uint32_t gm_decode_input_words[GM_DECODE_INPUTS];
 
-/* The outputs begin with each layer's cache or the two parts of its next state. A cache is only
-   added to, so its buffer must be the same in every run. If the program samples, each row's token
-   and its loss follow. */
+/* The program's outputs begin with each layer's KV cache, or the two tensors of its next recurrent
+   state. A cache is only appended to, so its buffer must be the same in every run. If the program
+   samples, each row's token and its loss follow. */
 enum { GM_DECODE_TOKENS, GM_DECODE_LOSSES, GM_DECODE_RESULTS };
 
 bool gm_decode_is_recurrent(const struct gm_model *model);

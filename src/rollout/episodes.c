@@ -15,7 +15,7 @@ static struct gm_episode *episode_of(struct gm_episodes *all, uint32_t number)
 
 /* ---- turns ---- */
 
-/* Adds the rest of the answer to the messages and the calls. */
+/* Parses the answer's latest turn, and adds it to the episode's messages and tool calls. */
 static enum gm_status turn_read(struct gm_episodes *all, const struct gm_answer *answer,
                                 struct gm_error *err)
 {
@@ -29,7 +29,7 @@ static enum gm_status turn_read(struct gm_episodes *all, const struct gm_answer 
     return json_array_append_new(episode->messages, message) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Only one device knows this episode, so no lock is needed. */
+/* Only one device's thread uses this episode, so no lock is needed. */
 static enum gm_status turn_ended(void *ctx, const struct gm_answer *answer, bool *waits,
                                  struct gm_error *err)
 {
@@ -40,7 +40,7 @@ static enum gm_status turn_ended(void *ctx, const struct gm_answer *answer, bool
     return GM_OK;
 }
 
-/* ---- results ---- */
+/* ---- tool results ---- */
 
 static bool is_runnable(const struct gm_episodes *all, const json_t *call)
 {
@@ -75,7 +75,8 @@ static enum gm_status calls_run(struct gm_episodes *all, const struct gm_turn *t
     return status;
 }
 
-/* A text that has been cut is within the limit, so a replay leaves it as it is. */
+/* Truncates a tool's result. With its mark, a truncated text is within the limit, so a replay does
+   not truncate it again. */
 static json_t *content_cut(struct gm_bytes text, uint64_t limit_bytes)
 {
     static const char mark[] = "\n[truncated]";
@@ -85,7 +86,8 @@ static json_t *content_cut(struct gm_bytes text, uint64_t limit_bytes)
     return json_pack("s%+", (const char *)text.data, gm_utf8_prefix(text), mark);
 }
 
-/* A result that a record lacks is taken as empty, and the episode then differs from its line. */
+/* Records a tool's result, and returns its content. If a replayed record lacks the result, it is
+   taken as empty, and the episode then differs from the record. */
 static json_t *result_note(const struct gm_episodes *all, struct gm_episode *episode,
                            const json_t *given)
 {
@@ -100,7 +102,8 @@ static json_t *result_note(const struct gm_episodes *all, struct gm_episode *epi
     return NULL;
 }
 
-/* Returns the tool's message. Errors look as those of TRL do. */
+/* Returns the chat message with the result of one tool call. Errors have the same form as in
+   Hugging Face's TRL. */
 static json_t *message_make(const struct gm_episodes *all, struct gm_episode *episode,
                             const json_t *call, const json_t *results, size_t *taken)
 {
@@ -186,7 +189,7 @@ static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, st
     return status;
 }
 
-/* ---- the batch ---- */
+/* ---- a batch of episodes ---- */
 
 struct gm_episodes *gm_episodes_new(const struct gm_toolset *toolset, uint32_t first_number,
                                     uint32_t count, gm_tool_runner *run, void *run_ctx)
@@ -259,7 +262,7 @@ json_t *gm_episode_json(struct gm_episodes *episodes, const struct gm_answer *an
                      spans_make(answer), "tool_results", episode->results);
 }
 
-/* ---- earlier records ---- */
+/* ---- compatibility with records of earlier releases ---- */
 
 static json_t *arguments_at(const json_t *message, size_t call)
 {

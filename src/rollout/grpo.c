@@ -10,8 +10,9 @@ struct moments {
     double mean, deviation;
 };
 
-/* Of the answers that have a reward. Sums of up to 1,024 equal binary32 numbers are exact in
-   binary64, so equal rewards give exactly their value and 0. */
+/* Returns the mean and standard deviation of the rewards, and skips answers without one. Sums of up
+   to 1,024 equal binary32 numbers are exact in binary64, so equal rewards give exactly their value
+   and a deviation of 0. */
 static struct moments moments_of(const struct gm_rollout *list, uint32_t count)
 {
     double sum = 0, squares = 0, rewarded = 0;
@@ -77,7 +78,7 @@ uint32_t gm_grpo_samples_list(const struct gm_rollouts *rollouts, struct gm_grpo
             continue;
         kept_targets += sampled_count(&rollout->answer);
         const uint32_t length = rollout->prompt_count + rollout->answer.count - 1;
-        if (length > 0) /* A forged answer may be empty. */
+        if (length > 0) /* The length can be 0 if a worker has forged an empty answer. */
             out[count++] = (struct gm_grpo_sample){rollout, length, 0};
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -122,7 +123,7 @@ static bool rows_new(struct gm_grpo_rows *rows, uint32_t count, uint32_t seq)
     return true;
 }
 
-/* `words` has room for two of each sample. */
+/* Packs the samples into rows. `words` is scratch memory with room for two words per sample. */
 static bool rows_fill(const struct gm_grpo_sample *samples, uint32_t count, uint32_t seq,
                       uint32_t multiple, uint32_t *words, struct gm_grpo_rows *out)
 {

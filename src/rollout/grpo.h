@@ -15,10 +15,10 @@
 #include "rollout/decode.h"
 
 struct gm_rollout {
-    uint64_t index; /* This is the index of the prompt. */
+    uint64_t index; /* the index of the prompt */
     const uint32_t *prompt;
     uint32_t prompt_count;
-    struct gm_answer answer; /* It has no log-probabilities. */
+    struct gm_answer answer; /* The answer's log-probabilities are not kept. */
     /* An answer whose reward is NaN has no advantage, and is no part of its group's mean. */
     float reward;
     bool masked; /* A masked answer is left out of the loss, but its reward counts in its group. */
@@ -31,18 +31,19 @@ struct gm_rollouts {
 };
 
 struct gm_rollout_metrics {
-    float reward;        /* This is the mean, or NaN if no answer has a reward. */
-    float reward_std;    /* This is the mean of the groups' standard deviations. */
-    float answer_tokens; /* This is the mean number of sampled tokens. */
-    float truncated;     /* This share of the answers has no end token. */
+    float reward;        /* the mean reward, or NaN if no answer has one */
+    float reward_std;    /* the mean of the groups' standard deviations */
+    float answer_tokens; /* the mean number of sampled tokens per answer */
+    float truncated;     /* the fraction of answers that have no end token */
 };
 
-/* An answer whose advantage is 0 has no gradient and is left out of the update. The update divides
-   by the remaining targets, so the weights make up for the others. */
+/* A sample is an answer that the update trains on. An answer whose advantage is 0 has no gradient
+   and is left out. The update then divides by fewer target tokens, so `weight` is scaled to make up
+   for that. */
 struct gm_grpo_sample {
     const struct gm_rollout *rollout;
-    uint32_t length; /* This counts the prompt and the answer, less the last token. */
-    float weight;    /* The loss of each of its targets is multiplied by this. */
+    uint32_t length; /* the tokens of the prompt and the answer, without the last one */
+    float weight;    /* The loss of each target token is multiplied by this weight. */
 };
 
 /* Lists the answers that the update trains on, in their order. `out` has room for all answers. */
@@ -50,7 +51,8 @@ uint32_t gm_grpo_samples_list(const struct gm_rollouts *rollouts, struct gm_grpo
 /* Writes the sample's `length` tokens and targets. */
 void gm_grpo_sample_write(const struct gm_grpo_sample *sample, uint32_t *x, uint32_t *y);
 
-/* The rows are packed as in data/packing.h. rollout/grpo_tasks.h has those that share prompts. */
+/* These training rows are packed as in data/packing.h. For rows that share prompts, see
+   rollout/grpo_tasks.h. */
 struct gm_grpo_rows {
     uint32_t count;
     uint32_t *x, *y;
@@ -60,8 +62,9 @@ struct gm_grpo_rows {
 double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number);
 struct gm_rollout_metrics gm_rollouts_metrics(const struct gm_rollouts *rollouts);
 
-/* Makes a positive multiple of `multiple` rows. Every prompt with its answer, less the last token,
-   must fit `seq`. The caller calls gm_grpo_rows_fini even after a failure. */
+/* Packs the answers into rows of `seq` tokens, whose number is a positive multiple of `multiple`.
+   Every prompt with its answer, less the last token, must fit one row. Call gm_grpo_rows_fini even
+   after a failure. */
 enum gm_status gm_grpo_rows_make(const struct gm_rollouts *rollouts, uint32_t seq,
                                  uint32_t multiple, struct gm_grpo_rows *out,
                                  struct gm_error *err) GM_MUST_USE;

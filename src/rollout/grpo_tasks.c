@@ -9,13 +9,16 @@
 enum {
     WORD_BYTES = 4,
     OPEN_TASKS = 16, /* Only the newest tasks take more answers, which keeps packing linear. */
-    STEP_TASKS = 4,  /* A step has at least so many if it can, since the last is half empty. */
+    /* A step is split into at least this many tasks if possible, since the last task is half
+       empty. */
+    STEP_TASKS = 4,
 };
 
 /* ---- shapes ---- */
 
-/* These are the longest answer and the mean one, in parts of the limit. The first shapes hold any
-   prompt with its longest answer, and the others the usual prompts. */
+/* Each shape is designed for a longest and a mean answer length, in 64ths of the token limit. The
+   first SHAPES_FOR_ALL shapes hold any prompt with its longest answer, and the others only prompts
+   of usual length. */
 enum { PARTS = 64, SHAPES_FOR_ALL = 2 };
 static const struct {
     uint32_t longest, mean;
@@ -32,7 +35,8 @@ static uint32_t blocks_up(uint64_t count)
     return (uint32_t)(divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
 }
 
-/* Returns the tokens that so many answers of this length compute, with their prompts. */
+/* Returns how many tokens a task computes for `answers` answers of this length with their prompts,
+   counting shared prefixes once. */
 static uint64_t distinct_count(const struct gm_grpo_sizes *sizes, uint64_t answers, uint64_t length)
 {
     return sizes->prompt_common + answers * length +
@@ -67,16 +71,17 @@ struct gm_grpo_shape gm_grpo_shape_make(const struct gm_grpo_sizes *sizes, uint3
                                   answers * each};
 }
 
-/* ---- placing ---- */
+/* ---- assigning samples to tasks ---- */
 
 struct task {
     uint32_t distinct, targets;
-    uint32_t *filled;              /* These are the tokens in each of its rows. */
-    const struct gm_rollout *last; /* It was added last, at `position`. */
+    uint32_t *filled;              /* the number of tokens in each of the task's rows */
+    const struct gm_rollout *last; /* the answer that was added last, at `position` */
     uint32_t position;
 };
 
-/* The first `common` tokens of a sample repeat those at `like`. */
+/* This says where a sample goes. Its first `common` tokens repeat those of the sample at position
+   `like`. */
 struct place {
     uint32_t task, position, common, like;
 };
@@ -99,7 +104,7 @@ uint32_t gm_grpo_common_count(const uint32_t *a, uint32_t a_count, const uint32_
     return count;
 }
 
-/* Returns false if the task has no room for the sample. */
+/* Finds a place for the sample in task `number`. Returns false if the task has no room for it. */
 static bool place_find(const struct packing *p, uint32_t number,
                        const struct gm_grpo_sample *sample, struct place *out)
 {
@@ -107,7 +112,7 @@ static bool place_find(const struct packing *p, uint32_t number,
     const struct task *task = &p->open[number % OPEN_TASKS];
     const struct gm_rollout *rollout = sample->rollout, *last = task->last;
     uint32_t common = 0, row = 0;
-    /* The row of a forged, empty answer lacks the prompt's last token. */
+    /* If a worker has forged an empty answer, its row lacks the prompt's last token. */
     if (last != NULL)
         common = gm_grpo_common_count(last->prompt, last->prompt_count - (last->answer.count == 0),
                                       rollout->prompt,
@@ -131,7 +136,8 @@ static uint32_t task_open(struct packing *p)
     return p->task_count++;
 }
 
-/* The sample goes into the first of the tasks that have the most of its prompt. */
+/* Puts the sample into the open task that shares the longest prefix with its prompt, or into the
+   first such task in a tie. */
 static bool sample_place(struct packing *p, const struct gm_grpo_sample *sample, struct place *best)
 {
     bool found = false;
@@ -190,7 +196,8 @@ static bool samples_place(struct packing *p, const struct gm_rollouts *rollouts,
 
 /* ---- writing ---- */
 
-/* `words` has room for the tokens and the targets of a row. */
+/* Writes the inputs, targets and weights of all tasks to `x`. `words` is scratch memory for the
+   tokens and targets of one row. */
 static void tasks_fill(const struct packing *p, struct gm_packed_writer *writers, uint32_t *words,
                        uint8_t *x)
 {

@@ -25,13 +25,14 @@ void gm_prompt_row_write(const struct gm_decode_request *request, uint32_t numbe
 struct gm_prompt_limits {
     uint32_t seq, vocab, tokens_max;
 };
-/* Reads a row as the operation answer_rows does. The request points into the row and to `ends`. It
-   returns false if the row is idle, or has a token that the model lacks. */
+/* Parses a prompt row in the same way as the tensor operation answer_rows. The request points into
+   the row and to `ends`. Returns false if the row is padding, or has a token outside the
+   vocabulary. */
 bool gm_prompt_row_read(const uint32_t *row, const struct gm_prompt_limits *limits,
                         struct gm_decode_ends *ends, struct gm_decode_request *out);
 
-/* Returns the answer in a row of chosen tokens. It points into the row, has no log-probabilities,
-   and may be empty if the tokens are forged. */
+/* Returns the answer in a row of sampled tokens. It points into the row, has no log-probabilities,
+   and may be empty if a worker has forged the tokens. */
 struct gm_answer gm_prompt_row_answer(const struct gm_decode_request *request, uint32_t number,
                                       uint32_t vocab, const uint32_t *chosen);
 

@@ -10,17 +10,19 @@
 #include "rollout/prompts.h"
 
 struct gm_prompt_split_rules {
-    const bool *held; /* This says of each prompt whether it is for validation. */
-    /* Prompts of over four times the median length are skipped if they are at most 1 %. */
+    const bool *held; /* For each prompt, this says whether it is held out for validation. */
+    /* If set, prompts of over four times the median length are skipped, provided that they are at
+       most 1 % of all. */
     bool skips_outliers;
 };
 
 struct gm_prompt_split {
     size_t *indices; /* The training prompts come first, and then the held-out ones. */
     size_t training_count, validation_count;
-    size_t skipped_count, skipped_validation_count; /* The first includes the second. */
-    uint32_t limit;                                 /* Longer prompts are skipped. */
-    /* The limit comes from the median, not from the positions. */
+    /* `skipped_count` includes the skipped validation prompts. */
+    size_t skipped_count, skipped_validation_count;
+    uint32_t limit; /* Longer prompts are skipped. */
+    /* `limit` was derived from the median length, rather than from the context length. */
     bool has_outliers;
     /* These are the maximum and the 95th percentile of the lengths that are kept. */
     uint32_t longest, usual;

@@ -15,11 +15,13 @@ struct reading {
     const struct gm_prompt_options *options;
     struct gm_prompts *out;
     struct gm_record_reader *reader;
-    struct gm_text_queue *queue; /* NULL: the rules of version 1 read each record first */
+    /* tokenizes records in threads; NULL if version 1's reader must see each record first */
+    struct gm_text_queue *queue;
     struct gm_prompt_v1 v1;
     struct gm_subset_draw draw;
-    uint64_t differing;         /* records that version 2 would refuse, or give other tokens */
-    struct gm_error difference; /* of the first */
+    /* the number of records that version 2 would refuse or tokenize differently */
+    uint64_t differing;
+    struct gm_error difference; /* describes the first such record */
 };
 
 static void end_add(struct gm_decode_ends *ends, uint32_t token)
@@ -57,8 +59,9 @@ static enum gm_status tokens_keep(struct reading *r, const struct gm_buf *ids, b
                : gm_error_no_memory_for(err, "the prompts");
 }
 
-/* Reward functions get "role" and "content". Earlier releases passed on a list without an answer as
-   it was, so such a list also keeps ShareGPT's keys. */
+/* Rewrites a prompt's messages with the keys "role" and "content", which reward functions expect. A
+   list without an answer also keeps its ShareGPT keys, because earlier releases passed it on
+   unchanged. */
 static int roles_standardize(const struct reading *r, const json_t *record, json_t *prompt)
 {
     const json_t *given =
@@ -74,7 +77,8 @@ static int roles_standardize(const struct reading *r, const json_t *record, json
     return failed;
 }
 
-/* A reward function may also ask for a renamed column by the name that the file has for it. */
+/* Stores a prompt and completes its record. Renamed columns get their original names too, since a
+   reward function may ask for either. */
 static enum gm_status record_keep(struct reading *r, json_t *record, json_t *prompt,
                                   const struct gm_buf *ids, struct gm_error *err)
 {
@@ -110,7 +114,9 @@ static enum gm_status difference_note(struct reading *r, const json_t *record, s
     return GM_OK;
 }
 
-/* A model without a tokenizer has no supervised records, so both versions are the same to it. */
+/* Tokenizes a record with version 1's reader, and falls back on version 2's if that fails or
+   misreads it. For a model without a tokenizer the versions do not differ, since it has no
+   supervised records. */
 static enum gm_status record_encode(struct reading *r, json_t *record, struct gm_error *err)
 {
     const enum gm_prompt_rules rules = r->options->rules;
@@ -139,7 +145,7 @@ static enum gm_status item_take(void *ctx, const struct gm_text_item *item, stru
     return record_keep(r, item->record, item->read->prompt, &item->read->tokens.ids, err);
 }
 
-/* Takes the record. */
+/* Adds a record as a prompt, and takes ownership of it. */
 static enum gm_status record_add(struct reading *r, json_t *record, const char *path, uint64_t line,
                                  struct gm_error *err)
 {
@@ -166,7 +172,8 @@ static enum gm_status records_add(struct reading *r, struct gm_records *records,
         GM_TRY(gm_records_next(records, &record, &line, err));
         status = record != NULL ? record_add(r, record, path, line, err) : GM_OK;
     } while (status == GM_OK && record != NULL);
-    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
+    /* The check of "columns" takes precedence, since a misspelt name there explains any other error
+       in a record. */
     GM_TRY(gm_records_check(records, err));
     return status;
 }
@@ -185,7 +192,7 @@ static enum gm_status records_read(struct reading *r, struct gm_text_file *text,
     return status;
 }
 
-/* Blank lines are no prompts. */
+/* Reads a plain text file with one prompt per line, and skips blank lines. */
 static enum gm_status lines_read(struct reading *r, struct gm_text_file *text, struct gm_error *err)
 {
     struct gm_buf all;

@@ -18,9 +18,10 @@
 #include "rollout/toolset.h"
 
 enum gm_prompt_rules {
-    /* Runs and records of earlier releases keep version 1 with its faults. */
+    /* Runs and records of earlier releases read prompts by version 1, including its mistakes. */
     GM_PROMPTS_UNCORRECTED,
-    /* Version 1 keeps those tokens unless they are wrong, and warns where version 2 differs. */
+    /* Version 1 keeps the old reader's tokens except where it misreads a record, and warns where
+       version 2 would differ. */
     GM_PROMPTS_VERSION_1,
     GM_PROMPTS_VERSION_2,
 };
@@ -29,15 +30,16 @@ struct gm_prompt_options {
     const struct gm_model *model;
     const struct gm_token_io *speech;
     const json_t *columns;   /* This optional object renames fields, as in data/dataset.h. */
-    struct gm_subset subset; /* Only these of the records are read. */
+    struct gm_subset subset; /* Only this subset of the records is read. */
     struct gm_record_defaults defaults;
-    struct gm_tool_rules tools; /* Without schemas, there are none. */
+    struct gm_tool_rules tools; /* If `tools.schemas` is not set, the job has no tools. */
     enum gm_prompt_rules rules;
-    uint32_t positions;      /* This limits a prompt and its answer together. */
-    const char *long_advice; /* This optional text ends the refusal of a prompt that is too long. */
-    bool takes_long;         /* Long prompts are accepted, because the caller skips them. */
-    bool rewarded;           /* The prompts are for reward functions, which expect roles. */
-    uint32_t thread_count;   /* So many threads tokenize; 0 counts as 1. */
+    uint32_t positions; /* the most tokens that a prompt and its answer may have together */
+    /* This optional text is appended to the error for a prompt that is too long. */
+    const char *long_advice;
+    bool takes_long; /* Long prompts are accepted, because the caller skips them. */
+    bool rewarded; /* The prompts will go to reward functions, which expect messages with roles. */
+    uint32_t thread_count; /* the number of threads that tokenize; 0 counts as 1 */
     const atomic_bool *stop;
 };
 
@@ -48,16 +50,18 @@ struct gm_prompt {
 };
 
 struct gm_prompts {
-    json_t *records;            /* Each record of this list has its prompt in "prompt". */
-    json_t *columns;            /* This object has a null for each field of any record. */
-    struct gm_buf tokens, list; /* These hold uint32_t and struct gm_prompt. */
+    json_t *records; /* Each record of this list has its prompt in "prompt". */
+    /* This JSON object is the set of all records' field names, each with the value null. */
+    json_t *columns;
+    struct gm_buf tokens, list; /* arrays of uint32_t and of struct gm_prompt */
     uint32_t positions;
     /* This is the end-of-turn token, or GM_TOKEN_NONE if no prompt is a conversation. */
     uint32_t turn_end;
-    struct gm_decode_ends ends[2]; /* The first set ends a plain text, and the second a turn. */
+    /* The tokens in ends[0] end a plain text, and those in ends[1] end a chat turn. */
+    struct gm_decode_ends ends[2];
     struct gm_toolset toolset;
     enum gm_prompt_rules rules;
-    uint64_t corrected; /* The uncorrected rules misread this many records. */
+    uint64_t corrected; /* the number of records that GM_PROMPTS_UNCORRECTED would have misread */
     struct gm_warnings warnings;
 };
 
@@ -70,8 +74,8 @@ void gm_prompts_fini(struct gm_prompts *prompts); /* It accepts a zeroed struct.
 
 size_t gm_prompts_count(const struct gm_prompts *prompts);
 const struct gm_prompt *gm_prompts_at(const struct gm_prompts *prompts, size_t index);
-/* Returns a request for answers of at most `tokens_max` tokens, or as many as the positions
-   leave. */
+/* Returns a decode request for one prompt. Its answers have at most `tokens_max` tokens, or fewer
+   if the context length leaves less room. */
 struct gm_decode_request gm_prompts_request(const struct gm_prompts *prompts, size_t index,
                                             uint32_t tokens_max, uint32_t first_number,
                                             uint32_t answer_count);

@@ -10,17 +10,19 @@
 #include "rollout/prompts.h"
 #include "text/chat_template.h"
 
-/* The caller sets the options and initializes the buffer; the rest is zero. */
+/* The caller sets `options`, initializes the buffer `ids`, and zeroes the rest. */
 struct gm_prompt_v1 {
     const struct gm_prompt_options *options;
-    struct gm_chat_template *template; /* It is opened for the first conversation. */
-    json_t *prompt;                    /* This is the last record's prompt. */
-    struct gm_buf ids;                 /* These are its tokens, in little-endian order. */
+    /* The chat template is opened when the first conversation is read. */
+    struct gm_chat_template *template;
+    json_t *prompt;    /* This is the last record's prompt. */
+    struct gm_buf ids; /* the tokens of that prompt, in little-endian order */
 };
 
 enum gm_status gm_prompt_v1_read(struct gm_prompt_v1 *r, const json_t *record,
                                  struct gm_error *err) GM_MUST_USE;
-/* Returns whether the prompt that was just read has the solution, or is a list read as text. */
+/* Returns whether the prompt that was just read is wrong, because it includes the solution or is a
+   list that was read as text. */
 bool gm_prompt_v1_is_wrong(const struct gm_prompt_v1 *r, const json_t *record);
 void gm_prompt_v1_fini(struct gm_prompt_v1 *r);
 

@@ -12,7 +12,7 @@
 bool gm_reward_record_is_uncorrected(const char *path)
 {
     struct gm_file *file;
-    if (path == NULL || !gm_path_is_file(path) || /* a pipe is read once */
+    if (path == NULL || !gm_path_is_file(path) || /* A pipe cannot be read twice. */
         gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) != GM_OK)
         return false;
     json_t *line = json_loadf(gm_file_stdio(file), JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
@@ -34,14 +34,15 @@ static void mean_add(struct gm_mean *mean, double value)
     mean->count++;
 }
 
-/* The file has enough digits to give the 32 bits back. */
+/* Rounding to float restores the reward exactly, since the file has enough digits. */
 static void reward_add(struct gm_mean *mean, const json_t *reward)
 {
     if (json_is_number(reward))
         mean_add(mean, (float)json_number_value(reward));
 }
 
-/* GM_REWARD_NAMES_MAX: there is no room for it. */
+/* Returns the index of a reward function's name, which is added if it is new, or
+   GM_REWARD_NAMES_MAX if the table is full. */
 static uint32_t name_place(struct gm_reward_history *history, const char *given)
 {
     char name[GM_REWARD_NAME_CHARS];
@@ -149,7 +150,8 @@ float gm_reward_history_at(const struct gm_reward_history *history, uint64_t ste
     return point != NULL ? gm_mean_value(point->reward) : NAN;
 }
 
-/* Returns the squared standard error of the mean; infinity: too few steps have a reward. */
+/* Sets `mean` to the mean reward of `count` steps, and returns its squared standard error, or
+   infinity if fewer than two steps have a reward. */
 static double steps_average(const struct gm_reward_history *history, uint64_t first, uint64_t count,
                             double *mean)
 {

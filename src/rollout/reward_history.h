@@ -13,12 +13,15 @@
 #include "base/bytes.h"
 
 enum {
-    GM_RECORD_VERSION = 2,    /* Lines without a "version" follow GM_PROMPTS_UNCORRECTED. */
-    GM_REWARD_NAMES_MAX = 16, /* Further reward functions count only in the sum. */
+    /* Lines without a "version" read their prompts by the rules GM_PROMPTS_UNCORRECTED. */
+    GM_RECORD_VERSION = 2,
+    /* Reward functions beyond this many count only in the total reward. */
+    GM_REWARD_NAMES_MAX = 16,
     GM_REWARD_NAME_CHARS = 64,
 };
 
-/* Returns whether the file begins with a line of a record that has no "version". */
+/* Returns whether the first line of this rollouts.jsonl has no "version", as in earlier
+   releases. */
 bool gm_reward_record_is_uncorrected(const char *path);
 
 struct gm_mean {
@@ -31,22 +34,25 @@ struct gm_reward_point {
     uint32_t step;
     bool validation;
     struct gm_mean reward, answer_tokens, truncated;
-    /* These are the calls of an answer, the share of calls that failed, and the share of answers
-       whose last calls got no results. A job without tools has none of them. */
+    /* These are the tool calls per answer, the fraction of calls that failed, and the fraction of
+       answers whose last calls got no results. They stay empty in a job without tools. */
     struct gm_mean tool_calls, tool_failures, unanswered;
-    struct gm_mean functions[GM_REWARD_NAMES_MAX]; /* These rewards are not weighted. */
+    /* the unweighted reward from each reward function */
+    struct gm_mean functions[GM_REWARD_NAMES_MAX];
 };
 
 /* A zeroed history is empty. */
 struct gm_reward_history {
     struct gm_reward_point *points;
     size_t count, capacity;
-    uint64_t trained_count; /* This counts the answers outside of evaluations. */
-    /* An earlier process found this step best. It counts only if the record has lost its lines. */
+    uint64_t trained_count; /* the number of training answers, without those of evaluations */
+    /* This is the best step according to an earlier process. It is used only if rollouts.jsonl has
+       lost that step's lines. */
     uint32_t saved_step;
     float saved_reward;
     uint32_t name_count;
-    /* The functions' names need no escaping in any of our files. */
+    /* The reward functions' names have no characters that would need escaping in our output
+       files. */
     char names[GM_REWARD_NAMES_MAX][GM_REWARD_NAME_CHARS];
 };
 
@@ -54,10 +60,11 @@ enum gm_status gm_reward_history_add(struct gm_reward_history *history, const js
                                      struct gm_error *err) GM_MUST_USE;
 void gm_reward_history_fini(struct gm_reward_history *history);
 
-/* Returns the point, or NULL if there is none or `history` is NULL. */
+/* Returns the point of a training step or an evaluation, or NULL if there is none or `history` is
+   NULL. */
 const struct gm_reward_point *gm_reward_history_find(const struct gm_reward_history *history,
                                                      uint64_t step, bool validation);
-/* Returns that point's mean reward, or NaN. */
+/* Returns the mean reward of a training step or an evaluation, or NaN if there is none. */
 float gm_reward_history_at(const struct gm_reward_history *history, uint64_t step, bool validation);
 
 /* Returns whether the mean reward in the last quarter of `steps` steps is more than three standard

@@ -1,5 +1,5 @@
-/* The tools of a job or an evaluation: their schemas, their limits, and the chat template that
-   writes them. All that can be checked before an answer is sampled is checked here. */
+/* Holds the tools of a job or an evaluation: their schemas, their limits, and the chat template
+   that renders them. Everything that can be checked before an answer is sampled is checked here. */
 #ifndef GM_ROLLOUT_TOOLSET_H
 #define GM_ROLLOUT_TOOLSET_H
 
@@ -8,9 +8,10 @@
 #include "text/tool_chat.h"
 
 struct gm_tool_rules {
-    const json_t *schemas; /* This list has the form that chat templates take. */
-    uint64_t turns;        /* At most so many turns of an answer get results. */
-    uint64_t result_bytes; /* A longer result is cut. */
+    /* the list of the tools' JSON schemas, in the form that chat templates take */
+    const json_t *schemas;
+    uint64_t turns;        /* At most this many turns of an answer get tool results. */
+    uint64_t result_bytes; /* A longer tool result is truncated. */
 };
 
 /* A zeroed set has no tools. */
@@ -20,8 +21,8 @@ struct gm_toolset {
     struct gm_tool_chat *chat;
 };
 
-/* `variables` may be NULL. They and the schemas are copied, and `speech` outlives the set. The
-   caller calls gm_toolset_fini even after a failure. */
+/* `variables` may be NULL. They and the schemas are copied, but the tokenizer `speech` must outlive
+   the toolset. Call gm_toolset_fini even after a failure. */
 enum gm_status gm_toolset_open(const struct gm_token_io *speech, struct gm_tool_rules rules,
                                const json_t *variables, struct gm_toolset *out,
                                struct gm_error *err) GM_MUST_USE;
@@ -32,13 +33,15 @@ static inline bool gm_toolset_exists(const struct gm_toolset *toolset)
     return toolset->chat != NULL;
 }
 
-/* Returns the defaults with which prompts show the tools. A text is then the user's message. */
+/* Adjusts the defaults for reading records so that prompts show the tools. A plain text then
+   becomes a user's message. */
 struct gm_record_defaults gm_toolset_defaults(const struct gm_toolset *toolset,
                                               struct gm_record_defaults defaults);
-/* Sets *out to a new object with the template's variables for a record, also after a failure. */
+/* Sets *out to a new object with the chat template's variables for a record. *out is set even on
+   failure. */
 enum gm_status gm_toolset_variables(const struct gm_toolset *toolset, const json_t *record,
                                     json_t **out, struct gm_error *err) GM_MUST_USE;
-/* Refuses a record whose `prompt` would not show the model these tools. */
+/* Fails if the record's `prompt` would not show these tools to the model. */
 enum gm_status gm_toolset_prompt_check(const struct gm_toolset *toolset, const json_t *record,
                                        const json_t *prompt, struct gm_error *err) GM_MUST_USE;
 

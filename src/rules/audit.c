@@ -7,13 +7,18 @@
 #include "segment/segment.h"
 
 enum {
-    RATE_PPM = 5000,     /* the least chance of an audit... */
-    RATE_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
-    EVIDENCE_PART = 3,   /* ...this part of the uplink */
-    TRUSTED_STEPS = 256, /* of a segment, for each shard of verified work */
-    /* The tiles of a sum are cheap to open, and its one task stands for all of the state. */
+    RATE_PPM = 5000, /* the usual minimum probability that a step is audited */
+    /* The minimum drops as far as this if the audits' evidence would overload the uplink. */
+    RATE_PPM_MIN = 2000,
+    EVIDENCE_PART = 3, /* Evidence should take at most a third of the uplink. */
+    /* A key may get this many steps per segment for each shard of its verified work. */
+    TRUSTED_STEPS = 256,
+    /* Updates and reductions get this many times the usual samples, since their tiles are cheap to
+       check and one task stands for the whole training state. */
     SUM_SAMPLES_TIMES = 2,
-    COPY_EVERY_MAX = 4, /* the next commit waits for the steps that an audit runs again */
+    /* The state is copied at least this often, in steps, because the next commit waits while an
+       audit reruns steps. */
+    COPY_EVERY_MAX = 4,
 };
 
 uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms)
@@ -52,8 +57,8 @@ double gm_audit_expected(uint32_t steps, uint32_t rate_ppm)
     return (sum_ppm + (double)(steps + 1 - step) * rate_ppm) / GM_PPM;
 }
 
-/* A new key gets no more than others: each of its results is replayed before it is accepted, which
-   finds whatever further tiles could. */
+/* A new key gets no more samples than others, because each of its results is recomputed in full
+   before it is accepted, which finds whatever more tiles could. */
 uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples)
 {
     return gm_u64_min(gm_u64_max(recipe->audit_samples, samples), GM_AUDIT_SAMPLES_MAX);
@@ -62,7 +67,8 @@ uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
                                              bool sum, bool of_outputs, bool bounded)
 {
-    /* Half of a shard's: each tile stops the device for long, and the stake needs only one. */
+    /* A segment's audit takes half the samples of a shard's, since each tile stops the device for a
+       long time, and one is enough to make skipping work unprofitable. */
     const uint64_t tiles = gm_u64_max(recipe->audit_samples, (samples + 1) / 2);
     const enum gm_challenge_draw draw = sum          ? GM_CHALLENGE_BY_COST
                                         : of_outputs ? GM_CHALLENGE_BY_OUTPUTS

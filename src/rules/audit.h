@@ -1,35 +1,40 @@
-/* How closely a key's segments are audited (docs/internals/segments.md). `trust` is the key's
-   verified work, in shards of the job. segment/segment.h draws the audits at these rates. */
+/* Sets how closely a worker's segments (runs of consecutive training steps) are audited. `trust` is
+   the verified work of the worker's key, counted in shards of the job. segment/segment.h picks the
+   audited steps at these rates. See docs/internals/segments.md. */
 #ifndef GM_RULES_AUDIT_H
 #define GM_RULES_AUDIT_H
 
 #include "job/recipe.h"
 #include "proof/audit/audit_reach.h"
 
-#define GM_AUDIT_SAMPLES_DEFAULT 8 /* the operator's --audit-samples */
+#define GM_AUDIT_SAMPLES_DEFAULT 8 /* the default of the broker's --audit-samples */
 
 enum {
-    GM_AUDIT_PROBATION = 4,       /* every step of a new key is audited, until it has this trust */
-    GM_AUDIT_NEWCOMERS_PART = 10, /* of a budget may go into replays of new keys' shards */
+    /* Every step of a new key is audited until it has verified work of this many shards. */
+    GM_AUDIT_PROBATION = 4,
+    /* Up to a tenth of a job's budget may go into replaying the shards of new keys. */
+    GM_AUDIT_NEWCOMERS_PART = 10,
     GM_AUDIT_UNREACHED_PPM_MAX = 50000, /* of the work may escape audits without further replays */
 };
 
-/* The least chance that a step is audited. Each time is 0 where it is unknown. */
+/* Returns the minimum probability that a step is audited, given the time of a step and that of
+   uploading an audit's evidence. Either time is 0 if it is unknown. */
 uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms);
-/* The most steps of a provider's segment. */
+/* Returns the most steps that a provider's worker with this trust gets in one segment. */
 uint64_t gm_audit_steps_max(uint64_t trust);
-/* Of a segment's step, counted from 0, among steps of equal cost. */
+/* Returns the probability that step `index` of a segment, counted from 0, is audited if all steps
+   cost the same. */
 double gm_audit_chance(uint32_t index, uint32_t rate_ppm);
-/* An audit runs its step again from the newest state that the worker has copied to the host. This
-   is the number of steps between copies that keeps the device waiting least. */
+/* An audit reruns its step from the newest state that the worker has copied to host memory. Returns
+   the number of steps between such copies that wastes the least device time. */
 uint32_t gm_audit_copy_every(double chance, double step_ms, double copy_ms);
-/* The expected audits of a segment whose steps cost the same. */
+/* Returns the expected number of audits in a segment whose steps all cost the same. */
 double gm_audit_expected(uint32_t steps, uint32_t rate_ppm);
 
-/* The tiles that an audit of a shard opens, where `samples` is the operator's --audit-samples. */
+/* Returns how many tiles an audit of a shard checks. `samples` is the broker's --audit-samples. */
 uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples);
-/* What an audit in a segment asks about one task. A `sum` is any task but a gradient or an
- * evaluation; The caller adds the nonce. */
+/* Returns the challenge for one task of an audited step. `sum` is true for any task but a gradient
+   or an evaluation. The caller adds the nonce. */
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
                                              bool sum, bool of_outputs, bool bounded);
 

@@ -20,8 +20,9 @@ static double weight_of(const struct gm_draw_entrant *entrant)
     return tier_of(entrant) == GM_DRAW_WEIGHTED ? entrant->weight : 1;
 }
 
-/* Rounded down to a power of two. The first worker's own speed must not matter here, or it could
-   exclude honest keys by claiming to be fast. */
+/* Returns the entrants' weighted median speed, rounded down to a power of two. The speed of the
+   worker being checked must not matter here, or it could exclude honest keys by claiming to be
+   fast. */
 static double median_flops_per_s(const double weights[static OCTAVES])
 {
     double rest = 0;
@@ -33,8 +34,8 @@ static double median_flops_per_s(const double weights[static OCTAVES])
     return ldexp(1, octave);
 }
 
-/* Of a number between 0 and 1, by the series of 2 artanh: libm's last bits vary between machines.
- */
+/* Returns -ln(x) for x between 0 and 1. It uses the series of 2 artanh, because the last bits of
+   libm's log vary between machines. */
 static double minus_ln(double x)
 {
     int exponent;
@@ -45,7 +46,8 @@ static double minus_ln(double x)
     return 2 * z * sum - exponent * 0.6931471805599453;
 }
 
-/* The least of exponentially distributed times wins in proportion to its rate. */
+/* Returns an exponentially distributed time whose rate is the entrant's weight. Each entrant then
+   has the smallest time with a probability proportional to its weight. */
 static double time_of(const struct gm_draw_entrant *entrant)
 {
     return minus_ln(ldexp((double)(entrant->lot >> 11 | 1), -53)) / weight_of(entrant);

@@ -1,6 +1,6 @@
-/* The draw of a key that checks another one's work. An owner with a share q of the entrants' weight
-   wins with probability q, however it splits that weight among keys. A key that leaves changes
-   nobody else's lot. */
+/* Holds the weighted lottery for the worker key that checks another key's work. An owner with a
+   share q of the entrants' weight wins with probability q, however that weight is split among keys.
+   A key that leaves does not change any other key's random number. */
 #ifndef GM_RULES_DRAW_H
 #define GM_RULES_DRAW_H
 
@@ -9,14 +9,15 @@
 #include <stdint.h>
 
 struct gm_draw_entrant {
-    uint64_t lot;       /* uniform, and secret */
-    double weight;      /* recent verified work */
-    double flops_per_s; /* 0: unknown */
+    uint64_t lot;       /* the key's secret, uniformly distributed random number */
+    double weight;      /* the key's recent verified work */
+    double flops_per_s; /* the key's speed, or 0 if it is unknown */
     bool established;
-    bool struck; /* it has failed at such work for this job */
+    bool struck; /* The key has already failed at checking work for this job. */
 };
 
-/* Only the entrants of the highest tier take part. In all but the first they have equal chances. */
+/* Only the entrants of the best tier that has any take part. In every tier but the first, they have
+   equal chances. */
 enum gm_draw_tier {
     GM_DRAW_WEIGHTED,
     GM_DRAW_ESTABLISHED,
@@ -30,10 +31,12 @@ struct gm_draw_result {
     size_t index;
 };
 
-/* False: this one does not enter. It is asked twice about each, and must answer the same. */
+/* Describes candidate `index`, or returns false if it does not enter the lottery. It is called
+   twice for each, and must give the same answer. */
 typedef bool gm_draw_get(const void *ctx, size_t index, struct gm_draw_entrant *out);
 
-/* Entrants that are far slower than the weighted median of their tier are passed over. */
+/* Picks the winner among `count` candidates. Entrants that are far slower than the weighted median
+   of their tier are skipped. */
 struct gm_draw_result gm_draw_key(gm_draw_get *get, const void *ctx, size_t count);
 
 #endif

@@ -8,13 +8,19 @@
 #include "rules/length.h"
 
 enum {
-    STATES_HELD = 3,        /* one being uploaded, a step's input, and its output during an audit */
-    UPLOAD_MS_FREE = 30000, /* uploads that take no longer are always welcome */
-    BACKUP_TIMES = 8,       /* the usual duration... */
-    BACKUP_LEASE_PART = 4,  /* ...and at least this part of the shortest lease */
-    STEP_S_MAX = 1800,      /* a step cannot be cut short, so a CPU must not hold a job for hours */
-    SLOWEST_PART = 4,       /* of the speed of the device whose place it takes */
-    HANDOVER_MS = 2000,     /* about what it costs to move work to another device */
+    /* The host holds three states: one being uploaded, a step's input, and its output during an
+       audit. */
+    STATES_HELD = 3,
+    /* An upload this short is acceptable even if the task itself is shorter. */
+    UPLOAD_MS_FREE = 30000,
+    BACKUP_TIMES = 8, /* A backup of a shard starts after this many times the usual duration. */
+    BACKUP_LEASE_PART = 4, /* A backup also waits for at least a quarter of the shortest lease. */
+    /* This limits a step's time, since a step cannot be cut short and a CPU must not hold a job for
+       hours. */
+    STEP_S_MAX = 1800,
+    /* A device needs a quarter of the speed of the device whose place it takes. */
+    SLOWEST_PART = 4,
+    HANDOVER_MS = 2000, /* about what it costs to move work to another device */
 };
 
 uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe)
@@ -71,8 +77,9 @@ bool gm_fit_segment_runs(const struct gm_job_sizes *sizes, enum gm_task_kind kin
     return kind >= GM_TASK_GRADIENT && sizes->memory[kind].plain_bytes != 0 && !outer_step;
 }
 
-/* What stays on the device beside a task of this kind. The memory of gradients and evaluations
-   includes the frozen weights, and that of a reduction its operands. */
+/* Returns the memory that stays allocated on the device in addition to a task of this kind. A
+   gradient's or an evaluation's own memory already includes the frozen weights, and a reduction's
+   its operands. */
 static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
                                uint64_t frozen_bytes)
 {
@@ -84,7 +91,8 @@ static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_ki
     return kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE ? bytes : bytes + frozen_bytes;
 }
 
-/* All weights are on the device, beside a KV cache that shrinks to what is left. */
+/* Returns the least memory for decoding, which needs all weights on the device. The KV cache
+   shrinks to whatever is left. */
 static uint64_t decoding_bytes(const struct gm_job_sizes *sizes)
 {
     return sizes->memory[GM_TASK_EVALUATE].least_bytes + sizes->state_bytes;
@@ -92,7 +100,7 @@ static uint64_t decoding_bytes(const struct gm_job_sizes *sizes)
 
 bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer)
 {
-    /* Frozen weights that a plan leaves in host memory are not on the device. */
+    /* If the frozen weights fit into host memory, a plan can leave them there. */
     const uint64_t frozen_bytes =
         offer->room.host_bytes >= sizes->frozen_bytes ? 0 : sizes->frozen_bytes;
     if (offer->segment_bytes == 0 ||

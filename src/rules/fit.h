@@ -1,60 +1,67 @@
-/* Whether a device has the features, the memory, the speed and the bandwidth for a job. */
+/* Decides whether a device has the features, the memory, the speed and the bandwidth for a job. */
 #ifndef GM_RULES_FIT_H
 #define GM_RULES_FIT_H
 
 #include "rules/sizes.h"
 
 enum {
-    /* Of a DiLoCo job a worker keeps the newest weights, and older ones for replays and
-       evaluations, which lag. */
+    /* For a DiLoCo job, a worker keeps the weights of this many rounds: the newest, and older ones
+       for replays and evaluations, which lag behind. */
     GM_FIT_ROUNDS_HELD = 2,
-    /* A device without memory of its own offers a quarter of --memory for held states. */
+    /* A device without memory of its own, such as a CPU, offers a quarter of --memory for copies of
+       the training state. */
     GM_FIT_SHARED_PART = 4,
 };
 
-/* What a device offers. */
+/* The memory and the speed that a device offers to the broker. */
 struct gm_fit_offer {
     uint64_t memory_bytes;
     struct gm_task_room room;
-    uint64_t segment_bytes; /* of host memory for held states; 0: it takes no segments */
-    double flops_per_s;     /* 0: unknown, and so never too slow */
+    /* host memory for copies of the training state; 0 if the device takes no segments */
+    uint64_t segment_bytes;
+    double flops_per_s; /* 0 if the speed is unknown, which never counts as too slow */
 };
 
-/* What a worker must know to run the program: bits of message/features.h. */
+/* Returns the feature bits (message/features.h) that a worker must support to run the program. */
 uint64_t gm_fit_features(const struct gm_program *program);
-/* What it must know to read the recipe, which only the worker of a segment does. */
+/* Returns the feature bits that a worker needs to read the recipe, which only a segment's worker
+   does. */
 uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe);
 
-/* ---- shards ---- */
+/* ---- shards: single tasks that each compute a part of a batch ---- */
 
 bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
                  const struct gm_fit_offer *offer);
-/* A provider is not given tasks whose upload would hold up every step. */
+/* Returns whether uploading a task's result would hold up every step, so that the provider should
+   not get the task. */
 bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms);
-/* After this time a trusted worker computes a provider's shard too. `usual_ms` is what the job's
-   shards take, and `lease_ms` the shortest lease. */
+/* Returns the time after which a trusted worker also computes a provider's late shard, as a backup.
+   `usual_ms` is what the job's shards normally take, and `lease_ms` the shortest lease. */
 double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms);
-/* Whether a much slower device would still be computing its shards well after a fast one has done
-   its own. The times are for one shard; 0: unknown. */
+/* Returns whether a much slower device would still be computing its shards well after a fast one
+   has finished its own. The times are for one shard, and are 0 if unknown. */
 bool gm_fit_holds_up(double slow_ms, double slow_shards, double fast_ms, double fast_shards);
 
-/* ---- segments ---- */
+/* ---- segments: consecutive steps that one worker runs ---- */
 
 bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer);
 /* Whether the worker of a segment runs tasks of this kind. */
 bool gm_fit_segment_runs(const struct gm_job_sizes *sizes, enum gm_task_kind kind);
-/* The host memory for a segment's held states, and for the weights of DiLoCo's rounds. */
+/* Returns the host memory for a segment's copies of the training state, and for the weights of
+   DiLoCo's rounds. */
 uint64_t gm_fit_held_bytes(uint64_t state_bytes, uint64_t weights_bytes);
-/* The device memory for a segment, with the base model on the device. */
+/* Returns the device memory that a segment needs if the base model stays on the device. */
 uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes);
 
-/* A slow trusted worker, such as a small CPU beside the broker, must not take a GPU's place. */
+/* Returns whether a device is fast enough to take the other's place. A slow trusted worker, such as
+   a small CPU beside the broker, must not displace a GPU. */
 bool gm_fit_keeps_up(double flops_per_s, double other_flops_per_s);
-/* A device gains nothing if it takes longer for one replica than another for all of them. */
+/* Returns whether a device is worth a DiLoCo replica. It is not if it takes longer for one replica
+   than the other device for all of them. */
 bool gm_fit_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas);
-/* Whether it would replay a segment of so many operations soon enough. */
+/* Returns whether a device would replay a segment of `flops` operations soon enough. */
 bool gm_fit_replay(double flops_per_s, double first_flops_per_s, double flops, uint64_t segment_ms);
-/* The time that such a replay may take. */
+/* Returns the longest time that the replay of a segment may take. */
 uint64_t gm_fit_replay_ms(uint64_t segment_ms);
 
 #endif

@@ -7,8 +7,10 @@
 #include "job/diloco.h"
 #include "rules/speed.h"
 
-static const double WORTH_TIMES = 1.05; /* what further devices must gain */
-/* A twin neither traces nor answers audits, so it keeps up with a somewhat faster first worker. */
+/* More devices are used only if they are at least this much faster. */
+static const double WORTH_TIMES = 1.05;
+/* A twin (the second worker that repeats the steps) neither hashes its tensors nor answers audits,
+   so it keeps up with a first worker that is this much faster. */
 static const double TWIN_TIMES = 1.25;
 
 struct gm_group_step gm_group_step_make(const struct gm_recipe *recipe,
@@ -34,8 +36,9 @@ uint32_t gm_group_trim(uint32_t shard_count, uint32_t devices)
     return devices < 2 ? 1 : divide_up(shard_count, divide_up(shard_count, devices));
 }
 
-/* The parameters go to the host and on, and the last round's results come back the same way, one
-   after the other. Earlier results travel beside the next round, which they may prolong. */
+/* In this model of a step, the parameters travel through the host to the other devices, and the
+   last round's gradients come back the same way, one after the other. Earlier gradients are copied
+   during the next round, which they may prolong. */
 double gm_group_gain(const struct gm_group_step *step, uint32_t devices)
 {
     const uint32_t used = gm_group_trim(step->shard_count, devices);

@@ -8,13 +8,16 @@
 #include "segment/segment.h"
 
 enum {
-    UPLOAD_TIMES = 10,       /* a segment is so much longer than the upload of its state... */
-    LONGEST_TIMES = 3,       /* ...up to this multiple of the operator's segment time */
-    UNKNOWN_STEPS = 256,     /* for a device of unknown speed */
-    LATE_COMPUTE_TIMES = 12, /* a quarter of the speed, and an audit of every step */
+    /* A segment should take this many times as long as the upload of its state. */
+    UPLOAD_TIMES = 10,
+    LONGEST_TIMES = 3,   /* No segment is planned for more than this multiple of --segment-time. */
+    UNKNOWN_STEPS = 256, /* the length of a segment for a device of unknown speed */
+    /* A worker is not late at a quarter of the speed, with an audit of every step. */
+    LATE_COMPUTE_TIMES = 12,
     LATE_TRANSFER_TIMES = 2,
     LATE_LEASE_PART = 4,
-    FREE_WAIT_MS = 30000, /* for feeds, in a segment that has computed nothing */
+    /* A segment may wait this long for the buyer's data before it has computed anything. */
+    FREE_WAIT_MS = 30000,
 };
 
 uint64_t gm_length_longest_ms(uint64_t segment_ms)
@@ -27,9 +30,9 @@ static uint64_t multiple_after(uint32_t step, uint64_t every)
     return every == 0 ? UINT64_MAX : (step / every + 1) * every;
 }
 
-/* The last step is a segment of its own, because the buyer needs its input to recompute it. So is
-   each state that the job saves, or that may be its best. The buyer of a fed job has its record
-   instead. */
+/* The last step is a segment of its own, because the buyer needs its input state to recompute it. A
+   segment also ends at each state that the job saves, or that may be its best. A job that the buyer
+   feeds with data needs no separate last step, since the buyer has its record instead. */
 uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end,
                            bool checked)
 {
@@ -70,12 +73,14 @@ uint32_t gm_length_steps(const struct gm_length_facts *facts)
     const uint64_t allowed = gm_u64_min(facts->steps_max, GM_SEGMENT_STEPS_MAX);
     const uint32_t count = (uint32_t)fmax(
         1, fmin(facts->step_ms == 0 ? UNKNOWN_STEPS : ms / facts->step_ms, (double)allowed));
-    /* A short remainder would cost a whole upload and the first audits of a segment. A worker is
-       told to finish only after half as long again. */
+    /* A short remainder joins this segment, since on its own it would cost a whole upload and the
+       frequent first audits. The segment may grow by 40 %, as a worker is told to finish only when
+       it is 50 % over its time. */
     const uint64_t most = gm_u64_min(count + 2 * count / 5, allowed);
     if (facts->end_max - facts->first <= most)
         return facts->end_max - facts->first;
-    /* Only states at multiples of the checkpoint interval are kept. */
+    /* End at a multiple of the checkpoint interval if possible, since only those states are
+       kept. */
     const uint32_t every = facts->recipe->checkpoint_every, over = (facts->first + count) % every;
     if (over != 0 && count - over + every <= most)
         return count - over + every;

@@ -5,10 +5,11 @@
 #include "job/diloco.h"
 
 enum {
-    /* Shards are checked more closely, so segments have to be this much faster... */
+    /* Shards are checked more closely, so a job changes to segments only if they are this many
+       times as fast. */
     GAIN_TIMES = 2,
-    GAIN_MS = 30000,  /* ...and save this much of the job's time */
-    RETURN_TIMES = 3, /* shards have to be this much faster before a job goes back to them */
+    GAIN_MS = 30000,  /* The change must also save this much of the job's time. */
+    RETURN_TIMES = 3, /* A job goes back to shards only if they are this many times as fast. */
     WARN_TIMES = 3,
 };
 
@@ -39,7 +40,8 @@ void gm_mode_capacity_add(struct gm_mode_capacity *capacity, const struct gm_job
     capacity->per_ms += 1 / (compute_ms + device->upload_ms);
 }
 
-/* A step waits for its slowest shard, and the job for the replays. */
+/* A step waits for its slowest shard, and the job also waits for the trusted worker that replays a
+   share of the shards. */
 double gm_mode_shards_ms(const struct gm_mode_capacity *capacity, const struct gm_recipe *recipe)
 {
     const double shards = recipe->shard_count;
@@ -65,8 +67,8 @@ static bool segments_are_faster(const struct gm_mode_facts *facts)
            (shards_ms - alone_ms) * (facts->recipe->step_count - facts->step) >= GAIN_MS;
 }
 
-/* A job that runs in segments stays there until shards are known to be faster, or until it has
-   waited in vain for a device. */
+/* A job that runs in segments keeps doing so until shards are known to be faster, or until it has
+   waited too long for a device that can run them. */
 enum gm_mode gm_mode_choose(const struct gm_mode_facts *facts)
 {
     const struct gm_mode_capacity *capacity = facts->capacity;

@@ -36,7 +36,8 @@ enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
     return GM_OK;
 }
 
-/* `count` results wait already when the work on `id` begins. */
+/* Walks the reduction tree below task `id`, and records in `most` how many results wait at each
+   task. `count` results are already waiting when the work on `id` begins. */
 static void waiting_add(const struct gm_recipe *recipe, struct gm_task_id id, uint32_t count,
                         struct gm_results_waiting *most)
 {
@@ -73,7 +74,8 @@ uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
     return bytes;
 }
 
-/* As blobs, with the padding of their tiles. */
+/* Returns the size of the program's outputs as uploaded blobs, including the padding of their
+   tiles. */
 static uint64_t upload_bytes(const struct gm_program *program)
 {
     uint64_t sum = 0;
@@ -99,7 +101,8 @@ static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
     return GM_OK;
 }
 
-/* Inputs and targets are often slices of one dataset. */
+/* Returns the size of the training data. Inputs and targets are often slices of one dataset, which
+   then counts once. */
 static uint64_t data_bytes(const struct gm_slice fields[static GM_RECIPE_DATA_FIELDS])
 {
     const bool shared = gm_hash_equal(&fields[0].root, &fields[1].root);
@@ -176,7 +179,8 @@ enum gm_status gm_job_sizes_lower(const struct gm_recipe *recipe,
     GM_TRY(program_lower(programs->second, profile, &gradient, err));
     GM_TRY(program_lower(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE), &evaluate,
                          err));
-    /* A class of rollout tasks is a shorter form of the evaluation, and needs no more memory. */
+    /* Rollout programs for other lengths are not planned, since they are shorter forms of the
+       evaluation and need no more memory. */
     const struct gm_program *largest;
     GM_TRY(gm_job_largest_gradient(recipe, programs, &largest, err));
     if (largest != programs->gradient)

@@ -4,14 +4,16 @@
 
 #include "core/packed/packed.h"
 
-/* A CPU hashes a byte in the time of so many operations; a GPU is bound by its integer units,
-   as in bench/gpu/count. */
+/* A CPU hashes a byte in the time of this many floating-point operations. A GPU is limited by its
+   integer units to the second rate, as in bench/gpu/count. */
 static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 2.28e12;
 
-/* The same for a byte of the device's memory, up to the bandwidth of an RTX 4090. */
+/* Moving a byte of device memory takes the time of this many operations, up to the bandwidth of an
+   RTX 4090. */
 static const double MOVE_FLOPS_PER_BYTE = 15, MOVE_BYTES_PER_S_MAX = 0.92e12;
 
-/* Between device and host; hashing on one of the host's cores; checking an answer there. */
+/* These are the rates of copying between device and host, of hashing on one host core, and of
+   checking an audit's answer on one core. */
 static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
 
 static const double STORE_BYTES_PER_S = 200e6;
@@ -41,7 +43,8 @@ static double bytes_of(const struct gm_program *program, gm_value value)
     return (double)gm_tensor_size_bytes(&program->values[value]);
 }
 
-/* A table is reshaped, which copies it, and so is its gradient, which is also cleared first. */
+/* A gather's table is reshaped, which copies it. Its gradient is copied too, and is also cleared
+   first. */
 double gm_speed_gathered_bytes(const struct gm_program *program)
 {
     double bytes = 0;

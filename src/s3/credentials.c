@@ -14,7 +14,8 @@
 enum { FILE_BYTES_MAX = 1 << 20 };
 enum field { KEY_ID, SECRET, TOKEN, FIELDS };
 
-/* The names in the environment and, in any case of letters, in the file. */
+/* These are the names of the environment variables. The credentials file uses the same names, in
+   any case. */
 static const char *const names[FIELDS] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
                                           "AWS_SESSION_TOKEN"};
 static const char blanks[] = " \t\r";
@@ -50,8 +51,11 @@ static enum gm_status values_copy(const char *const values[FIELDS], struct gm_cr
 
 struct parser {
     const char *profile;
-    bool inside, found;     /* of that profile */
-    size_t property_indent; /* deeper lines continue the last property; SIZE_MAX: there is none */
+    /* The current line is in the wanted profile, and that profile has been seen. */
+    bool inside, found;
+    /* Lines indented deeper than this continue the last property. It is SIZE_MAX before the
+       first. */
+    size_t property_indent;
     const char *values[FIELDS];
     bool role; /* the profile has a role_arn */
 };
@@ -65,7 +69,7 @@ static char *trim(char *text)
     return text;
 }
 
-/* A comment starts a line or follows a blank. */
+/* Cuts off a comment, which begins with # or ; at the start of a line or after a blank. */
 static void comment_cut(char *line)
 {
     char *at = line;

@@ -8,7 +8,7 @@
 
 enum { URL_MAX = 500 };
 
-/* Clients leave the default port out of the Host header, which is signed. */
+/* Removes a default port, because clients leave it out of the Host header, which is signed. */
 static void port_drop(char *origin)
 {
     const char *usual = strncmp(origin, "https", 5) == 0 ? ":443" : ":80";

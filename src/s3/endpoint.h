@@ -1,4 +1,4 @@
-/* The URL of a bucket, split as a signature needs it. */
+/* Splits the URL of a bucket into the parts that a request's signature needs. */
 #ifndef GM_S3_ENDPOINT_H
 #define GM_S3_ENDPOINT_H
 
@@ -10,12 +10,14 @@ enum { GM_ENDPOINT_SIZE = 600 };
 
 struct gm_endpoint {
     char origin[GM_ENDPOINT_SIZE]; /* the scheme, and the host as the Host header has it */
-    char path[GM_ENDPOINT_SIZE];   /* to the bucket, without a final slash; it may be empty */
-    bool has_base_path;            /* the store's own URL has a path */
+    /* the path to the bucket, without a final slash; it may be empty */
+    char path[GM_ENDPOINT_SIZE];
+    bool has_base_path; /* the store's own URL has a path */
 };
 
-/* `url` is the store's: http or https, a host, and optionally a port and a path. The bucket's name
-   goes before the host if `virtual_hosted`, and otherwise after the path. False: no such URL. */
+/* Builds the bucket's endpoint from the store's `url`, which has http or https, a host, and
+   optionally a port and a path. The bucket's name goes before the host if `virtual_hosted`, and
+   otherwise after the path. Returns false if `url` is invalid. */
 bool gm_endpoint_parse(const char *url, const char *bucket, bool virtual_hosted,
                        struct gm_endpoint *out) GM_MUST_USE;
 

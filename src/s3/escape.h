@@ -7,11 +7,12 @@
 
 #include "base/bytes.h"
 
-/* Nothing that could end a part of a URL or begin another. */
+/* Returns whether the text is 1 to `chars_max` letters, digits, dots, dashes or underscores, and so
+   needs no escaping in a URL. */
 bool gm_s3_is_plain(const char *text, size_t chars_max);
-/* A value for a URL's query. False: there is no room for it. */
+/* Percent-encodes a value for a URL's query. Returns false if `out` is too small. */
 bool gm_s3_escape(const char *text, char *out, size_t out_size) GM_MUST_USE;
-/* An environment variable; one that is empty counts as not set. */
+/* Returns the environment variable `name`, or `otherwise` if it is unset or empty. */
 const char *gm_s3_setting(const char *name, const char *otherwise);
 
 /* Appends the texts without their terminating zeros. `words` ends with NULL. */

@@ -1,4 +1,4 @@
-/* Files of a folder, to the bucket and from it. */
+/* Uploads the files of a folder to the bucket, and downloads or deletes objects. */
 #include <string.h>
 
 #include "base/file.h"
@@ -7,12 +7,13 @@
 #include "s3/escape.h"
 #include "s3/multipart.h"
 
-/* A file on its way. */
+/* One file that is being uploaded, downloaded or deleted. */
 struct transfer {
     struct gm_bucket_request request;
     struct gm_file *file;
-    char *path, *fresh; /* GET: its name once it is whole, and until then */
-    bool gone;          /* PUT: there is no such file any more */
+    /* A download is written to `fresh`, and renamed to `path` once it is complete. */
+    char *path, *fresh;
+    bool gone; /* The file to upload no longer exists. */
 };
 
 static enum gm_status paths_make(struct transfer *transfer, const char *folder, const char *name)
@@ -59,7 +60,7 @@ static enum gm_status transfer_begin(struct transfer *transfer, enum gm_bucket_a
     return gm_bucket_request_begin(&transfer->request);
 }
 
-/* A file that came gets its name. */
+/* Gives a complete download its final name, or removes a failed one, and frees the transfer. */
 static void transfer_end(struct transfer *transfer)
 {
     struct gm_error *err = &transfer->request.err;
@@ -77,8 +78,9 @@ static void transfer_end(struct transfer *transfer)
     gm_mem_free(transfer->fresh);
 }
 
-/* What is gone need neither come nor go. A 404 for the bucket, or from a proxy, says nothing about
-   the object; only a DELETE may get one without an explanation. */
+/* Returns whether the transfer needs no retry, which includes a file or object that no longer
+   exists. Only "NoSuchKey" proves that, since a 404 may be about the bucket or come from a proxy.
+   For a DELETE, a 404 without an error code counts too. */
 static bool is_done(const struct transfer *transfer, enum gm_bucket_act act)
 {
     const struct gm_bucket_request *request = &transfer->request;
@@ -88,7 +90,8 @@ static bool is_done(const struct transfer *transfer, enum gm_bucket_act act)
     return request->err.status == GM_OK || transfer->gone || (absent && act != GM_BUCKET_PUT);
 }
 
-/* All of them; the first failure counts. Those that failed stay in `names` and *left. */
+/* Transfers the *left files in `names` at once, and returns the first failure. Those that failed
+   stay in `names`, and *left becomes their number. */
 static enum gm_status some_files(struct gm_bucket *bucket, enum gm_bucket_act act,
                                  const char *folder, const char **names, size_t *left,
                                  struct gm_error *err)
@@ -101,7 +104,8 @@ static enum gm_status some_files(struct gm_bucket *bucket, enum gm_bucket_act ac
     for (size_t i = 0; i < count; i++) {
         transfers[i] = (struct transfer){
             .request = {.bucket = bucket, .method = methods[act], .object = names[i]}};
-        (void)!transfer_begin(&transfers[i], act, folder); /* its error says it, too */
+        /* A failure is also in the request's `err`. */
+        (void)!transfer_begin(&transfers[i], act, folder);
     }
     gm_bucket_requests_run(bucket);
     *left = 0;
@@ -118,14 +122,15 @@ static enum gm_status some_files(struct gm_bucket *bucket, enum gm_bucket_act ac
     return failure.status;
 }
 
-/* How large a file is that goes there in parts; 0: it does not. */
+/* Returns the file's size if it needs a multipart upload, and otherwise 0. */
 static uint64_t large_bytes(const struct gm_bucket *bucket, const char *path)
 {
     const uint64_t size_bytes = path != NULL ? gm_path_size_bytes(path) : 0;
     return size_bytes > bucket->large_bytes ? size_bytes : 0;
 }
 
-/* One file that is large, or as many others as go at once: *taken. */
+/* Transfers either one large file or a batch of small ones, with retries, and sets *taken to their
+   number. */
 static enum gm_status next_files(struct gm_bucket *bucket, enum gm_bucket_act act,
                                  const char *folder, const char *const *names, size_t count,
                                  size_t *taken, struct gm_error *err)

@@ -53,7 +53,8 @@ static bool line_add(struct gm_bucket_request *request, struct gm_buf *line)
     return longer != NULL;
 }
 
-/* Host is among them, so that what is sent is what was signed, whatever libcurl would send. */
+/* Host is set explicitly like the other signed headers, so that libcurl sends exactly what was
+   signed. */
 static enum gm_status headers_add(struct gm_bucket_request *request, const struct gm_sigv4_who *who,
                                   const struct gm_sigv4_request *canonical)
 {
@@ -77,7 +78,7 @@ enum gm_status gm_headers_make(struct gm_bucket_request *request, const char *pa
     const struct gm_bucket *bucket = request->bucket;
     const bool upload = strcmp(request->method, "PUT") == 0;
     char checksum[CHECKSUM_SIZE], stamp[GM_SIGV4_STAMP_SIZE];
-    /* An upload's signed checksum covers its bytes, which saves a slower pass with SHA-256. */
+    /* An upload's signed MD5 checksum covers its bytes, which saves a slower pass with SHA-256. */
     char payload_hash[GM_HASH_HEX_SIZE] = "UNSIGNED-PAYLOAD";
     struct gm_credentials keys;
     if (upload) {
@@ -86,7 +87,8 @@ enum gm_status gm_headers_make(struct gm_bucket_request *request, const char *pa
         const struct gm_hash hash = gm_sha256(&request->body, 1);
         (void)gm_hash_hex(payload_hash, &hash);
     }
-    /* They were there when the bucket was opened, so their file may be being replaced just now. */
+    /* A failure is retryable: the credentials existed when the bucket was opened, so their file may
+       just be in the middle of being replaced. */
     if (gm_credentials_load(&keys, &request->err) != GM_OK)
         return request->err.status = GM_IO;
     request->signer = gm_credentials_hash(&keys);

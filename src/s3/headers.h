@@ -4,8 +4,8 @@
 
 #include "s3/request.h"
 
-/* Sets the request's `headers` and `signer`, or its `err`. An upload's file is read once for its
-   checksum and rewound. */
+/* Builds and signs the request's `headers`, and sets its `signer`, or its `err` on failure. An
+   upload's file is read once for its checksum, and then rewound. */
 enum gm_status gm_headers_make(struct gm_bucket_request *request, const char *path) GM_MUST_USE;
 
 #endif

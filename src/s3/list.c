@@ -1,4 +1,4 @@
-/* What is in the bucket. */
+/* Lists the objects in the bucket. */
 #include <string.h>
 
 #include "base/text.h"
@@ -13,7 +13,8 @@ struct page {
     char next_token[TOKEN_SIZE]; /* empty on the last page */
 };
 
-/* Without `visit` the objects are only checked. */
+/* Calls `visit` for each of our objects on the page. If `visit` is NULL, the entries are only
+   validated. */
 static enum gm_status page_visit(const struct page *page, gm_bucket_visit *visit, void *ctx,
                                  struct gm_error *err)
 {
@@ -46,7 +47,8 @@ static enum gm_status page_check(struct page *page, const char *token, struct gm
     return page_visit(page, NULL, NULL, err);
 }
 
-/* The caller finishes the page's request in any case. */
+/* Fetches one page of the listing. The caller calls gm_bucket_request_fini on it, even after a
+   failure. */
 static enum gm_status page_get(struct gm_bucket *bucket, const char *token, struct page *page,
                                struct gm_error *err)
 {
@@ -57,7 +59,7 @@ static enum gm_status page_get(struct gm_bucket *bucket, const char *token, stru
         return gm_error_set(err, GM_LIMIT,
                             "s3://%s: the listing's prefix or continuation token is too long",
                             bucket->name);
-    /* Parameters in the order of the alphabet, which is that in which they are signed. */
+    /* The parameters are in alphabetical order, as the signature requires. */
     (void)snprintf(query, sizeof query, "%s%s%slist-type=2&prefix=%s",
                    next[0] != '\0' ? "continuation-token=" : "", next, next[0] != '\0' ? "&" : "",
                    prefix);

@@ -1,6 +1,6 @@
-/* A large file goes there in parts: one request takes 5 GiB at most, and a line that breaks should
-   not cost all that went before. The store keeps parts until it is told that they are a file, or
-   that they will be none. */
+/* A large file is uploaded in parts, because one request carries at most 5 GiB, and a broken
+   connection should not lose all that was sent before. The store keeps the parts until the upload
+   is completed or aborted. */
 #include "s3/multipart.h"
 
 #include <string.h>
@@ -13,7 +13,7 @@
 
 enum {
     AT_ONCE = 4,
-    PARTS_MAX = 10000, /* says the protocol */
+    PARTS_MAX = 10000, /* the limit of the S3 protocol */
     ID_SIZE = 1024,
     ENCODED_ID_SIZE = 3 * ID_SIZE + 4,
     QUERY_SIZE = ENCODED_ID_SIZE + 64,
@@ -26,15 +26,16 @@ struct upload {
     struct gm_file *file;
     uint64_t size_bytes;
     size_t part_count;
-    char id[ENCODED_ID_SIZE];           /* as it stands in a query */
-    char mark[GM_BUCKET_MARK_SIZE];     /* random; the object gets it */
-    char (*etags)[GM_BUCKET_ETAG_SIZE]; /* of the parts; "": it is not there */
-    uint8_t *room;                      /* for those that are on their way */
+    char id[ENCODED_ID_SIZE];       /* the UploadId, percent-encoded for a query */
+    char mark[GM_BUCKET_MARK_SIZE]; /* a random value that is stored in the object's metadata */
+    /* each part's ETag, or "" if the part is not uploaded yet */
+    char (*etags)[GM_BUCKET_ETAG_SIZE];
+    uint8_t *room; /* buffers for the parts that are being sent */
 };
 
 static const struct gm_bytes nothing = {(const uint8_t *)"", 0};
 
-/* A request about the upload as a whole. */
+/* Returns a request about the upload as a whole, rather than about one part. */
 static struct gm_bucket_request whole_request(const struct upload *upload, const char *method,
                                               const char *query)
 {
@@ -80,7 +81,8 @@ static enum gm_status part_read(const struct upload *upload, size_t part, uint8_
                : gm_error_set(err, GM_IO, "%s: cannot be read", upload->name);
 }
 
-/* The next ones that are not there, each read before the first is sent. *left: others are. */
+/* Uploads the next few missing parts, which are all read before the first is sent. Sets *left if
+   more remain. */
 static enum gm_status some_parts(struct upload *upload, bool *left, struct gm_error *err)
 {
     struct gm_bucket *bucket = upload->bucket;
@@ -101,7 +103,8 @@ static enum gm_status some_parts(struct upload *upload, bool *left, struct gm_er
         parts[count++] = i;
     }
     for (size_t i = 0; i < count; i++)
-        (void)!gm_bucket_request_begin(&requests[i]); /* its error says it, too */
+        /* A failure is also in the request's `err`. */
+        (void)!gm_bucket_request_begin(&requests[i]);
     gm_bucket_requests_run(bucket);
     for (size_t i = 0; i < count; i++) {
         memcpy(upload->etags[parts[i]], requests[i].etag, GM_BUCKET_ETAG_SIZE);
@@ -129,7 +132,8 @@ static enum gm_status parts_send(struct upload *upload, struct gm_error *err)
     return GM_OK;
 }
 
-/* An object of the same name and size may be an older one; only the mark tells. */
+/* Returns whether this upload has become the object. Only the random mark in its metadata can tell,
+   since an object of the same name and size may be an older one. */
 static bool is_complete(const struct upload *upload)
 {
     struct gm_bucket_request request = whole_request(upload, "HEAD", NULL);
@@ -205,14 +209,15 @@ static enum gm_status file_put(struct upload *upload, struct gm_error *err)
     enum gm_status status = parts_send(upload, err);
     if (status == GM_OK)
         status = upload_end(upload, err);
-    /* What made it fail, as expired credentials, may keep it from being aborted, too. */
+    /* The cause of the failure, such as expired credentials, may make the abort fail too. */
     if (status != GM_OK && upload_drop(upload, NULL) != GM_OK)
         upload->bucket->untidy = true;
     if (status == GM_OK && upload->bucket->untidy) {
         upload->bucket->untidy = false;
-        (void)!gm_bucket_tidy(upload->bucket, NULL); /* else the next broker does */
+        (void)!gm_bucket_tidy(upload->bucket, NULL); /* If this fails, the next broker cleans up. */
     }
-    return status == GM_NOT_FOUND ? GM_IO : status; /* the store has forgotten its parts */
+    /* A 404 means that the store has forgotten the parts, so the upload can be retried. */
+    return status == GM_NOT_FOUND ? GM_IO : status;
 }
 
 enum gm_status gm_bucket_put_multipart(struct gm_bucket *bucket, const char *path, const char *name,
@@ -233,9 +238,9 @@ enum gm_status gm_bucket_put_multipart(struct gm_bucket *bucket, const char *pat
     return status;
 }
 
-/* ---- what was left behind ---- */
+/* ---- aborting unfinished uploads ---- */
 
-/* *dropped: some of them were ours. */
+/* Aborts our uploads on this page of the listing, and sets *dropped if there were any. */
 static enum gm_status uploads_drop(const struct gm_bucket_request *page, const struct gm_xml *root,
                                    bool *dropped, struct gm_error *err)
 {
@@ -253,7 +258,8 @@ static enum gm_status uploads_drop(const struct gm_bucket_request *page, const s
     return GM_OK;
 }
 
-/* Those of the first page; *more: others have moved up. */
+/* Aborts our uploads on the listing's first page. Sets *more if later entries have now moved up to
+   that page. */
 static enum gm_status page_drop(struct gm_bucket *bucket, bool *more, struct gm_error *err)
 {
     char prefix[640], query[700];

@@ -1,4 +1,5 @@
-/* Where the bucket is, and who opens it. */
+/* Opens a bucket: parses its URL, and reads the endpoint, region and credentials from the
+   environment. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -16,7 +17,8 @@ enum {
     PART_BYTES = 16 << 20
 };
 
-/* Folders in folders are all right; what libcurl would take for a way back is not. */
+/* Returns whether the text is a valid folder. Nested folders are allowed, but not "." or "..",
+   which libcurl would resolve. */
 static bool is_folder(const char *text)
 {
     char copy[FOLDER_MAX + 1], *rest = copy;
@@ -30,7 +32,8 @@ static bool is_folder(const char *text)
     return true;
 }
 
-/* The folder ends with a slash, unless there is none. */
+/* Parses the URL into the bucket's name and folder. The folder ends with a slash, unless it is
+   empty. */
 static enum gm_status place_read(struct gm_bucket *bucket, const char *url, struct gm_error *err)
 {
     const char *name = strncmp(url, "s3://", 5) == 0 ? url + 5 : "";

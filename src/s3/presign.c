@@ -1,4 +1,4 @@
-/* Addresses of objects, for others. */
+/* Makes presigned URLs, with which others can download objects. */
 #include "s3/credentials.h"
 #include "s3/escape.h"
 #include "s3/request.h"

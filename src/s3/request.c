@@ -10,16 +10,19 @@
 
 enum {
     CONNECT_S = 10,
-    SLOW_SILENCE_STALLS = 10, /* a slow request may be silent for 5 minutes */
-    SLOW_TOTAL_STALLS = 120,  /* and take an hour */
-    WAIT_MS = 100,            /* before the next try, and then twice as long */
+    /* A slow request may be silent for this many stall timeouts (5 minutes). */
+    SLOW_SILENCE_STALLS = 10,
+    /* A slow request may take this many stall timeouts in all (an hour). */
+    SLOW_TOTAL_STALLS = 120,
+    WAIT_MS = 100, /* the wait before the first retry, which then doubles */
     WAIT_MS_MAX = 1600,
     URL_SIZE = 8192,
 };
 
-/* ---- one ---- */
+/* ---- setting up one request ---- */
 
-/* What a server says instead of a file is for people. */
+/* Receives the response body from libcurl. Only a body with status 200 is written to the file,
+   since any other is an error message. */
 static size_t answer_take(char *data, size_t size, size_t count, void *ctx)
 {
     struct gm_bucket_request *request = ctx;
@@ -33,7 +36,8 @@ static size_t answer_take(char *data, size_t size, size_t count, void *ctx)
     return request->answer.status == GM_OK ? size * count : 0;
 }
 
-/* Copies the value if `line` is that header. One that could not stand in XML is left out. */
+/* Copies the value if `line` is the header `name`. A value with <, > or & is dropped, since it
+   could not be put into XML. */
 static void header_copy(const char *line, size_t end, const char *name, char *out, size_t out_size)
 {
     size_t from = strlen(name);
@@ -57,7 +61,8 @@ static size_t header_take(char *line, size_t size, size_t count, void *ctx)
     return size * count;
 }
 
-/* libcurl's speed limit cannot express this: a blank every few seconds is less than 1 byte/s. */
+/* Times out a slow request. libcurl's low-speed limit cannot do this, because a space every few
+   seconds is less than 1 byte/s. */
 static int slow_is_overdue(void *ctx, int64_t total, int64_t now, int64_t up_total, int64_t up)
 {
     const struct gm_bucket_request *request = ctx;
@@ -174,7 +179,7 @@ void gm_bucket_request_fini(struct gm_bucket_request *request)
     gm_buf_fini(&request->answer);
 }
 
-/* ---- several ---- */
+/* ---- running several requests at once ---- */
 
 static void answer_judge(struct gm_bucket_request *request, int code)
 {
@@ -194,7 +199,8 @@ static void answer_judge(struct gm_bucket_request *request, int code)
         request->etag[0] = '\0';
 }
 
-/* curl_multi_poll needs libcurl 7.66. This call returns at once while there is no socket yet. */
+/* Uses curl_multi_wait, since curl_multi_poll needs libcurl 7.66. It returns at once while there is
+   no socket yet, so a short sleep avoids spinning. */
 static bool sockets_await(const struct gm_bucket *bucket)
 {
     int ready = 0;

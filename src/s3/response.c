@@ -24,7 +24,8 @@ static bool body_parse(const struct gm_bucket_request *request, struct gm_xml *r
     return strlen(text) + 1 == request->answer.size_bytes && gm_xml_parse(text, root);
 }
 
-/* The store's text ends up in terminals and logs. */
+/* Reads an element's text with unprintable characters replaced, since it ends up in terminals and
+   logs. */
 static void printable_read(const struct gm_xml *parent, const char *name, char *out,
                            size_t out_size)
 {
@@ -35,7 +36,7 @@ static void printable_read(const struct gm_xml *parent, const char *name, char *
     }
 }
 
-/* What the operator can do about an error that the store's own message does not explain. */
+/* Writes what the operator can do about an error that the store's own message does not explain. */
 static void advice_write(const char *code, const struct gm_credentials *keys, char *out,
                          size_t out_size)
 {
@@ -66,7 +67,7 @@ static void failure_set(struct gm_bucket_request *request, long http)
         printable_read(&root, "Code", code, sizeof request->error_code);
         printable_read(&root, "Message", message, sizeof message);
     }
-    /* A refusal is not final if the credentials were being replaced at that moment. */
+    /* A 403 can be retried if the credentials were being replaced at that moment. */
     const bool loaded = gm_credentials_load(&keys, NULL) == GM_OK;
     const struct gm_hash signer = gm_credentials_hash(&keys);
     const bool renewed = !loaded || !gm_hash_equal(&request->signer, &signer);

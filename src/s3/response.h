@@ -1,4 +1,4 @@
-/* What the response to an S3 request means. */
+/* Interprets the response to an S3 request. */
 #ifndef GM_S3_RESPONSE_H
 #define GM_S3_RESPONSE_H
 
@@ -7,11 +7,13 @@
 
 /* Sets `err` and `error_code` of a request whose whole response has arrived. */
 void gm_response_judge(struct gm_bucket_request *request, long http);
-/* The body of a successful response, which must be a complete XML document with that root element.
-   GM_IO otherwise: S3 may send an error or invalid XML after it has sent status 200. */
+/* Parses the body of a successful response, which must be a complete XML document with the root
+   element `root_name`. Returns GM_IO otherwise, since S3 may send an error or invalid XML after
+   status 200. */
 enum gm_status gm_response_xml(struct gm_bucket_request *request, const char *root_name,
                                struct gm_xml *root, struct gm_error *err) GM_MUST_USE;
-/* Whether another page follows this one of a listing. GM_IO: it does not say. */
+/* Sets `truncated` if another page of the listing follows this one. Returns GM_IO if the response
+   does not say. */
 enum gm_status gm_response_truncated(const struct gm_bucket_request *request,
                                      const struct gm_xml *root, bool *truncated,
                                      struct gm_error *err) GM_MUST_USE;

@@ -99,7 +99,8 @@ enum gm_status gm_sigv4_authorization(const struct gm_sigv4_who *who,
     return out->status;
 }
 
-/* In the order of the alphabet, as it is signed. False: it is too long. */
+/* Writes the query of a presigned URL, with its parameters in alphabetical order as they are
+   signed. Returns false if it is too long. */
 static bool query_write(const struct gm_sigv4_who *who, const char *stamp, uint64_t life_s,
                         char out[QUERY_SIZE])
 {

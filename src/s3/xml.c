@@ -25,7 +25,7 @@ static const char *filler_skip(const char *at)
     }
 }
 
-/* The next tag, or the end of the document. */
+/* Returns the start of the next tag, or the end of the document. */
 static const char *tag_find(const char *at)
 {
     do
@@ -83,7 +83,8 @@ bool gm_xml_next(const struct gm_xml *parent, const char *name, struct gm_xml *c
     return false;
 }
 
-/* The code point of the reference at *at, which is moved past it; 0: it is no reference. */
+/* Returns the code point of the character reference at *at, such as "&amp;", and moves *at past it.
+   Returns 0 if it is invalid. */
 static unsigned long reference_read(const char **at)
 {
     static const char *const names[] = {"&amp;", "&lt;", "&gt;", "&quot;", "&apos;"};
@@ -105,7 +106,8 @@ static unsigned long reference_read(const char **at)
     return code <= CODE_POINT_MAX ? code : 0;
 }
 
-/* Decodes one character to UTF-8 and moves *at past it. Returns its length; 0: it is not text. */
+/* Decodes one character to UTF-8 and moves *at past it. Returns its length, or 0 at a tag or an
+   invalid reference. */
 static size_t character_read(const char **at, char out[static 4])
 {
     static const unsigned char leads[] = {0x00, 0xc0, 0xe0, 0xf0};

@@ -8,21 +8,22 @@
 
 #include "base/status.h"
 
-/* An element; it points into the document. */
+/* An XML element, whose pointers point into the document. */
 struct gm_xml {
     const char *name;
     size_t name_chars;
     const char *content, *content_end;
-    const char *end; /* after its closing tag */
+    const char *end; /* just past the element's closing tag */
 };
 
-/* False: `text` is not one complete element with balanced tags. */
+/* Returns false unless `text` is one complete element with balanced tags. */
 bool gm_xml_parse(const char *text, struct gm_xml *root) GM_MUST_USE;
 bool gm_xml_is(const struct gm_xml *element, const char *name);
-/* Moves `child`, zeroed at first, to the next child of that name. False: there is none. */
+/* Advances `child`, which starts zeroed, to the parent's next child of that name. Returns false if
+   there is none. */
 bool gm_xml_next(const struct gm_xml *parent, const char *name, struct gm_xml *child);
-/* The decoded text of the first child of that name. False, and `out` is empty: there is no such
-   child, it holds more than text, or the text does not fit. */
+/* Writes the decoded text of the first child of that name. Returns false, with `out` empty, if
+   there is no such child, if it holds more than text, or if the text does not fit. */
 bool gm_xml_text(const struct gm_xml *parent, const char *name, char *out, size_t out_size);
 
 #endif

@@ -1,4 +1,4 @@
-/* Checks evidence for a query with challenges. */
+/* Checks a worker's evidence for a query with audit challenges. */
 #include "segment/evidence.h"
 
 #include <stdio.h>
@@ -17,8 +17,9 @@ struct check {
     struct gm_cbor_reader reader;
     struct gm_manifest manifest;
     struct gm_challenge_token challenges[GM_SEGMENT_CHALLENGES_MAX];
-    bool limited;   /* a challenge exceeds the limits */
-    bool own_fault; /* the failure is that of the broker's own blobs */
+    bool limited; /* a challenge exceeds the limits */
+    /* The failure was in reading the broker's own blobs, so the worker is not to blame. */
+    bool own_fault;
 };
 
 static enum gm_status untrusted(struct gm_error *err, const char *text)
@@ -26,13 +27,15 @@ static enum gm_status untrusted(struct gm_error *err, const char *text)
     return gm_error_set(err, GM_UNTRUSTED, "%s", text);
 }
 
-/* As people count it. */
+/* Returns the step's number as the job file counts steps, which differs from the recipe's under
+   DiLoCo. */
 static uint32_t job_step(const struct gm_evidence_case *evidence)
 {
     return gm_diloco_job_step(evidence->recipe, evidence->query.step);
 }
 
-/* A new adapter has zeros until its first update, which a warmup may put off by a step. */
+/* Returns whether zeros in the forward pass may be honest. A new LoRA adapter has zeros until its
+   first update, which a warmup may put off by a step. */
 static bool may_have_zeros(const struct gm_evidence_case *evidence)
 {
     const struct gm_recipe *recipe = evidence->recipe;
@@ -40,7 +43,8 @@ static bool may_have_zeros(const struct gm_evidence_case *evidence)
                        : job_step(evidence) <= 1;
 }
 
-/* The attestation is the committed one, and says of the task what the manifest says. */
+/* Checks that the attestation is the one that the worker committed to, and agrees with the manifest
+   about the task. */
 static enum gm_status attestation_check(const struct check *c, uint32_t task,
                                         const struct gm_audit_case *audit, struct gm_error *err)
 {
@@ -151,7 +155,8 @@ static enum gm_status bytes_check(struct check *c, struct gm_bytes bytes, struct
     return gm_cbor_read_done(&c->reader);
 }
 
-/* These are the broker's own, so a fault in them says nothing about the worker. */
+/* Decodes the query's challenges. The broker made them itself, so an error here says nothing about
+   the worker. */
 static enum gm_status challenges_open(struct check *c, struct gm_error *err)
 {
     const struct gm_evidence_case *evidence = c->evidence;
@@ -168,7 +173,7 @@ static enum gm_status challenges_open(struct check *c, struct gm_error *err)
     return GM_OK;
 }
 
-/* Clears `fit` unless the answers have the lengths for which the step is to be paid. */
+/* Clears `fit` unless the sampled answers have the lengths that the worker is to be paid for. */
 static enum gm_status lengths_check(const struct gm_recipe *recipe, struct gm_bytes answers,
                                     const struct gm_audit_known *known, bool *fit,
                                     struct gm_error *err)

@@ -1,21 +1,21 @@
-/* Evidence: a worker's reply to a query about a step, and how a broker checks it on a CPU. The
-   broker has the job's data and frozen weights, but no state between a segment's ends, so the
-   evidence opens whatever is read of those against the step's commit.
-   docs/internals/format-segment.md.
+/* Evidence is a worker's reply to the broker's query about a training step. This module checks it
+   on a CPU. The broker has the job's data and frozen weights, but no training state from inside a
+   segment. So the evidence reveals whatever the check reads of that state, with Merkle proofs
+   against the step's commit. See docs/internals/format-segment.md.
 
-   Pure. A check reads and computes for seconds. */
+   The functions are pure, but a check reads and computes for seconds. */
 #ifndef GM_SEGMENT_EVIDENCE_H
 #define GM_SEGMENT_EVIDENCE_H
 
 #include "proof/audit/audit.h"
 #include "segment/query.h"
 
-/* What the broker knows before it reads the evidence. Nothing is owned. */
+/* Holds what the broker knows before it reads the evidence. All pointers are borrowed. */
 struct gm_evidence_case {
-    const struct gm_recipe *recipe; /* the step's */
+    const struct gm_recipe *recipe; /* the recipe of this step */
     const struct gm_recipe_programs *programs;
     struct gm_key_public worker;
-    struct gm_hash before; /* the state root that the step began with */
+    struct gm_hash before; /* the Merkle root of the state that the step began with */
     struct gm_step_commit commit;
     struct gm_query query;
 };
@@ -23,23 +23,27 @@ struct gm_evidence_case {
 struct gm_evidence_result {
     enum gm_audit_outcome outcome;
     uint32_t tile_count;
-    bool idle; /* gm_audit_result.idle_forward of the gradient or evaluation */
+    bool idle; /* The audited forward pass was mostly zeros (gm_audit_result.idle_forward). */
     char text[GM_ERROR_TEXT_SIZE];
 };
 
-/* Of a query with challenges, or for answers. WRONG appends a fraud proof to `proof`. Evidence that
-   is malformed, lacks an opening, or does not fit the commit (roots, losses, attestations) is
-   UNANSWERED. Another status than GM_OK is the broker's own trouble, and nothing that a worker can
-   cause. `known` is asked only for data and frozen weights. */
+/* Checks the evidence for a query with challenges, or for sampled answers. The outcome
+   GM_AUDIT_WRONG appends a fraud proof to `proof`. Evidence that is malformed, lacks a Merkle
+   opening, or does not match the commit (roots, losses, attestations) gives GM_AUDIT_UNANSWERED.
+   Any status but GM_OK is the broker's own problem, which a worker cannot cause. `known` is asked
+   only for data and frozen weights. */
 enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
                                  const struct gm_audit_known *known, struct gm_evidence_result *out,
                                  struct gm_buf *proof, struct gm_error *err) GM_MUST_USE;
 
-/* A round of a dispute: both sides' evidence for the same TRACE or CHUNKS query. */
+/* The result of one round of a dispute, which compares both workers' evidence for the same TRACE or
+   CHUNKS query. */
 struct gm_evidence_difference {
-    bool valid[2]; /* it fits that side's commit; if one does not, the rest is not set */
-    bool found;    /* false: they differ in nothing that a tile could decide */
-    struct gm_query_place place; /* the first that differs; after TRACE without its chunk */
+    /* Each side's evidence matches its commit. Unless both do, the other fields are not set. */
+    bool valid[2];
+    bool found; /* The two sides differ in something that recomputing one tile can decide. */
+    /* the first place that differs; its `chunk` is not yet known after a TRACE round */
+    struct gm_query_place place;
 };
 enum gm_status gm_evidence_compare(const struct gm_evidence_case cases[static 2],
                                    const struct gm_bytes bytes[static 2],

@@ -1,5 +1,5 @@
-/* The first two rounds of a dispute: from two versions of a step to one chunk that differs, while
-   all that it is computed from agrees. */
+/* Implements the first two rounds of a dispute. They narrow two workers' versions of a step down to
+   one chunk that differs, although everything that it is computed from agrees. */
 
 #include "base/mem.h"
 #include "proof/answer/answer.h"
@@ -7,26 +7,27 @@
 #include "segment/reply.h"
 #include "trust/merkle/blob_tree.h"
 
-/* The chaining values of a value with more chunks would not fit the evidence. */
+/* The hashes of a tensor with more chunks would not fit into the evidence. */
 enum { CHUNKS_MAX = GM_AUDIT_ANSWER_MAX / GM_HASH_SIZE };
 
 struct side {
     struct gm_cbor_reader reader;
     struct gm_error story;
     struct gm_manifest manifest;
-    struct gm_bytes records; /* the roots of those of the task that was read last */
+    struct gm_bytes records; /* the roots of the committed tensors of the task that was read last */
 };
 
 struct comparison {
     const struct gm_evidence_case *cases;
     struct side sides[2];
     struct gm_evidence_difference *out;
-    /* Of the task that is being read. */
+    /* These two fields describe the task that is being read. */
     struct gm_task_id id;
     struct gm_answer_shape shape;
 };
 
-/* A side that cannot be read is not valid. Only a lack of memory is the broker's own trouble. */
+/* Marks a side as invalid if its evidence could not be read. Only a lack of memory is the broker's
+   own failure. */
 static enum gm_status judge(struct comparison *c, int side, enum gm_status status,
                             struct gm_error *err)
 {
@@ -40,7 +41,8 @@ static bool both_valid(const struct comparison *c)
     return c->out->valid[0] && c->out->valid[1];
 }
 
-/* The records of a task, and the size of an answer, depend on its program alone. */
+/* These placeholders suffice, since a task's records and the size of an answer depend only on its
+   program. */
 static const struct gm_task one_iteration = {.iterations = 1};
 static const struct gm_attestation no_place = {.work.status = GM_WORK_DONE};
 
@@ -58,9 +60,10 @@ static enum gm_status task_select(struct comparison *c, uint32_t task, struct gm
     return gm_answer_shape_begin(&c->shape, &audit, err);
 }
 
-/* ---- one side's records ---- */
+/* ---- reading one side's tensor roots ---- */
 
-/* Only a program that hands its data through as an output asks for it. */
+/* This blob reader always fails. It is called only for a program that passes its data straight
+   through as an output. */
 static enum gm_status nothing_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                    void *out, uint64_t size_bytes, struct gm_error *err)
 {
@@ -79,7 +82,7 @@ static enum gm_status outputs_check(const struct gm_answer_shape *shape, struct 
     const enum gm_status status =
         gm_audit_outputs_root(shape, &made, &known, side->records, &traced, &side->story);
     gm_task_fini(&made);
-    if (status != GM_OK) /* the job's fault, and not this side's */
+    if (status != GM_OK) /* Such a failure is the job's fault, and not this side's. */
         return status == GM_NO_MEMORY ? status : GM_OK;
     return gm_hash_equal(&traced, &listed) ? GM_OK : GM_UNTRUSTED;
 }
@@ -113,7 +116,7 @@ static enum gm_status task_read(struct comparison *c, uint32_t task, struct gm_e
 
 /* ---- the first value that differs ---- */
 
-/* Takes the place if its chunk can be challenged. */
+/* Makes `place` the result if its chunk is cheap enough to be challenged. */
 static enum gm_status place_try(struct comparison *c, struct gm_query_place place,
                                 struct gm_error *err)
 {
@@ -140,8 +143,9 @@ static bool record_differs(const struct comparison *c, gm_value value)
     return !gm_hash_equal(&a, &b);
 }
 
-/* The operation's operands agree. But one of its outputs may take another as given, as attention's
-   takes its statistics, and could then be right on both sides. */
+/* Tries one differing output of an operation whose operands agree. An output may take another as
+   given, as attention's result takes its softmax statistics. If that other one differs, this output
+   could be right on both sides, and is skipped. */
 static enum gm_status output_try(struct comparison *c, struct gm_query_place place,
                                  const bool *differs, struct gm_error *err)
 {
@@ -160,8 +164,8 @@ static enum gm_status output_try(struct comparison *c, struct gm_query_place pla
     return suits ? place_try(c, place, err) : GM_OK;
 }
 
-/* Marks the outputs that differ, or that may because they are not committed. Returns whether an
-   operand is marked. */
+/* Marks the node's outputs that differ, or that may differ because they are not committed. Returns
+   whether one of its operands is marked. */
 static bool node_mark(const struct comparison *c, uint32_t index, bool *differs)
 {
     const struct gm_program *program = c->shape.view.program;
@@ -195,7 +199,8 @@ static enum gm_status inputs_mark(const struct comparison *c, uint32_t task, boo
     return status;
 }
 
-/* Values that are too expensive are passed over, so that a liar cannot hide behind one. */
+/* Finds the task's first tensor that differs although its operands agree. Tensors that are too
+   expensive to check are skipped, so that a liar cannot hide behind one. */
 static enum gm_status value_find(struct comparison *c, uint32_t task, struct gm_error *err)
 {
     const struct gm_program *program = c->shape.view.program;
@@ -229,9 +234,10 @@ static enum gm_status traces_compare(struct comparison *c, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- its first chunk that differs ---- */
+/* ---- the first chunk of that value that differs ---- */
 
-/* A value of one chunk has no chaining values: its root stands for them. */
+/* Reads a tensor's chunk hashes, and checks them against its root. A tensor of one chunk has none,
+   since its root serves instead. */
 static enum gm_status chunks_read(const struct gm_answer_shape *shape, struct side *side,
                                   gm_value value, struct gm_bytes *cvs)
 {
@@ -265,7 +271,7 @@ static enum gm_status chunks_compare(struct comparison *c, struct gm_error *err)
     return place_try(c, place, err);
 }
 
-/* ---- a round ---- */
+/* ---- one round of a dispute ---- */
 
 static enum gm_status side_end(struct side *side)
 {

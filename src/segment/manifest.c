@@ -65,7 +65,8 @@ const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest
     return manifest_outputs(manifest, update_index(manifest->recipe, manifest->step));
 }
 
-/* Two ranges of the manifest's roots, of which the second may be empty. */
+/* The state after a step consists of two ranges of the manifest's roots. The second may be
+   empty. */
 struct after {
     const struct gm_hash *roots[2];
     uint32_t counts[2];
@@ -206,7 +207,8 @@ size_t gm_manifest_evaluation_at(const struct gm_manifest *manifest, struct gm_t
     return (before + id.index) * sizeof(struct gm_evaluation_part) + output * sizeof(uint32_t);
 }
 
-/* A task of the evaluation of the state before (0) or `after` (1) the step. */
+/* Returns the id of a task that evaluates the state before the step (`after` is 0) or after it
+   (1). */
 static struct gm_task_id evaluation_id(const struct gm_manifest *manifest, uint32_t after,
                                        uint32_t index)
 {
@@ -238,7 +240,7 @@ static uint32_t validation_bits(const struct gm_manifest *manifest, uint32_t aft
     return gm_evaluation_loss_bits(parts, count);
 }
 
-/* Over `count` roots of each rollout, from that of its output `first` on. */
+/* Hashes `count` output roots of each rollout task, starting at its output `first`. */
 static struct gm_hash rollouts_hash(const struct gm_manifest *manifest, uint32_t first,
                                     uint32_t count)
 {
@@ -269,8 +271,8 @@ static bool is_filled(const uint8_t *bytes, uint64_t size_bytes, uint8_t fill)
     return filled;
 }
 
-/* Finds the root of the tensor that a rollout task has given. Returns false unless all else in that
-   part of the blob is filling, so that the roots allow only one blob. */
+/* Computes the root of one output of a rollout task from the blob of answers. Returns false unless
+   the rest of that part of the blob is padding, so that only one blob can match the roots. */
 static bool output_root(const struct gm_recipe *recipe, const uint8_t *blob, uint32_t task,
                         uint32_t output, struct gm_hash *out)
 {
@@ -330,7 +332,7 @@ struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
     return commit;
 }
 
-/* Whether this is the root of a tensor with one element of these bits. */
+/* Returns whether `root` is the hash of a one-element tensor with these bits. */
 static bool names_number(const struct gm_hash *root, uint32_t bits)
 {
     uint8_t chunk[GM_TILE_BYTES] = {0};
@@ -384,7 +386,8 @@ static uint64_t blob_bytes(const struct gm_program *program, uint32_t output)
     return gm_tensor_layout(desc, &layout, NULL) == GM_OK ? layout.blob_bytes : 0;
 }
 
-/* The input is the round's weights, followed by zeros. Each size of zeros is hashed once. */
+/* Returns whether the input state is that of a DiLoCo replica's first step: the round's weights,
+   followed by an optimizer state of zeros. Each size of zero tensor is hashed only once. */
 static bool is_restarted(const struct gm_manifest *manifest)
 {
     const struct gm_recipe *recipe = manifest->recipe;
@@ -435,7 +438,7 @@ static enum gm_status manifest_check(const struct gm_manifest *manifest,
     return GM_OK;
 }
 
-/* ---- bytes ---- */
+/* ---- encoding and decoding ---- */
 
 void gm_manifest_encode(const struct gm_manifest *manifest, uint32_t part_count, struct gm_buf *out)
 {

@@ -1,7 +1,7 @@
 #include "segment/reply.h"
 
-/* One gradient or evaluation and two sums leave room for the manifest within the evidence's limit.
- */
+/* With these limits, the replies for one gradient or evaluation and for two reductions or updates
+   leave room for the manifest within the evidence's limit. */
 enum { HEAVY_BYTES_MAX = GM_AUDIT_ANSWER_MAX, SUM_BYTES_MAX = 192 << 20 };
 
 void gm_reply_part_encode(const struct gm_reply_part *part, struct gm_buf *out)

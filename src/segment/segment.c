@@ -14,9 +14,14 @@
 enum {
     /* A segment is written in the oldest version that can hold it. */
     VERSION_UPDATES = 2,
-    VERSION_UNTRACED = 3, /* has the fields of version 2, but needs no updates */
-    SUMS_EVERY = 4,       /* audits: they need the whole step to run again... */
-    SUMS_TOKENS = 4096,   /* ...and are a small part of one that has so many tokens */
+    /* Version 3 has the fields of version 2, but its list of updates may be empty. */
+    VERSION_UNTRACED = 3,
+    /* One audit in this many challenges the update and a reduction, since that reruns the whole
+       step. */
+    SUMS_EVERY = 4,
+    /* This saving applies only to steps of at least this many tokens, where those tasks are a small
+       part of the work. */
+    SUMS_TOKENS = 4096,
 };
 
 _Static_assert((int)GM_DILOCO_INNER_STEPS_MAX <= (int)GM_SEGMENT_STEPS_MAX &&
@@ -136,7 +141,7 @@ static uint32_t evaluations_before(const struct gm_recipe *recipe, uint32_t step
     return step == 0 && gm_graph_evaluates(recipe, 0) ? gm_evaluation_task_count(recipe) : 0;
 }
 
-/* Of a step that trains. */
+/* Returns the number of evaluation or rollout tasks that follow the update of a training step. */
 static uint32_t evaluations_after(const struct gm_recipe *recipe, uint32_t step)
 {
     if (recipe->fed)
@@ -144,7 +149,8 @@ static uint32_t evaluations_after(const struct gm_recipe *recipe, uint32_t step)
     return gm_graph_evaluates(recipe, step + 1) ? gm_evaluation_task_count(recipe) : 0;
 }
 
-/* The last block of a level needs no task if it has one operand. */
+/* Returns the number of reduction tasks at one level of the tree. The level's last group needs no
+   task if it has only one operand. */
 static uint32_t reductions_at(const struct gm_recipe *recipe, uint32_t level)
 {
     return gm_graph_width(recipe, level) - (gm_graph_width(recipe, level - 1) % recipe->fanin == 1);
@@ -229,7 +235,7 @@ struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
                                         saturated(task_flops * gm_evaluation_task_count(recipe))};
 }
 
-/* That the steps before this one have. */
+/* Returns the number of evaluations in all steps before `step`. */
 static uint64_t evaluations_until(const struct gm_recipe *recipe, uint32_t step)
 {
     const uint32_t every = recipe->evaluate_every;
@@ -274,7 +280,7 @@ static struct gm_bytes lengths_of(const struct gm_feed *feed)
                                                                   : 0};
 }
 
-/* Hashes the bytes, and then the feed's lengths if it has any. */
+/* Hashes the bytes, followed by the answers' lengths if the feed has them. */
 static struct gm_hash hash_with_lengths(const char *context, const void *bytes, size_t size_bytes,
                                         const struct gm_feed *feed)
 {
@@ -295,7 +301,7 @@ struct gm_step_fed gm_step_fed_kept(const struct gm_step_fed *fed)
     return kept;
 }
 
-/* All but the lengths and the attestations. Returns the size. */
+/* Serializes a commit without the answers' lengths and the attestations, and returns the size. */
 static size_t head_store(const struct gm_step_commit *commit, uint8_t out[static HEAD_BYTES_MAX])
 {
     memcpy(out, commit->trace.bytes, GM_HASH_SIZE);
@@ -406,7 +412,7 @@ struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm
     return work;
 }
 
-/* ---- the draw ---- */
+/* ---- choosing the steps to audit ---- */
 
 void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t steps)
 {
@@ -416,7 +422,8 @@ void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t 
     }
 }
 
-/* Of a step with `own` operations, in a segment that has `all` up to and including it. */
+/* Returns the audit probability of a step with `own` operations, where the segment has `all`
+   operations up to and including that step. */
 static uint32_t chance_ppm(const struct gm_segment *segment, uint64_t own, uint64_t all)
 {
     if (segment->audit_ppm == 0)
@@ -448,7 +455,8 @@ uint32_t gm_segment_sums_every(const struct gm_recipe *recipe)
                : SUMS_EVERY;
 }
 
-/* A gradient or a task of an evaluation, by cost. */
+/* Picks a gradient or evaluation task to audit, in proportion to its cost, using the random
+   `word`. */
 static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cost cost,
                            uint32_t step, uint64_t word)
 {
@@ -461,7 +469,8 @@ static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cos
     return task < before ? task : gm_segment_task_count(recipe, step) - 1 - (task - before);
 }
 
-/* The same of a gradient or a rollout. No tile shows whether its answers were decoded. */
+/* Picks a gradient or rollout task of a fed step to audit, in proportion to its cost. Decoding does
+   not count, since no tile shows whether the answers were decoded. */
 static uint32_t fed_draw(const struct gm_recipe *recipe, const struct gm_feed_cost *cost,
                          uint32_t step, uint64_t word)
 {

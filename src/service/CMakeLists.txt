@@ -7,7 +7,8 @@ gm_library(NAME gm_service FOLDER service
   SOURCES access.c command.c key.c options.c place.c plan.c service.c texts.c tray_rule.c ${system}
   DEPENDS gm_base gm_backend gm_limits_server gm_call gm_device gm_buyer gm_diagnostics)
 
-# A user's service has the same time to stop as the package's, whose unit derives it.
+# A user's service gets the same time to stop as the Debian package's, so the times are read from
+# the package's unit file, which explains them.
 set(unit ${PROJECT_SOURCE_DIR}/packaging/debian/gradmill-worker.service)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${unit})
 file(READ ${unit} text)
@@ -16,5 +17,5 @@ if(NOT found)
   message(FATAL_ERROR "${unit} does not give --grace and TimeoutStopSec in seconds")
 endif()
 target_compile_definitions(gm_service PRIVATE GM_SERVICE_GRACE_S=${CMAKE_MATCH_1} GM_SERVICE_STOP_S=${CMAKE_MATCH_2})
-# On Windows the service lives in the user's session and watches that itself.
+# On Windows the service is a tray program in the user's session, and watches for idleness itself.
 target_compile_definitions(gm_service PRIVATE GM_SERVICE_HAS_TRAY=$<BOOL:${WIN32}>)

@@ -9,16 +9,17 @@
 #include "service/command.h"
 #include "service/texts.h"
 
-/* While its user is logged in, polkit answers for a service as for that session, so it cannot be
-   asked what will hold afterwards. Its folders are closed to users too. A rule is therefore kept in
-   this open folder, and polkit gets a link to it. */
+/* We cannot ask polkit what a service may do after a logout, because it answers for the session
+   while the user is logged in. Users cannot read polkit's folders either. So our rule is stored in
+   this readable folder, where a service can check for it, and polkit gets a link to it. */
 #define RULES_FOLDER "/etc/gradmill"
 
 static const char LOGIN_POLICY[] = "/usr/share/polkit-1/actions/org.freedesktop.login1.policy";
-/* Other groups, such as root's, would grant more than the GPUs. */
+/* A user is added only to these groups, since others, such as root's, would grant more than GPU
+   access. */
 static const char GPU_GROUPS[] = "video render";
 
-/* ---- what is lacking ---- */
+/* ---- finding missing permissions ---- */
 
 void gm_service_nodes_find(const char *needs, struct gm_names *out)
 {
@@ -98,7 +99,7 @@ void gm_service_access_text(const struct gm_service_access *access, const char *
     gm_buf_fini(&command);
 }
 
-/* ---- granting it ---- */
+/* ---- granting permissions ---- */
 
 static enum gm_status rule_write(const char *user, bool pkla, struct gm_error *err)
 {
@@ -144,7 +145,8 @@ enum gm_status gm_service_allow(const char *user, bool *regrouped, struct gm_err
         return gm_error_set(err, GM_USAGE,
                             "allow is only for Linux: on Windows the service runs while you are "
                             "logged on, and needs no permission");
-    /* The name becomes part of a path and of a script that polkit runs. */
+    /* The user's name is checked strictly, since it becomes part of a path and of a script that
+       polkit runs. */
     if (user[strspn(user, letters)] != '\0' || strchr("-.", user[0]) != NULL ||
         strlen(user) >= GM_GROUP_NAME_SIZE || !gm_service_command_succeeds(GM_WORDS("id", user)))
         return gm_error_set(err, GM_USAGE, "\"%.80s\" is not the name of a user", user);

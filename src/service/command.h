@@ -8,9 +8,10 @@ enum { GM_SERVICE_FILE_BYTES = 64 << 10 };
 
 #define GM_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-/* Waits for the program, and fails with what it printed unless it exits with 0. */
+/* Runs the program `words` and waits for it. Unless it exits with 0, the error has what it
+   printed. */
 enum gm_status gm_service_command(const char *const *words, struct gm_error *err) GM_MUST_USE;
-/* Whether the program exits with 0. */
+/* Runs the program, and returns whether it exits with 0. */
 bool gm_service_command_succeeds(const char *const *words);
 
 /* Reads worker.env into an empty buffer, without the byte order mark and the carriage returns that
@@ -20,8 +21,8 @@ enum gm_status gm_service_env_read(const char *path, struct gm_buf *out,
 /* Writes the buffer to a file whose folder is made if need be, and frees the buffer. */
 enum gm_status gm_service_file_write(const char *path, unsigned mode, struct gm_buf *text,
                                      struct gm_error *err) GM_MUST_USE;
-/* Ends the buffer's text with a zero that a later append replaces, and returns it. It returns ""
-   if the buffer has failed. */
+/* Returns the buffer as a C string, whose terminating zero a later append overwrites. Returns "" if
+   the buffer has failed. */
 const char *gm_service_text(struct gm_buf *text);
 
 #endif

@@ -43,8 +43,8 @@ enum gm_status gm_service_key_review(const char *folder, struct gm_device_notes 
     return GM_OK;
 }
 
-/* A service that moves takes a copy of its key along, so that the old folder can be deleted. A key
-   that the new folder already has is neither replaced nor used. */
+/* When a service moves to another folder, this copies its key there, so that the old folder can be
+   deleted. A different key that the new folder already has is neither replaced nor used. */
 static enum gm_status key_carry(struct gm_service *service, const char *folder,
                                 struct gm_error *err)
 {

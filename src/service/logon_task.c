@@ -1,5 +1,6 @@
-/* The service of Windows: a task that starts the tray program at the user's logon. A service of the
-   system could see neither the user's input nor a game, and would need an administrator. */
+/* On Windows the service is a scheduled task that starts the tray program at the user's logon. A
+   real Windows service could see neither the user's input nor a running game, and would need an
+   administrator. */
 #include <stdio.h>
 
 #include "base/file.h"
@@ -31,7 +32,8 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-/* The request is repeated, since a tray program that has just started does not listen yet. */
+/* The request "quit" is repeated until it succeeds, since a tray program that has just started is
+   not listening yet. */
 static enum gm_status tray_stop(struct gm_error *err)
 {
     char folder[GM_PATH_MAX];
@@ -49,7 +51,8 @@ static enum gm_status tray_stop(struct gm_error *err)
     return GM_OK;
 }
 
-/* The program would otherwise keep the terminal's folder from being removed. */
+/* Starts the tray program, by default in its own folder. If it inherited the terminal's folder,
+   that folder could not be removed. */
 static enum gm_status tray_start_in(const char *working_folder, struct gm_error *err)
 {
     char program[GM_PATH_MAX], folder[GM_PATH_MAX];
@@ -71,7 +74,8 @@ static enum gm_status tray_start(struct gm_error *err)
     return tray_start_in(NULL, err);
 }
 
-/* All users of a machine share one list of tasks. */
+/* The scheduled task's name includes the user, since all users of a machine share one list of
+   tasks. */
 static enum gm_status task_name_make(char user[static GM_LOGON_USER_SIZE],
                                      char out[static NAME_SIZE], struct gm_error *err)
 {
@@ -109,7 +113,8 @@ static enum gm_status task_uninstall(struct gm_error *err)
     return tray_stop(err);
 }
 
-/* A zip's program that is run without being extracted is alone in a temporary folder. */
+/* Checks that the tray program is beside this one. It is not if this one was run from a zip file,
+   since Windows then extracts it alone into a temporary folder. */
 static enum gm_status tray_check(struct gm_error *err)
 {
     char program[GM_PATH_MAX];

@@ -1,5 +1,5 @@
-/* A service, and the part of the system that keeps it running. systemd.c has two such managers, and
-   logon_task.c has that of Windows. */
+/* Describes a worker's service, and the interface to the service manager that keeps it running.
+   systemd.c has two such managers, and logon_task.c has the one for Windows. */
 #ifndef GM_SERVICE_MANAGER_H
 #define GM_SERVICE_MANAGER_H
 
@@ -11,32 +11,35 @@ enum { GM_SERVICE_PATHS = 6, GM_SERVICE_NEEDS_SIZE = 64 };
 
 struct gm_service {
     const struct gm_service_manager *manager;
-    struct gm_device_notes notes; /* These get sentences for the owner. */
+    struct gm_device_notes notes; /* receives the messages for the machine's owner */
     char program[GM_PATH_MAX];
     char env_path[GM_PATH_MAX];
-    /* gm_service_plan fills in the rest. The worker's options are `args`, with absolute paths, and
-       with --join in place of every other way to name the broker. They point into this struct. */
+    /* gm_service_plan fills in the fields from here on. `args` has the worker's options, with
+       absolute paths, and with --join in place of every other way to name the broker. Its values
+       point into this struct. */
     struct gm_args args;
     struct gm_buf env;
     char needs[GM_SERVICE_NEEDS_SIZE];
-    char blind[GM_ERROR_TEXT_SIZE]; /* These devices lack the sensor that a limit needs. */
+    /* the names of the devices that lack a sensor which one of the owner's limits needs */
+    char blind[GM_ERROR_TEXT_SIZE];
     char line[GM_PATH_MAX];
     char proxy[GM_CONFIG_TEXT_SIZE];
     char key[GM_PATH_MAX];
-    char paths[GM_SERVICE_PATHS][GM_PATH_MAX]; /* The second is that of --key. */
+    /* storage for the options' absolute paths, of which paths[1] is --key */
+    char paths[GM_SERVICE_PATHS][GM_PATH_MAX];
 };
 
-/* A function that a manager has no use for is NULL. */
+/* These are a service manager's operations. One that a manager does not need is NULL. */
 struct gm_service_manager {
-    /* A service of the whole machine has this fixed folder and this user, and only root may change
+    /* A system-wide service has this fixed folder and runs as this user, and only root may change
        it. Both are NULL for a user's service. */
     const char *folder, *user;
     /* This fails if the service cannot be installed, before anything is changed. */
     enum gm_status (*check)(struct gm_error *err);
     bool (*runs)(void);
-    /* This waits until the worker has handed in its task. */
+    /* This stops the service, and waits until the worker has submitted its task. */
     enum gm_status (*stop)(struct gm_error *err);
-    /* This starts the service again as it was. */
+    /* This restarts a stopped service with its earlier settings. */
     enum gm_status (*resume)(struct gm_error *err);
     /* This fails unless the service can read the file. */
     enum gm_status (*file_check)(const char *path, struct gm_error *err);
@@ -45,10 +48,12 @@ struct gm_service_manager {
     enum gm_status (*uninstall)(struct gm_error *err);
 };
 
-/* Under Linux, this returns the manager of this user's service if that is installed, else that of
-   the Debian package's, else this user's, and NULL if systemd does not answer. */
+/* On Linux, this prefers the manager of this user's service if that is installed, then that of the
+   Debian package's service, and otherwise returns the user's. Returns NULL if systemd does not
+   answer. */
 const struct gm_service_manager *gm_service_manager_find(void);
-/* Says what to do about an installed service whose worker does not run, or returns NULL. */
+/* Returns advice for the case that a service is installed but its worker is not running, or
+   NULL. */
 const char *gm_service_absence_advice(void);
 
 /* Returns the folder in which the worker must start, or NULL if any will do. */

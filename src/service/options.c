@@ -110,7 +110,8 @@ static const char *option_next(const char *at)
     return at + (*at == ' ');
 }
 
-/* Whether one of the options is these bytes, or with `any_value` has them as its name. */
+/* Returns whether `options` contains exactly this option with its value or, with `any_value`, an
+   option of this name. */
 static bool options_have(const char *options, const char *option, size_t length, bool any_value)
 {
     for (const char *at = options; *at != '\0'; at = option_next(at)) {

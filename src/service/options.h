@@ -1,4 +1,4 @@
-/* What `gradmill service install` makes of its command line. */
+/* Handles the command-line options of `gradmill service install`. */
 #ifndef GM_SERVICE_OPTIONS_H
 #define GM_SERVICE_OPTIONS_H
 
@@ -15,20 +15,21 @@
     {"--no-paid-only", NULL, "take unpaid tasks too, instead of --paid-only", NULL}
 /* clang-format on */
 
-/* Adds the service's defaults to `args`, and what the environment has set, so that its repeats are
-   the whole command line. It is pure. */
+/* Adds the service's defaults and the options set by environment variables to `args`, so that
+   `args->repeats` lists the worker's whole command line. It is pure. */
 enum gm_status gm_service_options_complete(struct gm_args *args, bool has_gpu,
                                            struct gm_error *err) GM_MUST_USE;
-/* Replaces every value of an option. With NULL, the option is removed. */
+/* Replaces all values of an option by `value`, or removes the option if that is NULL. */
 enum gm_status gm_service_option_set(struct gm_args *args, const char *name, const char *value,
                                      struct gm_error *err) GM_MUST_USE;
-/* Appends the worker's options, each written by `word`. Those that may hold a secret are left out,
-   since other users can read a command line, and so is --dir unless `with_dir`. */
+/* Appends the worker's options, with each value quoted by `word`. Options that may hold a secret
+   are left out, since other users can read a command line. --dir is left out unless `with_dir` is
+   set. */
 void gm_service_options_write(struct gm_buf *out, const struct gm_args *args, bool with_dir,
                               void (*word)(struct gm_buf *out, const char *word));
-/* Appends the options that `earlier` has and `now` lacks or gives another value, each after a
-   space, and returns whether there are any. Both texts are values of $OPTIONS. A move to another
-   folder does not count. */
+/* Appends the options of `earlier` that `now` lacks or has with another value, each after a space,
+   and returns whether there are any. Both texts are values of $OPTIONS. A changed --dir does not
+   count. */
 bool gm_service_options_dropped(struct gm_buf *out, const char *earlier, const char *now);
 
 #endif

@@ -1,4 +1,5 @@
-/* Where a worker that runs as a service is found, and what it lacks to go on after a logout. */
+/* Finds the files of a worker that runs as a service, and the permissions that it lacks to keep
+   working after a logout. */
 #ifndef GM_SERVICE_PLACE_H
 #define GM_SERVICE_PLACE_H
 
@@ -7,14 +8,16 @@
 
 enum { GM_SERVICE_GAPS_SIZE = 512 };
 
-/* The folder of the Debian package's service, which only it and root can read. */
+/* The Debian package's service uses this folder, which only the service and root can read. */
 #define GM_SERVICE_SYSTEM_FOLDER "/var/lib/gradmill"
-/* In the user's config folder, this link leads to the folder of the user's service. It outlasts the
-   service, as the key does. On Windows it is a file that holds the folder's path. */
+/* This link in the user's config folder points to the folder of the user's service. Like the key,
+   it stays when the service is uninstalled. On Windows it is a file that holds the folder's
+   path. */
 #define GM_SERVICE_LINK "gradmill/service"
-/* The service's settings lie beside it. */
+/* This file in the user's config folder has the service's settings. */
 #define GM_SERVICE_ENV "gradmill/worker.env"
-/* These are there too while the service is installed, though the unit only under systemd. */
+/* These files are in the user's config folder while the service is installed, the unit only under
+   systemd. */
 #define GM_SERVICE_AUTOSTART "autostart/gradmill-desktop.desktop"
 #define GM_SERVICE_UNIT      "gradmill-worker.service"
 #define GM_SERVICE_USER_UNIT "systemd/user/" GM_SERVICE_UNIT
@@ -24,10 +27,10 @@ enum { GM_SERVICE_GAPS_SIZE = 512 };
 enum gm_status gm_service_ask(const char *ask, struct gm_buf *answer,
                               struct gm_error *err) GM_MUST_USE;
 
-/* Finds the folder in which this user's service has run, or else the system's. The latter may be
-   closed to this user, and then counts only while its worker runs. */
+/* Finds the folder in which this user's service has run, or else that of the system's service. This
+   user may be unable to read the latter, and it is then found only while its worker runs. */
 bool gm_service_folder_find(char out[static GM_PATH_MAX]);
-/* Finds only the former. */
+/* Finds the folder in which this user's own service has run. */
 bool gm_service_user_folder_find(char out[static GM_PATH_MAX]);
 /* Finds the path of `name` in the user's config folder. */
 enum gm_status gm_service_config_path(const char *name, char out[static GM_PATH_MAX],
@@ -43,8 +46,8 @@ enum gm_status gm_service_sibling_path(const char *name, char out[static GM_PATH
 enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PATH_MAX],
                                         struct gm_error *err) GM_MUST_USE;
 
-/* A worker calls this to learn what it will not be allowed after its user has logged out. The text
-   names the remedy, and is empty if nothing is lacking or this process is no user's service. */
+/* Writes which permissions this worker will lack after its user has logged out, and how to grant
+   them. The text is empty if none is lacking, or if this process is not a user's service. */
 void gm_service_gaps(char out[static GM_SERVICE_GAPS_SIZE]);
 
 #endif

@@ -37,7 +37,8 @@ static enum gm_status earlier_take(struct gm_service *service, const char *name,
                : GM_OK;
 }
 
-/* Like a worker, the service takes the key of `gradmill join` together with its broker. */
+/* If the broker is the one saved by `gradmill join`, the service also uses the key saved with it,
+   as a worker does. */
 static enum gm_status joined_key_take(struct gm_service *service, struct gm_error *err)
 {
     struct gm_config config;
@@ -85,7 +86,8 @@ static enum gm_status broker_choose(struct gm_service *service, const char *line
 
 /* ---- paths ---- */
 
-/* The folder holds the key, so a second installation stays in that of the first. */
+/* Chooses the default --dir. A second installation keeps the folder of the first, because that
+   holds the key. */
 static enum gm_status folder_default(const struct gm_service *service, char out[static GM_PATH_MAX],
                                      struct gm_error *err)
 {
@@ -127,7 +129,8 @@ static enum gm_status paths_settle(struct gm_service *service, struct gm_error *
         const char *value = gm_args_value(&service->args, names[i]);
         char *path = service->paths[i];
         const bool is_cache = strcmp(names[i], "--cache") == 0;
-        /* A task of Windows starts in the system's folder, where no cache can be made. */
+        /* --cache is made absolute only on Windows, where a scheduled task starts in a system
+           folder in which no cache can be made. */
         if (value == NULL || (is_cache && !GM_SERVICE_HAS_TRAY))
             continue;
         GM_TRY(gm_service_path_absolute(value, path, err));
@@ -144,7 +147,8 @@ static enum gm_status paths_settle(struct gm_service *service, struct gm_error *
     return GM_OK;
 }
 
-/* A policy may name its programs by relative paths. */
+/* With --policy the service starts in the current folder, since a policy may name its programs by
+   relative paths. */
 const char *gm_service_working_folder(const struct gm_service *service,
                                       char room[static GM_PATH_MAX])
 {

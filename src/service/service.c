@@ -17,8 +17,8 @@
 #include "service/options.h"
 #include "service/texts.h"
 
-/* These decide which devices a program finds and how it reaches a broker, and a service inherits
-   none of them. */
+/* These environment variables are copied into worker.env, since a service inherits none of them.
+   They decide which devices a program finds and how it reaches a broker. */
 static const char *const carried[] = {"CUDA_VISIBLE_DEVICES",
                                       "CUDA_DEVICE_ORDER",
                                       "ROCR_VISIBLE_DEVICES",
@@ -30,14 +30,15 @@ static const char *const carried[] = {"CUDA_VISIBLE_DEVICES",
                                       "NO_PROXY",
                                       "no_proxy"};
 
-/* A note of the devices' kind would cut a long command short. */
+/* Shows the buffer's text to the user, and frees it. gm_device_note would truncate a long
+   command. */
 static void buffer_tell(const struct gm_service *service, struct gm_buf *text)
 {
     service->notes.tell(service->notes.ctx, gm_service_text(text));
     gm_buf_fini(text);
 }
 
-/* ---- without a manager ---- */
+/* ---- without a service manager ---- */
 
 static enum gm_status command_tell(const struct gm_service *service, struct gm_error *err)
 {
@@ -118,8 +119,9 @@ static enum gm_status devices_load(const struct gm_service *service, struct gm_d
     return status;
 }
 
-/* The file `tested` has a line for each device that passed the last test. A new driver changes it.
- */
+/* Runs the load test unless these devices have passed it before. The file `tested` has a line for
+   each device that passed the last test, which includes its driver, so a new driver is tested
+   again. */
 static enum gm_status devices_test(const struct gm_service *service, struct gm_devices *devices,
                                    struct gm_error *err)
 {
@@ -211,7 +213,8 @@ static void dropped_tell(struct gm_service *service, const char *options)
         gm_buf_fini(&text);
 }
 
-/* A line names the broker's key before its addresses, which may change. */
+/* Warns if the service changes to another broker. Only the broker's key at the start of the --join
+   line is compared, since its addresses may change. */
 static void departure_tell(struct gm_service *service)
 {
     char earlier[sizeof service->line];
@@ -234,7 +237,7 @@ static void departure_tell(struct gm_service *service)
     buffer_tell(service, &text);
 }
 
-/* Only its owner can read the file, since a proxy's URL may hold a password. */
+/* Writes worker.env. Only its owner can read it, since a proxy's URL may hold a password. */
 static enum gm_status env_write(struct gm_service *service, struct gm_error *err)
 {
     const bool own = service->manager->user == NULL;
@@ -253,7 +256,8 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     if (options.status != GM_OK)
         service->env.status = options.status;
     gm_buf_fini(&options);
-    /* sudo hides most variables, so one that is missing here stays in the package's file. */
+    /* An unset variable is removed only for a user's service. The system's service keeps its old
+       value, since sudo hides most variables. */
     for (size_t i = 0; i < sizeof carried / sizeof *carried; i++) {
         const char *value = getenv(carried[i]);
         if (value != NULL ? gm_service_is_plain(value) : own)
@@ -274,8 +278,9 @@ static enum gm_status link_write(const struct gm_service *service, struct gm_err
     return gm_path_alias(real, path, err);
 }
 
-/* The package has an autostart entry for all users. setsid lets the reporter outlive this process.
- */
+/* Installs and starts the process that reports the desktop's idle time. Only a user's service needs
+   this, since the Debian package has an autostart entry for all users. setsid lets the reporter
+   outlive this process. */
 static enum gm_status reporter_install(const struct gm_service *service, struct gm_error *err)
 {
     const char *const *words = GM_WORDS("setsid", "--fork", service->program, "service", "desktop");
@@ -311,7 +316,7 @@ static void settings_tell(const struct gm_service *service)
     buffer_tell(service, &text);
 }
 
-/* A worker takes these options, but they keep a service from earning. */
+/* Warns about options that a worker accepts, but that keep a service from earning. */
 static void warnings_tell(const struct gm_service *service)
 {
     static const char *const ends[] = {"--for", "--until", "--exit-when-idle"};
@@ -334,7 +339,8 @@ static void warnings_tell(const struct gm_service *service)
 
 /* ---- installing and removing ---- */
 
-/* No manager can stop a worker that was started by hand. Returns whether one runs in the folder. */
+/* Warns if a worker still runs in the folder, and returns whether one does. No service manager can
+   stop a worker that was started by hand. */
 static bool stray_tell(const struct gm_service *service, const char *folder)
 {
     struct gm_buf text;

@@ -1,6 +1,6 @@
-/* Decides what the tray program of Windows does with its worker, and what its icon shows. It takes
-   the place of systemd's rules for restarts, and adds one: the worker never starts without the
-   icon. Both functions are pure. */
+/* Decides when the Windows tray program starts and stops its worker, and what its icon shows. This
+   replaces systemd's restart rules, and adds that the worker never starts without the icon. Both
+   functions are pure. */
 #ifndef GM_SERVICE_TRAY_RULE_H
 #define GM_SERVICE_TRAY_RULE_H
 
@@ -10,7 +10,7 @@
 
 enum { GM_TRAY_RESTART_MS = 10000 };
 
-/* The menu offers these. */
+/* These are the commands in the tray icon's menu. */
 enum gm_tray_command {
     GM_TRAY_NONE,
     GM_TRAY_PAUSE,
@@ -26,7 +26,7 @@ enum gm_tray_command {
 struct gm_tray_state {
     bool runs;         /* The worker's process exists. */
     int exit_code;     /* The last worker ended with this code. */
-    bool given_up;     /* A restart would only meet the same mistake. */
+    bool given_up;     /* The worker is not restarted, since it would only fail in the same way. */
     uint64_t start_ms; /* The next worker does not start before this time. */
     bool quits;
     uint64_t kill_ms; /* While the tray program quits, the worker is killed at this time. */
@@ -43,7 +43,7 @@ struct gm_tray_event {
 enum gm_tray_action {
     GM_TRAY_WAIT,
     GM_TRAY_START,
-    GM_TRAY_STOP, /* The worker is asked to hand in its work and to end. */
+    GM_TRAY_STOP, /* The worker is asked to submit its work and exit. */
     GM_TRAY_KILL,
     GM_TRAY_WARN, /* The user is told that the worker will not be restarted. */
     GM_TRAY_EXIT,
@@ -51,7 +51,8 @@ enum gm_tray_action {
 
 enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tray_event *event);
 
-/* `glance` is the worker's answer to the request "glance", or NULL if it has given none. */
+/* Chooses what the tray icon shows. `glance` is the worker's short status, from the request
+   "glance", or NULL if the worker has not answered. */
 void gm_tray_face_make(const struct gm_tray_state *state, const json_t *glance,
                        struct gm_tray_face *out);
 

@@ -1,8 +1,9 @@
-# probe.sh and host.sh travel inside the program, as one script.
+# probe.sh and host.sh are embedded in the program as one script.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS probe.sh host.sh)
 file(READ probe.sh probe HEX)
 file(READ host.sh host HEX)
-# The last line tells whether a host has this very script, and all of it.
+# The script's last line holds its hash, which shows whether a host has a complete copy of this
+# version.
 string(SHA256 version "${probe}${host}")
 string(HEX "# ${version}\n" last)
 set(bytes "${probe}${host}${last}")

@@ -11,7 +11,7 @@
 #define BLANKS       " \t\r\n"
 #define URI          "ssh://"
 
-/* The options of ssh(1), without and with a value. */
+/* These are the option letters of ssh(1): SWITCHES take no value, and VALUED take one. */
 static const char SWITCHES[] = "1246AaCfGgKkMNnqsTtVvXxYy", VALUED[] = "BbcDEeFIiJLlmOoPpQRSWw";
 
 static bool begins(const char *text, const char *start)
@@ -19,7 +19,7 @@ static bool begins(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* ---- the fields ---- */
+/* ---- checking the fields of a destination ---- */
 
 bool gm_ssh_folder_is_plain(const char *path)
 {
@@ -27,7 +27,8 @@ bool gm_ssh_folder_is_plain(const char *path)
            strlen(path) < GM_SSH_NAME_CHARS;
 }
 
-/* ssh puts these names into the shell command of a ProxyCommand or a jump. */
+/* ssh pastes host and user names into the shell command of a ProxyCommand or a jump host, so they
+   must have no special characters. */
 bool gm_ssh_name_is_plain(const char *name)
 {
     return strspn(name, ALPHANUMERIC "_[") > 0 &&
@@ -47,7 +48,8 @@ static bool is_jump(const char *value)
     return strchr(value, '%') == NULL;
 }
 
-/* ssh expands % and $ in a key's path, and the other characters would need escapes in a value. */
+/* Returns whether `value` is a safe path for a key file. ssh would expand % and $ in it, and quotes
+   and backslashes would need escaping in a value of --ssh. */
 static bool is_key(const char *value)
 {
     char plain[GM_SSH_NAME_CHARS];
@@ -68,7 +70,8 @@ static bool login_has_port(const char *login)
     return begins(login, URI) && is_port(colon + 1);
 }
 
-/* A folder follows a URI as its path, and any other login after a colon, as it does for scp. */
+/* Parses a login and its optional folder. In an ssh:// URI the folder is the path; after any other
+   login it follows a colon, as it does for scp. */
 static enum gm_status login_take(struct gm_ssh_destination *out, const char *word,
                                  struct gm_error *err)
 {
@@ -93,7 +96,7 @@ static enum gm_status login_take(struct gm_ssh_destination *out, const char *wor
     return GM_OK;
 }
 
-/* ---- a command ---- */
+/* ---- parsing a whole ssh command ---- */
 
 struct command {
     const char *rest;
@@ -140,7 +143,8 @@ static enum gm_status word_next(struct command *command, struct gm_error *err)
     return quote == '\0' ? GM_OK : gm_error_set(err, GM_USAGE, "a quote is not closed");
 }
 
-/* As in ssh, the first value of a field counts, and a login may have given it already. */
+/* Stores the value of -p, -l, -i or -J, and notes any other option as ignored. As in ssh, the first
+   value of a field wins, and the login may have given it already. */
 static enum gm_status field_take(struct command *command, char letter, const char *value,
                                  struct gm_error *err)
 {
@@ -168,7 +172,8 @@ static enum gm_status field_take(struct command *command, char letter, const cha
     return GM_OK;
 }
 
-/* -o has other spellings for the four fields. */
+/* Parses one option with its value. -o Port, User, IdentityFile and ProxyJump are other spellings
+   of -p, -l, -i and -J. */
 static enum gm_status option_take(struct command *command, char letter, const char *value,
                                   struct gm_error *err)
 {
@@ -191,7 +196,7 @@ static enum gm_status option_take(struct command *command, char letter, const ch
     return field_take(command, letter, value, err);
 }
 
-/* The word is one such as -p, -p22 or -NfL. */
+/* Parses the current word as one or more short options, such as -p, -p22 or -NfL. */
 static enum gm_status options_take(struct command *command, struct gm_error *err)
 {
     const char *at = command->word + 1;
@@ -209,7 +214,8 @@ static enum gm_status options_take(struct command *command, struct gm_error *err
                              : gm_error_set(err, GM_USAGE, "-%c lacks its value", letter);
 }
 
-/* Options may stand on both sides of the login. The next other word begins a remote command. */
+/* Parses the arguments of an ssh command. Options may come before and after the login. The first
+   other word after the login begins a remote command, which is ignored. */
 static enum gm_status command_take(struct command *command, struct gm_error *err)
 {
     const char *word = command->word, *login = command->out->login;
@@ -233,7 +239,8 @@ static enum gm_status command_take(struct command *command, struct gm_error *err
 enum gm_status gm_ssh_destination_parse(const char *text, struct gm_ssh_destination *out,
                                         struct gm_error *err)
 {
-    const char *start = text + strspn(text, BLANKS "$"); /* a page may show the prompt too */
+    /* Text copied from a web page may include the shell's "$" prompt. */
+    const char *start = text + strspn(text, BLANKS "$");
     const bool is_command = begins(start, "ssh ") && strlen(text) < GM_SSH_TEXT_CHARS;
     struct command command = {.rest = is_command ? start + strlen("ssh ") : NULL, .out = out};
     *out = (struct gm_ssh_destination){.login = ""};
@@ -249,7 +256,7 @@ enum gm_status gm_ssh_destination_parse(const char *text, struct gm_ssh_destinat
     return GM_OK;
 }
 
-/* ---- writing ---- */
+/* ---- formatting a destination ---- */
 
 size_t gm_ssh_destination_words(const struct gm_ssh_destination *destination,
                                 const char *out[static GM_SSH_DESTINATION_WORDS])

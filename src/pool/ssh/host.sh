@@ -24,7 +24,7 @@ unset CDPATH # cd would print its target
 folder=$(cd "${0%/*}" && pwd)
 root=${folder%/*}
 cd "$folder"
-# A folder that the user has named takes the home's place for the caches too.
+# If the user has named a working folder, the caches go there instead of into the home folder.
 if [ "${GRADMILL_SSH_PLACE:-.}" != . ]; then
     export XDG_CACHE_HOME="${root%/*/*}" HF_HUB_CACHE="${root%/*/*}/huggingface/hub"
 fi
@@ -42,8 +42,9 @@ die() {
 
 # ---- processes that outlive the login ----
 
-# Several nodes may share this folder, and a node may restart, so a process id alone says nothing. A process is recorded
-# by an empty file named ROLE.BOOT.ID.START, where BOOT stands for one life of one machine or container.
+# Several nodes may share this folder, and a node may restart, so a process id alone does not
+# identify a process. Each is recorded by an empty file named ROLE.BOOT.ID.START, where BOOT
+# identifies one boot of one machine or container.
 
 start_read() { # ID: sets $start, and fails if there is no such process
     { read -r stat <"/proc/$1/stat"; } 2>/dev/null || return 1
@@ -73,12 +74,13 @@ is_alive() { # ROLE: sets $record and $pid
     return 1
 }
 
-# The runner outlives its task until it has noted the exit code.
+# The runner process, which starts the task, lives on until it has recorded the task's exit code.
 is_busy() { is_alive task || is_alive runner; }
 
 role_kill() { if is_alive "$1" && [ "$pid" != $$ ]; then kill -KILL "$pid" 2>/dev/null || true; fi; }
 
-# Earlier releases kept bare process ids. Their runner goes on, and their janitor and watch are replaced.
+# Takes over processes started by earlier releases, which kept plain .pid files. Their runner keeps
+# running, while their janitor and watch processes are killed, to be replaced.
 earlier_adopt() {
     for role in runner janitor watch; do
         { read -r pid <"$role.pid" && tr '\0' ' ' <"/proc/$pid/cmdline" | grep -qF "${PWD##*/}/host.sh $role"; } 2>/dev/null ||
@@ -100,8 +102,10 @@ detach() { # VERB [ARGUMENTS]: returns once the process has recorded itself, or 
 
 is_expired() { [ -n "$(find "$1" -prune -mmin "+$orphan_minutes" 2>/dev/null)" ]; }
 
-# Both the runner and the janitor do this, so a task keeps its time limit if one of them is killed. The time of the
-# task's record shows other nodes that it runs, and they end it by removing that record.
+# Refreshes the task's record file, and cleans up once the client has been gone too long. The runner
+# and the janitor both call this, so the time limit holds if one of them is killed. The record's
+# modification time shows other nodes that the task runs, and they stop the task by removing the
+# record.
 guard() {
     if is_alive task; then ward=$record; fi
     if [ -e "${ward:-}" ] && is_running "$ward"; then
@@ -145,7 +149,8 @@ foreign_find() { # sets $foreign
     return 1
 }
 
-# Opening a file makes NFS ask its server, whose clock also gives the times of both files.
+# Prints a file's modification time. Opening the file makes NFS ask its server instead of a cache,
+# and the server's clock sets the times of both files that are compared below.
 time_of() { { stat -c %Y - <"$1" || stat -c %Y "$1"; } 2>/dev/null; }
 
 foreign_runs() {
@@ -169,7 +174,8 @@ await() { # COMMAND: for half a minute
 
 is_gone() { ! ls -d "$@" >/dev/null 2>&1; }
 
-# A runner removes its own record after its task has ended, which is how that end is seen from here.
+# Stops a task that runs on another node, by removing its record file. That node's runner removes
+# its own record once the task has ended, which is how this node sees the end.
 foreign_end() {
     foreign_runs || return 0
     rm -f "$foreign"
@@ -194,13 +200,14 @@ task_state() {
     fi
 }
 
-# Root is exempt by default.
+# Tests whether systemd-logind kills this user's processes at logout. Root is exempt by default.
 logind_kills() {
     [ "$(id -u)" != 0 ] && [ "$(busctl --timeout=2 get-property org.freedesktop.login1 /org/freedesktop/login1 \
         org.freedesktop.login1.Manager KillUserProcesses 2>/dev/null)" = 'b true' ]
 }
 
-# A reboot or a logout may kill janitors, so each greeting does the work of those of other folders.
+# Removes the expired folders of other workers. Their own janitor processes should do that, but a
+# reboot or a logout may have killed them.
 others_sweep() {
     for other in "$root"/????????????????; do
         case ${other##*/} in *[!0-9a-f]* | "${folder##*/}") continue ;; esac
@@ -210,7 +217,7 @@ others_sweep() {
     done
 }
 
-# A default ACL overrides the umask, but not chmod.
+# The folder is made private with chmod, because a default ACL overrides the umask.
 verb_greet() {
     chmod 700 . 2>/dev/null || true
     touch seen
@@ -226,8 +233,9 @@ verb_greet() {
 
 is_idle() { ! is_busy || [ "$pid" = $$ ]; }
 
-# NFS cannot remove a file that is open, so another shell than this script's removes the folder. It tries for a while,
-# because the janitors of other nodes have yet to notice.
+# Kills the task and removes the folder. NFS cannot remove an open file, such as this script, so a
+# new shell does the removal. It retries for a while, because the janitor processes of other nodes
+# have yet to notice.
 verb_clean() {
     earlier_adopt
     role_kill task
@@ -245,7 +253,8 @@ verb_clean() {
 
 # ---- programs ----
 
-# A command of ssh has a shorter PATH than a person at a prompt.
+# Finds the gradmill program. A command run by ssh has a shorter PATH than an interactive shell, so
+# the usual install folders are added.
 program_find() { # PROGRAM
     case $1 in
         own) program=$(PATH=$PATH:$HOME/.local/bin:/usr/local/bin && command -v gradmill) ;;
@@ -264,7 +273,8 @@ verb_receive() {
     [ "$(wc -c <"$1")" -eq "$2" ] || die "$1 has not arrived whole"
 }
 
-# Hosts that share a home may install the same program at once, and one of them then finds it there.
+# Hosts that share a home folder may install the same program at once. The slower one then finds it
+# installed, and drops its upload.
 verb_install() {
     chmod +x upload/bin/gradmill
     upload/bin/gradmill --version >/dev/null
@@ -275,8 +285,9 @@ verb_install() {
 
 # ---- the task ----
 
-# The worker refuses a key that others could read, and modes do not work in every home. So the key is a deleted file
-# in memory, which the worker inherits as its descriptor 3.
+# The worker refuses a key file that others could read, and file modes do not work on every home
+# file system. So the key goes into a deleted file in memory, which the worker inherits as
+# descriptor 3.
 key_open() { # TEXT
     file=$(mktemp /dev/shm/gradmill.XXXXXX 2>/dev/null || mktemp)
     exec 3<>"$file"
@@ -284,7 +295,8 @@ key_open() { # TEXT
     printf %s "$1" >&3
 }
 
-# The host's own variables must not lead the worker to another broker.
+# Starts the task. The host's own GRADMILL_ connection variables are unset, so that they cannot
+# point the worker at another broker.
 verb_start() {
     program_find "$1" || die "the program is gone"
     ! is_busy || die "a task is running already"
@@ -309,8 +321,10 @@ verb_start() {
     detach runner "$@"
 }
 
-# A beat starts no process. After a half-open connection, its watch would wait for a beat as long as sshd does.
-# A second SIGTERM would end the worker before it has handed in its steps, so a task gets only one.
+# Answers each heartbeat line on the input with the task's state. A plain heartbeat starts no
+# process. Any earlier watch is killed, since after a half-open connection it would wait for input
+# for as long as sshd does. A task gets only one SIGTERM, because a second would end the worker
+# before it has uploaded its steps.
 verb_watch() {
     role_kill watch
     rm -f "watch.$boot".*.*

@@ -16,7 +16,7 @@ enum {
     LOGIN_MS = 60000,
     SHOWN_LINES_MAX = 40,
     WORDS_MAX = 48,
-    SOCKET_SUFFIX_CHARS = 17, /* ssh first makes its socket under a longer name */
+    SOCKET_SUFFIX_CHARS = 17, /* ssh first creates its socket under a name this much longer. */
 };
 
 static uint64_t now_ms(void)
@@ -68,7 +68,7 @@ enum gm_status gm_ssh_command_finish(struct gm_ssh_link *link, struct gm_ssh_pro
     return status;
 }
 
-/* Runs an ssh that needs no input. */
+/* Runs ssh with the arguments `words` and no input, and sets `code` to its exit code. */
 static enum gm_status words_run(struct gm_ssh_link *link, const char *const *words,
                                 gm_ssh_line_fn *take, int *code, struct gm_error *err)
 {
@@ -79,7 +79,7 @@ static enum gm_status words_run(struct gm_ssh_link *link, const char *const *wor
     return GM_OK;
 }
 
-/* ---- names ---- */
+/* ---- values of --ssh, and ssh's configuration for them ---- */
 
 enum gm_status gm_ssh_name_check(const char *argument, struct gm_error *err)
 {
@@ -103,7 +103,7 @@ const char *gm_ssh_argument_anchor(const char *argument, char out[static GM_SSH_
                                                                                         : argument;
 }
 
-/* Takes a line of `ssh -G`. */
+/* Parses one line of the configuration that `ssh -G` prints. */
 static void setting_take(void *ctx, const char *line)
 {
     struct gm_ssh_link *link = ctx;
@@ -119,7 +119,8 @@ static void setting_take(void *ctx, const char *line)
     said_keep(link, line);
 }
 
-/* ssh expands % in the path, and a socket's path is short. */
+/* Chooses the path of the master's control socket. It must be short enough for a Unix socket, and
+   free of % and $, which ssh would expand. */
 static enum gm_status socket_name(struct gm_ssh_link *link, struct gm_error *err)
 {
     GM_TRY(gm_scratch_make(&link->folder, err));
@@ -160,9 +161,9 @@ void gm_ssh_link_close(struct gm_ssh_link *link)
     link->socket = link->folder = NULL;
 }
 
-/* ---- the master ---- */
+/* ---- the master connection (ssh's ControlMaster) ---- */
 
-/* These go before the user's configuration. */
+/* These options of the master connection override the user's ssh configuration. */
 static const char *const master_options[] = {
     "ControlMaster=yes",
     "ControlPersist=no",
@@ -171,7 +172,9 @@ static const char *const master_options[] = {
     "ForwardX11=no",
     "Tunnel=no",
     "GSSAPIDelegateCredentials=no",
-    "SetEnv=GRADMILL_SSH=1", /* the master adds its SetEnv to every command; none cannot be said */
+    /* The master adds its SetEnv to every command. SetEnv cannot be empty, so a harmless variable
+       overrides the user's. */
+    "SetEnv=GRADMILL_SSH=1",
     "PermitLocalCommand=no",
     "RemoteCommand=none",
     "ConnectTimeout=30",
@@ -204,16 +207,18 @@ struct login {
     char changed[GM_SSH_NAME_CHARS]; /* the name in known_hosts whose key has changed */
 };
 
-/* The error repeats these lines, except for a wrong password's. That one would overwrite the next
-   prompt, which ssh has written straight to the terminal. */
+/* Returns whether ssh's line reports a failed login. Such lines are not shown, since our error
+   message repeats them. The line for a wrong password is not repeated, but it would overwrite the
+   next prompt, which ssh has written straight to the terminal. */
 static bool is_refusal(const char *line)
 {
     return strstr(line, "ssh: ") == line || strstr(line, "Permission denied") != NULL ||
            strstr(line, "Host key verification failed") != NULL;
 }
 
-/* Takes "Host key for NAME has changed and ...", which older clients begin with the key's type. A
-   jump host's banner could forge that line, so only a plain name goes into the advice. */
+/* Takes NAME from ssh's line "Host key for NAME has changed and ...", which older clients begin
+   with the key's type. A jump host's banner could forge that line, so only a plain name goes into
+   the command that we suggest to the user. */
 static void changed_key_note(struct login *login, const char *line)
 {
     const char *name = strstr(line, "ost key for "), *end = strstr(line, " has changed and ");
@@ -242,8 +247,9 @@ static void login_advise(const struct login *login, char out[static GM_ERROR_TEX
                        " A reconnection cannot prompt, so use a key or an agent");
 }
 
-/* ssh has one exit code for all failures. Its first word on a cause is the best, since what follows
-   may only say that a jump host has hung up. */
+/* Finds the cause of a failed login in ssh's output, since ssh has one exit code for all failures.
+   The first cause that it names is kept, because later lines may only say that a jump host has hung
+   up. */
 static void login_line_take(void *ctx, const char *line)
 {
     struct login *login = ctx;
@@ -259,7 +265,8 @@ static void login_line_take(void *ctx, const char *line)
         login->failure = GM_REFUSED;
 }
 
-/* The master makes its socket when it has logged in. A person may take any time at a prompt. */
+/* Waits for the control socket, which the master creates once it has logged in. There is no timeout
+   if ssh may prompt, since a person can take any time to answer. */
 static enum gm_status login_await(struct login *login, struct gm_error *err)
 {
     struct gm_ssh_link *link = login->link;
@@ -307,9 +314,10 @@ enum gm_status gm_ssh_link_check(struct gm_ssh_link *link, struct gm_error *err)
                         link->said[0] != '\0' ? ": " : "", link->said);
 }
 
-/* ---- through the master ---- */
+/* ---- tunnels and commands over the master connection ---- */
 
-/* Without a master, ssh would itself connect to the name. Its ProxyCommand makes that fail. */
+/* If the master is gone, ssh falls back to connecting to the host name by itself.
+   ProxyCommand=false makes that fail. */
 #define THROUGH_MASTER(link) "ssh", "-F", "/dev/null", "-oProxyCommand=false", "-S", (link)->socket
 
 static void line_ignore(void *ctx, const char *line)

@@ -8,11 +8,12 @@
 #   devices PROGRAM            tests and lists the devices
 # shellcheck disable=SC2154 # host.sh sets folder and program.
 
-# ---- the login ----
+# ---- the variables of a login shell ----
 
-# Most start-up files end early unless the shell is interactive, so a command of ssh lacks their variables. Some start tmux
-# for a login by SSH unless TMUX is set, and some wait for ever. The answer comes by a file, since they may also leave a
-# process behind that would hold a pipe open. csh refuses -l beside other options.
+# Prints variables as an interactive shell sets them, since most start-up files return early for a
+# command run by ssh. Some of those files start tmux on an SSH login unless TMUX is set, and some
+# hang for ever. The answer goes through a file, since they may also leave a process behind that
+# would hold a pipe open. The second try omits -l, which csh refuses beside other options.
 verb_variables() {
     rm -f variables
     for options in '-l -i' -i; do
@@ -42,8 +43,9 @@ disk_say() { # NAME PATH
     }
 }
 
-# Names a folder on each disk that could take the work. Other users must not be able to plant a program there, so the
-# folder is the user's own, or is yet to be made. A network's disk may hang.
+# Suggests a working folder on each usable disk. Other users must not be able to plant a program
+# there, so the folder either belongs to this user or does not exist yet. df has a timeout, since a
+# network file system may hang.
 spares_say() {
     user=$(id -un 2>/dev/null) || return 0
     while read -r _ mount type options _; do
@@ -59,7 +61,8 @@ spares_say() {
     done </proc/mounts
 }
 
-# Graphics that are a part of the CPU are left out. Most of Intel's are, and so are those of AMD with less than 4 GB.
+# Reports the host's GPUs, but not integrated graphics. Most of Intel's GPUs are integrated, and so
+# are those of AMD with less than 4 GB.
 gpus_say() {
     cards=$(nvidia-smi --query-gpu=compute_cap,driver_version --format=csv,noheader 2>/dev/null) || cards=
     echo "$cards" | while read -r card; do say "card $card"; done
@@ -79,7 +82,8 @@ libc_find() {
     done
 }
 
-# Slurm puts a login to an allocated node into the control group of its job.
+# Tests whether this host has a batch scheduler, and we are outside any of its jobs. Slurm puts an
+# SSH login to an allocated node into the job's control group.
 has_scheduler() {
     ! grep -qs '/job_[0-9]' /proc/self/cgroup && { command -v sbatch || command -v qsub || command -v bsub; } >/dev/null
 }
@@ -104,7 +108,8 @@ verb_probe() {
 
 # ---- the devices ----
 
-# OpenCL may compile for minutes, and is only tried for a GPU that CUDA lacks.
+# Tests the devices without OpenCL first, because its driver may compile for minutes. OpenCL is
+# tried only if there is a GPU and CUDA found none.
 devices_test() {
     OCL_ICD_VENDORS=/dev/null "$program" devices --json >devices.json
     ! grep -q '"device":"cuda' devices.json || return 0
@@ -113,7 +118,8 @@ devices_test() {
     done
 }
 
-# A running worker may leave a GPU no memory for the test.
+# While a worker runs, the stored result is reused, since a GPU may have no memory left for the
+# test.
 verb_devices() {
     program_find "$1" || die "the program is gone"
     if ! is_alive runner; then devices_test; fi

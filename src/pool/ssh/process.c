@@ -38,7 +38,8 @@ static void line_end(struct gm_ssh_process *process, gm_ssh_line_fn *take, void 
     take(ctx, process->line);
 }
 
-/* One read takes all that a pipe holds, and a flood cannot keep the caller from its deadlines. */
+/* Reads only once, which is enough for all that a pipe holds, so that a flood of output cannot make
+   the caller miss its deadlines. */
 static void output_read(struct gm_ssh_process *process, gm_ssh_line_fn *take, void *ctx)
 {
     char bytes[PIPE_BYTES];
@@ -56,7 +57,7 @@ bool gm_ssh_process_step(struct gm_ssh_process *process, int wait_ms, gm_ssh_lin
 {
     if (!process->is_open)
         return false;
-    /* A process that has closed its output is about to end. */
+    /* A process that has closed its output is about to end, so the wait is only 1 ms then. */
     gm_child_pipes_wait(&process->child, process->input.size_bytes > 0,
                         process->child.output == 0 && wait_ms > 0 ? 1 : wait_ms);
     input_write(process);
@@ -67,7 +68,8 @@ bool gm_ssh_process_step(struct gm_ssh_process *process, int wait_ms, gm_ssh_lin
     return runs;
 }
 
-/* SIGTERM lets ssh restore the terminal after a prompt, and end its ProxyCommand. */
+/* The process gets SIGTERM before SIGKILL, so that ssh can restore the terminal after a prompt, and
+   end its ProxyCommand. */
 void gm_ssh_process_end(struct gm_ssh_process *process)
 {
     if (!process->is_open)

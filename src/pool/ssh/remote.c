@@ -29,14 +29,16 @@ void gm_remote_line_take(void *ctx, const char *line)
         reader->done = true;
     else if (strcmp(name, "begun") == 0) {
         reader->has_begun = true;
-        reader->last[0] = '\0'; /* that was the login's own output */
+        /* Any earlier line came from the login shell, not from our script. */
+        reader->last[0] = '\0';
     } else if (reader->take != NULL)
         reader->take(reader->ctx, name, line + length + (line[length] == ' '));
 }
 
-/* Runs `code` in sh, where $f is the script's folder. Single quotes mean the same in sh, fish and
-   csh, which may each be the login shell. The folder is spelled in octal escapes, so that none of
-   these shells sees its characters. The first echo ends whatever the login has printed. */
+/* Runs the shell code `code` on the host in sh, with $f set to the script's folder. The command is
+   in single quotes, which mean the same in sh, fish and csh, any of which may be the login shell.
+   The folder is spelled in octal escapes, so that none of these shells sees its characters. The
+   first echo ends any unfinished line that the login has printed. */
 static enum gm_status code_start(struct gm_remote *remote, const char *code,
                                  struct gm_ssh_process *out, struct gm_error *err)
 {
@@ -49,7 +51,9 @@ static enum gm_status code_start(struct gm_remote *remote, const char *code,
     gm_text_append(command, sizeof command,
                    "\"); export GRADMILL_SSH_PLACE=\"$p\"; f=$p/" GM_REMOTE_ROOT "/%s; ",
                    remote->id);
-    if (remote->folder[0] == '\0') /* Earlier releases have ignored that variable. */
+    /* Earlier releases ignored XDG_CACHE_HOME, so a folder that exists in ~/.cache is still
+       used. */
+    if (remote->folder[0] == '\0')
         gm_text_append(command, sizeof command,
                        "[ -d $f ] || f=${XDG_CACHE_HOME:-.cache}/gradmill/ssh/%s; ", remote->id);
     gm_text_append(command, sizeof command, "%s'", code);
@@ -57,7 +61,8 @@ static enum gm_status code_start(struct gm_remote *remote, const char *code,
     return gm_ssh_command_start(&remote->link, command, out, err);
 }
 
-/* Succeeds if the command has ended by itself, whatever it has answered. */
+/* Feeds a remote command its input and waits for it. Returns GM_OK if the command has ended by
+   itself, even with a failure; `reader->done` tells whether it succeeded. */
 static enum gm_status code_finish(struct gm_remote *remote, struct gm_ssh_process *process,
                                   struct gm_bytes input, struct gm_remote_reader *reader,
                                   struct gm_error *err)
@@ -69,7 +74,7 @@ static enum gm_status code_finish(struct gm_remote *remote, struct gm_ssh_proces
     if (reader->done)
         return GM_OK;
     GM_TRY(gm_ssh_link_check(&remote->link, err));
-    /* That is the exit code of ssh's own failures. */
+    /* ssh exits with 255 when it fails itself, rather than the remote command. */
     if (process->child.code == 255)
         return gm_error_set(err, GM_PEER, "%s",
                             reader->last[0] != '\0' ? reader->last : "the connection is lost");
@@ -117,7 +122,8 @@ static enum gm_status greeting_judge(const struct gm_remote *remote,
                         root, last_of(reader));
 }
 
-/* A login that starts another shell would run its input, so the first command has none. */
+/* The first command has no input, because a login whose start-up file starts another shell would
+   run that input as commands. */
 enum gm_status gm_remote_greet(struct gm_remote *remote, struct gm_remote_reader *reader,
                                struct gm_error *err)
 {
@@ -141,7 +147,8 @@ enum gm_status gm_remote_start(struct gm_remote *remote, const char *words,
     (void)snprintf(code, sizeof code, "exec sh \"$f/host.sh\" %s", words);
     (void)snprintf(lines, sizeof lines, "%s\n", remote->variables);
     GM_TRY(code_start(remote, code, out, err));
-    /* A new pipe has room for the variables, and a process that has ended is noticed later. */
+    /* The write's result is ignored: a new pipe has room for the variables, and a process that has
+       ended is noticed later. */
     (void)!gm_child_write(&out->child, (struct gm_bytes){(const uint8_t *)lines, strlen(lines)});
     return GM_OK;
 }

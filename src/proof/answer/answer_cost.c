@@ -2,7 +2,8 @@
 
 #include "base/mem.h"
 
-/* The broker lacks the state and the gradients, so what the tiles read of them is opened too. */
+/* Adds up the bytes that the challenged tiles read from each input. The broker has neither the
+   training state nor the gradients, so the answer must reveal those bytes too. */
 static enum gm_status inputs_add(const struct gm_answer_shape *shape, uint64_t *opened_bytes,
                                  struct gm_error *err)
 {

@@ -1,4 +1,5 @@
-/* What the answer to a challenge in a segment would cost, without computing it. */
+/* Estimates the size and the hashing work of a worker's answer to an audit challenge in a segment
+   (a run of consecutive steps), without computing the answer. */
 #ifndef GM_PROOF_ANSWER_COST_H
 #define GM_PROOF_ANSWER_COST_H
 
@@ -6,7 +7,7 @@
 
 struct gm_evidence_cost {
     uint64_t size_bytes;
-    uint64_t hashed_bytes; /* a value is hashed whole to open any of it */
+    uint64_t hashed_bytes; /* The whole of a tensor must be hashed to reveal any part of it. */
     bool limited;          /* in a simulation: a challenge exceeds the limits, and has no answer */
 };
 

@@ -7,34 +7,39 @@
 #include "base/mem.h"
 #include "trust/blake3/blake3_tree.h"
 
-enum { SLICE_BYTES = 64 * GM_TILE_BYTES }; /* of tiles that are packed at a time */
+enum { SLICE_BYTES = 64 * GM_TILE_BYTES }; /* This many bytes of tiles are packed at a time. */
 
-/* What a value needs between its first piece and its last. */
+/* This scratch state exists only between a tensor's first piece and its last. */
 struct work {
-    struct gm_blake3_tree tree;     /* of the sibling under way */
-    uint8_t partial[GM_TILE_BYTES]; /* an untiled value's pieces may end within a chunk */
+    struct gm_blake3_tree tree; /* computes the current sibling hash */
+    /* an unfinished chunk, since an untiled tensor's pieces may end inside one */
+    uint8_t partial[GM_TILE_BYTES];
 };
 
 struct opener {
     const struct gm_audit_need *need;
     struct work *work;
-    uint64_t taken_bytes; /* of the row-major value */
-    uint64_t chunk;       /* the next one of the blob */
-    uint64_t sibling_end; /* of the sibling under way; at most `chunk` if there is none */
-    uint32_t run;         /* runs before this one lie behind */
-    uint8_t *data;        /* where the next needed chunk goes */
-    uint8_t *sibling;     /* and the next sibling */
-    uint8_t *cvs; /* if set, the chaining values of all chunks go here, and nothing is opened */
+    uint64_t taken_bytes; /* bytes received so far, in the tensor's row-major order */
+    uint64_t chunk;       /* the index of the next chunk of the tensor's blob */
+    /* The current sibling hash ends before this chunk. It is at most `chunk` if none is in
+       progress. */
+    uint64_t sibling_end;
+    uint32_t run;     /* the index of the current or next run of needed chunks */
+    uint8_t *data;    /* where the next needed chunk goes */
+    uint8_t *sibling; /* where the next sibling hash goes */
+    /* If this is set, it receives the BLAKE3 chaining values of all chunks, and no opening is
+       built. */
+    uint8_t *cvs;
 };
 
 struct opening {
     const struct gm_audit_needs *needs;
-    struct opener *openers; /* per need */
+    struct opener *openers; /* one for each entry of `needs` */
     uint8_t *slice;
 };
 
-/* The end of the largest subtree that begins at chunk `first` and holds no chunk from `limit` on.
-   Subtrees are aligned powers of two, cut off at the blob's end. */
+/* Returns the end of the largest Merkle subtree that begins at chunk `first` and holds no chunk
+   from `limit` on. Subtrees are aligned powers of two, cut off at the blob's end. */
 static uint64_t subtree_end(uint64_t first, uint64_t limit, uint64_t chunk_count)
 {
     uint64_t size = 1;
@@ -44,7 +49,8 @@ static uint64_t subtree_end(uint64_t first, uint64_t limit, uint64_t chunk_count
     return gm_u64_min(first + size, chunk_count);
 }
 
-/* These two take up to `count` chunks, and return how many. */
+/* This function copies needed chunks, and the next one hashes the others. Each consumes up to
+   `count` chunks, and returns how many it consumed. */
 static uint64_t chunks_keep(struct opener *o, const uint8_t *chunks, uint64_t count)
 {
     const struct gm_chunk_run *run = &o->need->runs.runs[o->run];
@@ -95,7 +101,7 @@ static void chunks_take(struct opener *o, const uint8_t *chunks, uint64_t count)
 
 static void rows_take(struct opener *o, struct gm_bytes rows, uint8_t *slice)
 {
-    struct gm_tile_layout band = o->need->layout; /* of these rows alone */
+    struct gm_tile_layout band = o->need->layout; /* the tile layout of these rows alone */
     band.rows = rows.size_bytes / band.row_size_bytes;
     band.tile_count = (band.rows + GM_TILE_SIDE - 1) / GM_TILE_SIDE * band.tile_columns;
     band.data_bytes = rows.size_bytes;
@@ -128,7 +134,7 @@ static void bytes_take(struct opener *o, struct gm_bytes bytes)
     }
 }
 
-/* ---- the tap ---- */
+/* ---- the callbacks that receive tensors piece by piece ---- */
 
 static bool wants(void *ctx, uint64_t iteration, gm_value value)
 {
@@ -171,7 +177,7 @@ static enum gm_status take(void *ctx, const struct gm_tap_piece *piece, struct g
     return GM_OK;
 }
 
-/* ---- the pass ---- */
+/* ---- one pass over all tensors ---- */
 
 static bool opener_init(struct opener *o, struct gm_audit_need *need)
 {

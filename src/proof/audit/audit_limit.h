@@ -1,4 +1,5 @@
-/* Which tiles are too expensive to be drawn. The limits are in proof/audit/audit.h. */
+/* Decides which tiles are too expensive to recompute, so that an audit must not pick them. The
+   limits are in proof/audit/audit.h. */
 #ifndef GM_PROOF_AUDIT_LIMIT_H
 #define GM_PROOF_AUDIT_LIMIT_H
 

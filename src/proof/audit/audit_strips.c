@@ -1,4 +1,5 @@
-/* The tiles of a challenge that names its chunk. */
+/* Splits the chunk that an audit challenge names into strips, which are small enough to be
+   recomputed one at a time. */
 #include "base/mem.h"
 #include "proof/audit/audit_limit.h"
 #include "proof/audit/audit_view.h"

@@ -6,14 +6,16 @@
 
 #include "base/mem.h"
 
-enum { CROSS_ENTROPY_COUNT = 1, CROSS_ENTROPY_M }; /* outputs; l follows */
+/* These are indices of the cross-entropy's outputs. The row maximum m is followed by the sum l. */
+enum { CROSS_ENTROPY_COUNT = 1, CROSS_ENTROPY_M };
 
 struct trail {
     const struct gm_audit_view *view;
-    bool wide; /* of outputs: no operand is left out */
+    bool wide; /* The trail is that of a task's outputs, so every operand is followed. */
     uint32_t count_max;
-    bool *own;    /* by value: data of this task alone have a part in it */
-    bool *wanted; /* by value of the iteration that is looked at */
+    bool *own; /* For each value, this tells whether it depends on data that only this task has. */
+    /* For each value, this tells whether it is on the trail in the current iteration. */
+    bool *wanted;
     uint64_t iteration;
     uint32_t count;
     struct gm_audit_value *list;
@@ -36,7 +38,9 @@ bool gm_audit_is_of_logits(const struct gm_audit_view *view, gm_value value)
                : loss->op == GM_OP_CROSS_ENTROPY && output >= CROSS_ENTROPY_M;
 }
 
-/* Tensors that the task names serve other tasks, too; what is carried is made in this one. */
+/* Marks the values that depend on data which only this task has. Input tensors that the task names
+   by hash are shared with other tasks, but inputs carried over from an earlier iteration are
+   computed by this one. */
 static void find_own(struct trail *t)
 {
     const struct gm_program *program = t->view->program;
@@ -67,7 +71,8 @@ static enum gm_status list_add(struct trail *t, uint64_t iteration, gm_value val
     return GM_OK;
 }
 
-/* A value that is read: of this iteration, or carried from one before, or as the task names it. */
+/* Puts an operand on the trail. It may be computed in this iteration, or carried over from an
+   earlier one. An input that the task itself names needs no audit. */
 static enum gm_status want(struct trail *t, gm_value value, struct gm_error *err)
 {
     const struct gm_audit_origin origin = gm_audit_origin_of(t->view, t->iteration, value);
@@ -79,8 +84,9 @@ static enum gm_status want(struct trail *t, gm_value value, struct gm_error *err
     return GM_OK;
 }
 
-/* A sum is trivial only if both terms are, so one of them will do: the older, from which the other
-   was mostly computed. */
+/* Chooses which term of a sum to follow. A sum is trivial to compute only if both terms are, so one
+   is enough. The term with this task's own data is preferred, and then the older one, from which
+   the other was usually computed. */
 static gm_value term_of(const struct trail *t, const struct gm_node *sum)
 {
     gm_value a = sum->inputs[0], b = sum->inputs[1];
@@ -100,8 +106,8 @@ static enum gm_status follow(struct trail *t, const struct gm_node *node, struct
     return GM_OK;
 }
 
-/* All of the trail in this iteration, given where it begins; what is found of iterations before
-   waits in the list. */
+/* Follows the trail backwards through the current iteration, from the values marked in `wanted`.
+   Values of earlier iterations are only added to the list, to be followed later. */
 static enum gm_status walk_back(struct trail *t, struct gm_error *err)
 {
     const struct gm_program *program = t->view->program;
@@ -114,7 +120,8 @@ static enum gm_status walk_back(struct trail *t, struct gm_error *err)
         if (!any)
             continue;
         for (uint32_t j = 0; j < output_count(node); j++) {
-            /* The loss would open all logits, and no gradient depends on it. */
+            /* An unused loss is skipped, since checking it would reveal all logits, and no gradient
+               depends on it. */
             const bool unread_loss =
                 t->wide && node->op == GM_OP_CROSS_ENTROPY && j < CROSS_ENTROPY_M && !wanted[j];
             if (gm_audit_committed(program, n, j) && !unread_loss)
@@ -125,7 +132,8 @@ static enum gm_status walk_back(struct trail *t, struct gm_error *err)
     return GM_OK;
 }
 
-/* The latest iteration before this one of which something is in the list. */
+/* Moves to the latest earlier iteration that has values in the list, and marks them as wanted.
+   Returns false if there is none. */
 static bool go_back(struct trail *t)
 {
     uint64_t next = UINT64_MAX;
@@ -143,7 +151,8 @@ static bool go_back(struct trail *t)
     return next != UINT64_MAX;
 }
 
-/* `t` has its view, width and limit. */
+/* Lists the trail that starts at the tiles `from`. The caller has set `t.view`, `t.wide` and
+   `t.count_max`. */
 static enum gm_status trail_find(struct trail t, const struct gm_audit_tile *from,
                                  uint32_t from_count, struct gm_audit_value **out, uint32_t *count,
                                  struct gm_error *err)

@@ -1,10 +1,12 @@
-/* The causal convolution: the wanted channels, of the wanted tokens and the few beside them. */
+/* These rules recompute a region of a causal convolution's output for an audit. The region needs
+   only its own channels, for its own tokens and a few neighbouring ones. */
 #include "proof/part/part.h"
 
 enum { X, W, OFFSETS, PAST };
 
-/* The wanted rows with up to `before` and `after` more. Where they lie in several sequences the
-   small call has these at their full length, so that it knows where each begins. */
+/* Selects the wanted rows as operands, with up to `before` and `after` neighbouring rows. If they
+   span several sequences, the cropped operation keeps these at their full length, so that it knows
+   where each begins. */
 static void take_window(struct gm_part *part, uint64_t before, uint64_t after)
 {
     const struct gm_region *w = &part->wanted;
@@ -41,7 +43,7 @@ void gm_part_causal_conv(struct gm_part *part)
     if (part->output == 0)
         take_window(part, gm_tensor_cols(part->inputs[W]) - 1, 0);
     else
-        gm_part_whole(part); /* only generation reads the next past */
+        gm_part_whole(part); /* Only generation reads the second output, the updated past tokens. */
 }
 
 void gm_part_causal_conv_grad_x(struct gm_part *part)
@@ -49,7 +51,7 @@ void gm_part_causal_conv_grad_x(struct gm_part *part)
     take_window(part, 0, gm_tensor_cols(part->inputs[W]) - 1);
 }
 
-/* The rows of dw are channels. */
+/* Each row of the weight gradient dw is one channel, so it needs one column of each input. */
 void gm_part_causal_conv_grad_w(struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;

@@ -1,28 +1,34 @@
-/* The delta rule: a tile is computed from the checkpoints of its own chunk and heads. A checkpoint
-   is computed from the one before it, in the same value.
+/* These rules recompute a tile of the delta rule (linear attention) for an audit. A tile is
+   computed from the checkpointed states of its own chunk of tokens and its own heads. A checkpoint
+   is computed from the one before it, in the same tensor.
 
    The rules run the kernels' own functions on tensors that hold only the rows of these chunks, at
-   their full width; what is not opened is zero, and nothing wanted depends on it. */
+   their full width. Elements that the audit does not reveal are zero, and no wanted result depends
+   on them. */
 #include <string.h>
 
 #include "backend/lower/lower_delta.h"
 #include "kernels/delta.cl"
 #include "proof/part/part.h"
 
-enum { Q, K, V, GATES, OFFSETS, INITIAL };  /* inputs of delta_rule; grad_v has the first four */
-enum { DO = 4, DV, STATES, DSTATES, GRAD }; /* further slots of grad_qk and grad_gates */
+/* These are the inputs of delta_rule, of which grad_v has the first four. */
+enum { Q, K, V, GATES, OFFSETS, INITIAL };
+/* grad_qk and grad_gates have these operand slots after the first four. */
+enum { DO = 4, DV, STATES, DSTATES, GRAD };
 enum { O_OUTPUT, LAST_OUTPUT, STATES_OUTPUT, E_OUTPUT };
-enum { CHUNKS_APART_MAX = 8 }; /* whose checkpoints get an operand each */
+/* Up to this many chunks get a separate operand each for their checkpoints. */
+enum { CHUNKS_APART_MAX = 8 };
 
 struct range {
     uint64_t first, end;
 };
 
-/* What is computed: these lines (columns of the state, or rows) of these heads in these chunks. */
+/* A box is the part of the work to recompute: a range of chunks, of heads, and of `lines`, which
+   are columns or rows of the state matrix. */
 struct box {
     struct gm_delta z;
     struct range chunks, heads, lines;
-    struct range rows; /* the chunks' tokens */
+    struct range rows; /* the tokens in those chunks */
 };
 
 static uint64_t size(struct range range)
@@ -47,7 +53,8 @@ static void set_chunks(struct box *box, uint64_t first, uint64_t last)
                                gm_delta_span_of(box->z, last, 0).end};
 }
 
-/* For an output whose rows are tokens, with heads of `dim` columns. */
+/* Returns the box that covers region `w` of an output whose rows are tokens, and whose heads have
+   `dim` columns each. */
 static struct box box_of_tokens(const struct gm_part *part, const struct gm_region *w, uint64_t dim)
 {
     struct box box = {.z = gm_delta_of(part->node, part->inputs),
@@ -73,7 +80,8 @@ static const struct gm_tensor_desc *slot_desc(const struct gm_part *part, uint32
     return slot < inputs ? part->inputs[slot] : &part->outputs[slot - inputs];
 }
 
-/* Every slot gets the box's tokens; those of states are shaped again where they are taken. */
+/* Starts a rule by giving every cropped tensor one row per token of the box. Tensors of states are
+   reshaped later, when they are selected. */
 static void begin(struct gm_part *part, const struct box *box, gm_part_compute *compute)
 {
     part->compute = compute;
@@ -85,7 +93,8 @@ static void begin(struct gm_part *part, const struct box *box, gm_part_compute *
     }
 }
 
-/* The columns from line lines.first of the first head to line lines.end of the last. */
+/* Selects the box's tokens of a tensor as an operand, from column lines.first of the first head to
+   column lines.end of the last. */
 static void take(struct gm_part *part, const struct box *box, uint32_t slot, struct range heads,
                  uint64_t dim, struct range lines)
 {
@@ -114,7 +123,8 @@ static void shape_states(struct gm_part *part, const struct box *box, uint32_t s
                   (uint64_t[]){count * box->z.heads * box->z.key_dim, box->z.value_dim});
 }
 
-/* Of the box's heads in the states `numbers`, which the small tensor holds from its start. */
+/* Selects the box's heads in the checkpointed states `numbers` as operands. The cropped tensor
+   begins with the first of these states. */
 static void take_states(struct gm_part *part, const struct box *box, uint32_t slot,
                         struct range numbers, struct range rows, struct range cols)
 {
@@ -129,7 +139,8 @@ static void take_states(struct gm_part *part, const struct box *box, uint32_t sl
     }
 }
 
-/* The numbers of the gradient's checkpoints for the box's chunks, and any between them. */
+/* Returns the range of the gradient's checkpoints that covers the box's chunks. These are stored in
+   reverse order within each sequence. */
 static struct range mirrored(const struct box *box)
 {
     struct range numbers = {UINT64_MAX, 0};
@@ -152,7 +163,7 @@ static float *state_of(const struct box *box, void *states, uint64_t number, uin
     return (float *)states + gm_delta_state_at(box->z, number, head);
 }
 
-/* The wanted region, from a small output that begins with row `row_first`. */
+/* Copies the wanted region to `out`, from a cropped output that begins with row `row_first`. */
 static void give(const struct gm_part *part, void *const *slots, uint64_t row_first, float *out)
 {
     const struct gm_region *w = &part->wanted;
@@ -163,7 +174,7 @@ static void give(const struct gm_part *part, void *const *slots, uint64_t row_fi
                w->col_count * sizeof *out);
 }
 
-/* ---- the scans over columns: delta_rule and grad_v ---- */
+/* ---- delta_rule and grad_v, which scan the state column by column ---- */
 
 static bool is_forward(const struct gm_part *part)
 {
@@ -180,17 +191,18 @@ static bool wants_tokens(const struct gm_part *part)
     return part->output == O_OUTPUT || part->output == E_OUTPUT;
 }
 
-/* A checkpoint's number from a chunk's, and the reverse. */
+/* Converts a chunk's number to its checkpoint's number, or back. They differ only in the backward
+   pass, whose checkpoints are stored in reverse. */
 static uint64_t in_order(const struct gm_part *part, struct gm_delta z, uint64_t number)
 {
     return is_forward(part) ? number : gm_delta_mirror(z, number);
 }
 
-/* A scan takes checkpoints `from` through their chunks. */
+/* A scan starts from each of the checkpoints `from`, and runs through that checkpoint's chunk. */
 struct scan {
     struct box box;
     struct range from;
-    struct range wanted; /* states, if the output has such */
+    struct range wanted; /* the states to produce, if the output consists of states */
 };
 
 static struct scan scan_of(const struct gm_part *part)
@@ -231,7 +243,8 @@ static void scan_chunk(const struct gm_part *part, void *const *slots, const str
                              out[0]);
 }
 
-/* Column j of the wanted checkpoints. A sequence's first is the initial state, or stays zero. */
+/* Computes column j of the wanted checkpoints. A sequence's first checkpoint is the initial state,
+   or stays zero if there is none. */
 static void checkpoints_column(const struct gm_part *part, void *const *slots, const struct scan *s,
                                uint64_t head, uint64_t j)
 {
@@ -257,7 +270,7 @@ static void checkpoints_column(const struct gm_part *part, void *const *slots, c
     }
 }
 
-/* Column j of the other outputs. */
+/* Computes column j of an output other than the checkpoints. */
 static void chunks_column(const struct gm_part *part, void *const *slots, const struct scan *s,
                           uint64_t head, uint64_t j)
 {
@@ -339,7 +352,7 @@ void gm_part_delta_rule_grad_v(struct gm_part *part)
     scan_part(part);
 }
 
-/* ---- the gradients of q and k: rows of the state, in all heads of a key head ---- */
+/* ---- the gradients of q and k, by rows of the state, over all heads that share a key ---- */
 
 static struct box qk_box(const struct gm_part *part)
 {
@@ -388,7 +401,8 @@ void gm_part_delta_rule_grad_qk(struct gm_part *part)
 
 /* ---- the gradient of the gates ---- */
 
-/* The output is one column. This is the region of the gates that holds what is wanted of it. */
+/* The gradient of the gates is stored as one column. Returns the wanted region of it in the
+   coordinates of the gates matrix. */
 static struct gm_region gates_wanted(const struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
@@ -441,7 +455,7 @@ static void gates_compute(const struct gm_part *part, void *const *slots, void *
     give(part, slots, box.rows.first * 2 * box.z.heads, out);
 }
 
-/* Opens the tokens `rows` only. */
+/* Selects only the tokens `rows` of a tensor as an operand, rather than all tokens of the box. */
 static void gates_take(struct gm_part *part, const struct box *box, uint32_t slot,
                        struct range rows)
 {
@@ -451,7 +465,8 @@ static void gates_take(struct gm_part *part, const struct box *box, uint32_t slo
     gm_part_operand(part, slot, region, rows.first - box->rows.first, region.col_first);
 }
 
-/* A beta needs its own token. A decay needs the writes before it and the reads from it on. */
+/* The gradient of a beta gate needs only its own token. That of a decay gate needs the chunk's
+   writes to the state before its token, and the reads from its token on. */
 void gm_part_delta_rule_grad_gates(struct gm_part *part)
 {
     const struct box box = gates_box(part);

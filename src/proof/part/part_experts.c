@@ -1,8 +1,9 @@
-/* Mixtures of experts: whole rows of logits, and of the experts' weights only those that the index
-   names. */
+/* These rules recompute a region of a mixture-of-experts operation for an audit. They need whole
+   rows of the router's logits, but only the weights of the experts that the index tensor
+   selects. */
 #include "proof/part/part.h"
 
-/* Of any operand with a row for each wanted one. */
+/* Selects `count` whole rows of input `slot` as an operand. */
 static void rows_take(struct gm_part *part, uint32_t slot, uint64_t first, uint64_t count)
 {
     gm_part_take(part, slot, gm_part_rows(first, count, gm_tensor_cols(part->inputs[slot])));
@@ -20,7 +21,8 @@ void gm_part_route_grad(struct gm_part *part)
     gm_part_route(part);
 }
 
-/* The tokens whose choices are the wanted rows, where each has k. */
+/* Returns the tokens that the wanted rows belong to, where each token has k rows, one per chosen
+   expert. */
 static struct gm_region tokens_take(struct gm_part *part, uint64_t k)
 {
     const struct gm_region *w = &part->wanted;

@@ -1,4 +1,5 @@
-/* pack_int4 and unpack_int4: the groups that hold the wanted region. */
+/* These rules recompute a region of pack_int4 or unpack_int4 for an audit, from only the
+   quantization groups that hold it. */
 #include "kernels/num/int4.h"
 #include "proof/part/part.h"
 
@@ -14,8 +15,9 @@ void gm_part_pack_int4(struct gm_part *part)
     part->at_col = w->col_first % GM_INT4_GROUP_WORDS;
 }
 
-/* The wanted rows are read in bands, each from one run of words. A band is one row unless the rows
-   are whole, or more than there are operands. */
+/* Returns the number of rows in a band, which is read from one contiguous run of packed words. A
+   band is a single row, unless the wanted rows are complete, or outnumber the operands that a rule
+   may have. */
 static uint64_t band_rows(const struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
@@ -24,14 +26,15 @@ static uint64_t band_rows(const struct gm_part *part)
     return (w->row_count + GM_PART_OPERANDS_MAX - 1) / GM_PART_OPERANDS_MAX;
 }
 
-/* The element at which wanted row `row` begins. */
+/* Returns the flat index of the first wanted element in row `row` of the wanted region. */
 static uint64_t row_begin(const struct gm_part *part, uint64_t row)
 {
     const struct gm_region *w = &part->wanted;
     return (w->row_first + row) * gm_tensor_cols(&part->outputs[0]) + w->col_first;
 }
 
-/* Operand i holds band i, and begins with a group. */
+/* Operand i holds the packed words of the i-th band of rows, starting at the beginning of a
+   quantization group. */
 static void compute_unpack(const struct gm_part *part, void *const *slots, void *out)
 {
     const uint64_t rows = band_rows(part);

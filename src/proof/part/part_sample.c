@@ -1,4 +1,4 @@
-/* Sampling. A token needs its whole row of logits. */
+/* These rules recompute sampled tokens for an audit. Each token needs its whole row of logits. */
 #include "proof/part/part.h"
 
 enum { X, DRAWS, TOKENS_SLOT, COPIES_SLOT };
@@ -22,7 +22,7 @@ void gm_part_sample(struct gm_part *part)
     part->at_col = of_tokens ? 0 : w->col_first;
 }
 
-/* Its operands are a few words for each token. */
+/* The whole operation is recomputed, since its operands are only a few words for each token. */
 void gm_part_answer_rows(struct gm_part *part)
 {
     gm_part_whole(part);

@@ -1,4 +1,4 @@
-/* The engine's life, and where its state is. */
+/* Creates and frees the segment engine, and moves its training state between device and host. */
 #include "segment/engine/engine.h"
 
 #include <assert.h>
@@ -58,7 +58,8 @@ static enum gm_status missing_announce(struct gm_engine *engine, const struct gm
     return status;
 }
 
-/* What is there is held first, so that it does not give way to the rest. */
+/* Tensors that are already on the device are pinned first, so that loading the others does not
+   evict them. */
 enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
                               const struct gm_state_copy *copy, struct gm_error *err)
 {
@@ -140,7 +141,7 @@ static enum gm_status state_place(struct gm_engine *engine, struct gm_error *err
     return GM_OK;
 }
 
-/* ---- life ---- */
+/* ---- creating and freeing the engine ---- */
 
 static bool is_number(const struct gm_program *program, uint32_t output)
 {
@@ -148,7 +149,8 @@ static bool is_number(const struct gm_program *program, uint32_t output)
            gm_tensor_size_bytes(output_desc(program, output)) == sizeof(uint32_t);
 }
 
-/* Of DiLoCo, it is one replica or evaluation from its beginning on. */
+/* Returns whether the segment's steps and state fit the recipe. A DiLoCo segment must start at the
+   beginning of one replica or evaluation, and stay within it. */
 static bool steps_fit(const struct gm_engine_config *config)
 {
     const struct gm_recipe *recipe = config->recipe;
@@ -173,7 +175,8 @@ static bool config_fits(const struct gm_engine_config *config)
                             is_number(config->programs->evaluate, GM_OUTPUT_COUNT)));
 }
 
-/* The tasks of a segment are a sequence of their own, which has the lease's id. */
+/* Fills in the fields that all of a segment's attestations share. They form a hash chain of their
+   own, which is identified by the lease's id. */
 static void attestation_begin(struct gm_attestation *next, const struct gm_engine_config *config)
 {
     next->audience = config->audience;
@@ -189,7 +192,8 @@ void gm_engine_executor_prepare(struct gm_executor *executor, const struct gm_lo
                                 const struct gm_segment *segment)
 {
     gm_executor_set_budget(executor, &memory->budget);
-    /* Audits are rare, and run the step again anyway. */
+    /* Intermediate tensors are not kept on the device, since audits are rare and rerun the step
+       anyway. */
     gm_executor_set_keeping(executor, false);
     gm_executor_set_tracing(executor, !segment->untraced);
 }
@@ -286,7 +290,7 @@ enum gm_status gm_engine_feed(struct gm_engine *engine, const struct gm_step_inp
     return GM_OK;
 }
 
-/* One block holds the step and its arrays. */
+/* Allocates the step and its arrays in one block. */
 static struct gm_held_step *step_new(const struct gm_engine *engine)
 {
     const struct gm_recipe own = gm_feed_recipe(engine->config.recipe, &engine->input.feed),
@@ -324,8 +328,10 @@ static bool can_be_queried(const struct gm_engine *engine)
            gm_segment_disputes(segment, segment->first + engine->head.count);
 }
 
-/* Injected faults would not repeat their steps. A replica's would need the round's weights, and a
-   fed job's their feeds. */
+/* Returns whether this step needs its own copy of its input state, rather than being rerun from an
+   older copy. Rerunning earlier steps does not work with injected faults, which would not repeat,
+   in a DiLoCo replica, which would need the round's weights, or in a fed job, which would need
+   their data. */
 static bool copy_is_due(const struct gm_engine *engine)
 {
     const struct gm_engine_config *config = &engine->config;
@@ -367,8 +373,8 @@ static void holding_do(void *ctx)
     holding->status = input_hold(holding->engine, holding->step, &holding->err);
 }
 
-/* The engine holds the step's input until the step has ended, so a GPU can compute while that is
-   copied. */
+/* Runs the step. Its input state stays pinned until the step has ended, so a GPU can compute while
+   that state is copied to the host. */
 static enum gm_status step_compute(struct gm_engine *engine, struct gm_held_step *step,
                                    struct gm_task_result *result, struct gm_error *err)
 {
@@ -386,7 +392,7 @@ static enum gm_status step_compute(struct gm_engine *engine, struct gm_held_step
     return gm_error_set(err, holding.status, "%s", holding.err.text);
 }
 
-/* The update's holds on the new state become the engine's. */
+/* Replaces the engine's state by the update's outputs, which stay pinned on the device. */
 static void state_advance(struct gm_engine *engine, struct gm_task_result *update)
 {
     gm_engine_release(engine, engine->state, engine->count);
@@ -395,7 +401,8 @@ static void state_advance(struct gm_engine *engine, struct gm_task_result *updat
     engine->copy = NULL;
 }
 
-/* PACK's outputs take the place of the state, in host memory. */
+/* Ends a DiLoCo replica. The outputs of its PACK task are copied to host memory, and replace the
+   state. */
 static enum gm_status replica_end(struct gm_engine *engine, struct gm_task_result *packed,
                                   struct gm_error *err)
 {
@@ -450,7 +457,8 @@ enum gm_status gm_engine_step(struct gm_engine *engine, struct gm_held_step **ou
     const struct gm_attestation before = engine->next;
     const enum gm_status status = step_run(engine, step, err);
     if (status != GM_OK) {
-        engine->next = before; /* another try continues the chain of attestations */
+        /* A retry must continue the hash chain of attestations from the same point. */
+        engine->next = before;
         gm_held_step_free(step);
         return status;
     }

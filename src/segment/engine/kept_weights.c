@@ -16,7 +16,7 @@ static void drop(struct gm_round_weights *kept)
     kept->copy = NULL;
 }
 
-/* NULL: the job has none up to this round. */
+/* Returns the job's latest weights from this round or an earlier one, or NULL. */
 static struct gm_round_weights *latest(struct gm_kept_weights *weights,
                                        const struct gm_hash *recipe, uint32_t round)
 {
@@ -30,7 +30,8 @@ static struct gm_round_weights *latest(struct gm_kept_weights *weights,
     return found;
 }
 
-/* What is given up first, or NULL; and the size of all that could be. */
+/* Returns the weights to evict first, or NULL. Sets `size_bytes` to the size of all that could be
+   evicted. */
 static struct gm_round_weights *cheapest(struct gm_kept_weights *weights,
                                          const struct gm_hash *spared, uint64_t *size_bytes)
 {
@@ -63,7 +64,7 @@ struct gm_round_weights gm_kept_weights_find(struct gm_kept_weights *weights,
     return found;
 }
 
-/* The one that stays beside `add`: the job's newest other round. */
+/* Returns the entry that stays cached beside `add`, which is the job's newest other round. */
 static const struct gm_round_weights *companion(struct gm_kept_weights *weights,
                                                 const struct gm_round_weights *add, bool current)
 {

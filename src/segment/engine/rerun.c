@@ -1,5 +1,5 @@
-/* Makes evidence: runs a held step again, and takes from each task what the query asks for while
-   the task is the executor's last. */
+/* Builds the evidence for a query by rerunning a finished step. What the query asks for is taken
+   from each task right after it has run, while the executor still has its tensors. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -15,7 +15,9 @@ struct rerun {
     const struct gm_held_step *step;
     const struct gm_query *query;
     struct gm_manifest manifest;
-    struct gm_buf *parts; /* per task: its CBOR items, since tasks run in another order */
+    /* each task's CBOR items, buffered because tasks run in another order than evidence lists
+       them */
+    struct gm_buf *parts;
     bool faulty;
 };
 
@@ -50,8 +52,9 @@ struct reply {
     struct gm_fraud_blobs inputs;
 };
 
-/* Checks the answer as the broker will, and opens what that reads of the inputs which it lacks. A
-   device that gave wrong bits is found out here, where that costs the lease and not the key. */
+/* Checks the answer as the broker will, and adds Merkle openings for what the check reads of inputs
+   that the broker lacks. A device that gave wrong bits is caught here, which costs only the lease
+   instead of getting the key banned. */
 static enum gm_status self_check(struct rerun *r, struct reply *reply, struct gm_error *err)
 {
     const struct gm_audit_case *audit = &reply->audit;
@@ -86,7 +89,8 @@ static enum gm_status answer_sign(const struct gm_engine_config *config, struct 
     return gm_answer_token_sign(&token, config->key, &reply->token, err);
 }
 
-/* A challenge beyond the limits gets no answer. The broker sees for itself that it is one. */
+/* Computes and signs the answer to a challenge. One that exceeds an audit's limits gets no answer,
+   and the broker can verify for itself that it does. */
 static enum gm_status reply_fill(struct rerun *r, uint32_t index,
                                  const struct gm_task_result *result, struct reply *reply,
                                  struct gm_error *err)
@@ -166,7 +170,7 @@ static enum gm_status chunks_put(struct rerun *r, struct gm_buf *out, struct gm_
     return status;
 }
 
-/* ---- the step ---- */
+/* ---- rerunning the step ---- */
 
 static const struct gm_query_challenge *challenge_find(const struct gm_query *query, uint32_t task)
 {
@@ -205,7 +209,8 @@ static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task 
     return GM_OK;
 }
 
-/* Takes the held state in `roots` through the steps before the queried one. */
+/* Reruns the steps between the saved state in `roots` and the queried step, to get that step's
+   input. */
 static enum gm_status state_catch_up(struct rerun *r, struct gm_hash *roots, struct gm_error *err)
 {
     struct gm_engine_pass pass = {
@@ -235,7 +240,7 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
         .held = r->step,
         .query = r->query,
         .evaluates = true,
-        /* No other task reads PACK, so it runs only if it is asked about. */
+        /* No other task reads the outputs of PACK, so it runs only if the query asks about it. */
         .packs = gm_segment_packs(r->manifest.recipe, r->manifest.step) &&
                  gm_engine_is_asked(r->query, last),
         .alone = gm_query_gradient_alone(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
@@ -249,7 +254,7 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
     r->faulty = status == GM_UNTRUSTED;
     GM_TRY(status);
     status = state_catch_up(r, held, err);
-    /* Values that are kept, where there is room for them, save a third run. */
+    /* Keeping intermediate tensors on the device, if there is room for them, saves a third run. */
     gm_executor_set_keeping(executor, gm_executor_plans_cheaply(executor));
     if (status == GM_OK)
         status = gm_engine_pass_run(&pass, &update, err);

@@ -1,5 +1,6 @@
-/* The rollouts of a fed step. Decoding only proposes answers. What counts is the task, which runs
-   the training forward pass over them and must choose the same tokens. */
+/* Runs the rollouts (sampling of answers) of a step whose prompts the buyer supplies. Decoding only
+   proposes the answers. The audited work is the rollout task, which runs the training forward pass
+   over them and must choose the same tokens. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -39,8 +40,9 @@ struct decoding {
     struct gm_prompt_limits limits;
     uint32_t row_count, request_count;
     uint32_t *prompts;
-    struct gm_decode_ends *ends;        /* of each row */
-    struct gm_decode_request *requests; /* rows that repeat a prompt share one, and its KV cache */
+    struct gm_decode_ends *ends; /* the end tokens of each row */
+    /* Rows that repeat a prompt share one request, and so its KV cache. */
+    struct gm_decode_request *requests;
 };
 
 static const uint32_t *prompt_at(const struct decoding *d, uint32_t row)
@@ -56,7 +58,8 @@ static uint32_t *tokens_at(const struct decoding *d, uint32_t row)
            (size_t)(row % task_rows) * d->limits.seq;
 }
 
-/* The rows of a feed are numbered consecutively. */
+/* Copies a decoded answer into its row. The answer's number gives the row, since a step's prompts
+   are numbered consecutively. */
 static enum gm_status answer_place(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
     const struct decoding *d = ctx;
@@ -92,8 +95,7 @@ static enum gm_status requests_make(struct decoding *d, struct gm_error *err)
     return GM_OK;
 }
 
-/* Fault injection: the first answer ends with another token.
- */
+/* For fault injection, this changes the last token of the first answer. */
 static void token_alter(const struct decoding *d)
 {
     const struct gm_decode_request *request = d->requests;
@@ -125,8 +127,8 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
     return GM_OK;
 }
 
-/* A first run decodes the answers, and a second one has been given them. Both count their lengths.
- */
+/* Decodes the answers in a training run, while a checking run has been given them. Both then count
+   the answers' lengths. */
 static enum gm_status answers_settle(struct gm_engine *engine, const struct gm_step *step,
                                      struct decoding *d, struct gm_error *err)
 {
@@ -167,8 +169,8 @@ static enum gm_status answers_prepare(const struct gm_engine_pass *pass, const s
 
 /* ---- the tasks ---- */
 
-/* A task's tensors have only the positions of its class, and the blobs have all. This spreads the
-   rows of a tensor that stands at the beginning of its place in the blob. */
+/* Widens the rows of a task's output in place. The tensor has only as many positions as the task's
+   length class, but its place in the blob, at whose start it lies, has rows of full length. */
 static void rows_spread(const struct gm_recipe *recipe, uint32_t task, uint32_t output,
                         uint32_t *words)
 {
@@ -219,7 +221,8 @@ static enum gm_status outputs_keep(const struct gm_engine_pass *pass, uint32_t i
     return GM_OK;
 }
 
-/* `tensors` has the parameters behind a free place. */
+/* Runs one rollout task. `tensors` has a free first entry for the answers' root, followed by the
+   parameters' roots. */
 static enum gm_status rollout_run(const struct gm_engine_pass *pass, const struct gm_step *step,
                                   struct gm_task_id id, struct gm_hash *tensors,
                                   struct gm_error *err)

@@ -1,4 +1,4 @@
-/* How a segment of DiLoCo begins: with the round's weights, and an optimizer that is all zeros. */
+/* Starts a DiLoCo segment, from the round's weights and an optimizer state of zeros. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -22,8 +22,9 @@ static enum gm_status aside_run(struct gm_engine *engine, enum gm_task_kind kind
     return status;
 }
 
-/* Puts `base` on the device and applies the segment's `count` newest updates to it. `roots` has
-   room for the weights and an update. On success it names the weights, which are held. */
+/* Puts the weights `base` on the device, and applies the segment's `count` newest updates to them.
+   `roots` has room for the weights and one update. On success it has the roots of the new weights,
+   which are pinned. */
 static enum gm_status updates_apply(struct gm_engine *engine, const struct gm_state_copy *base,
                                     uint32_t count, struct gm_hash *roots, struct gm_error *err)
 {
@@ -42,7 +43,8 @@ static enum gm_status updates_apply(struct gm_engine *engine, const struct gm_st
     return GM_OK;
 }
 
-/* As at a worker that has just run the outer step. */
+/* Returns whether all of the round's weights are on the device already, as after this worker has
+   run the outer step. */
 static bool is_on_device(struct gm_engine *engine)
 {
     struct gm_executor *executor = engine->config.executor;
@@ -55,8 +57,9 @@ static bool is_on_device(struct gm_engine *engine)
     return true;
 }
 
-/* Holds the segment's weights on the device. Whatever `base` and the updates do not give, for any
-   reason, is fetched. If `base` has these very weights, they become the engine's. */
+/* Pins the segment's weights on the device. They are derived from the cached weights `base` and the
+   updates if possible, and whatever is missing for any reason is fetched. If `base` has exactly
+   these weights, the engine shares that copy. */
 static enum gm_status weights_place(struct gm_engine *engine, struct gm_round_weights base,
                                     uint32_t round, struct gm_error *err)
 {
@@ -80,7 +83,8 @@ static enum gm_status weights_place(struct gm_engine *engine, struct gm_round_we
     return status;
 }
 
-/* The weights are on the device. */
+/* Caches the round's weights, which are already on the device, and adds a zeroed optimizer state if
+   the segment trains. */
 static enum gm_status run_begin(struct gm_engine *engine, struct gm_task_id task,
                                 struct gm_error *err)
 {

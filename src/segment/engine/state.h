@@ -1,4 +1,4 @@
-/* Inside the engine. */
+/* Declares the internals that the files of the segment engine share. */
 #ifndef GM_SEGMENT_ENGINE_STATE_H
 #define GM_SEGMENT_ENGINE_STATE_H
 
@@ -8,22 +8,23 @@
 
 /* ---- state_copy.c ---- */
 
-/* Makes the copies of one job's state and takes their memory back, since fresh pages cost more than
-   the copy itself. It lives until its owner and all its copies have freed it. */
+/* A pool makes host copies of one job's state and reuses their memory, since fresh pages cost more
+   than the copying itself. It lives until its owner has freed it and all of its copies are
+   freed. */
 struct gm_state_pool;
 
 enum gm_status gm_state_pool_new(const struct gm_program *update, uint32_t count,
                                  struct gm_state_pool **out, struct gm_error *err) GM_MUST_USE;
 void gm_state_pool_free(struct gm_state_pool *pool); /* NULL is allowed */
-/* Copies a state that is held on the device. */
+/* Copies the state with these roots, which must be pinned on the device, to host memory. */
 enum gm_status gm_state_pool_copy(struct gm_state_pool *pool, struct gm_executor *executor,
                                   const struct gm_hash *roots, struct gm_state_copy **out,
                                   struct gm_error *err) GM_MUST_USE;
-/* The same without a pool, of the first `count` outputs of any program. */
+/* Copies the first `count` outputs of any program to host memory, without an existing pool. */
 enum gm_status gm_state_copy_new(const struct gm_program *program, uint32_t count,
                                  struct gm_executor *executor, const struct gm_hash *roots,
                                  struct gm_state_copy **out, struct gm_error *err) GM_MUST_USE;
-/* Row-major. */
+/* Returns one tensor of the copy, in row-major order. */
 struct gm_tensor gm_state_copy_tensor(const struct gm_state_copy *copy, uint32_t tensor);
 
 /* ---- engine.c ---- */
@@ -32,96 +33,114 @@ struct gm_engine {
     struct gm_engine_config config;
     struct gm_state_pool *pool;
     struct gm_segment_head head;
-    struct gm_hash *state;         /* the roots that the next manifest begins with */
-    uint32_t count;                /* of those that are the state's own tensors */
-    uint32_t root_count;           /* as gm_engine_root_count gives it */
-    struct gm_state_copy *weights; /* of DiLoCo's round */
-    bool on_device;                /* the state is held there; if not, there is a copy */
-    struct gm_state_copy *copy;    /* of the state; NULL: none has been needed yet */
-    struct gm_state_copy *newest;  /* the last copy that was made, after `newest_count` steps */
+    struct gm_hash *state; /* the input roots of the next step's manifest */
+    uint32_t count;        /* how many of those roots are the training state's own tensors */
+    uint32_t root_count;   /* the value that gm_engine_root_count returns */
+    struct gm_state_copy *weights; /* the weights of the current DiLoCo round */
+    bool on_device; /* The state is pinned on the device. Otherwise it is in `copy`. */
+    /* a host copy of the current state, or NULL if none has been needed yet */
+    struct gm_state_copy *copy;
+    /* the latest copy made for audits, from after `newest_count` steps */
+    struct gm_state_copy *newest;
     uint32_t newest_count;
-    double step_ms, copy_ms;    /* of the last ones; 0: unknown */
-    struct gm_step_input input; /* of a fed job's next step */
+    double step_ms, copy_ms; /* the durations of the last step and the last copy, or 0 if unknown */
+    struct gm_step_input input; /* the buyer's data for the next step of a fed job */
     struct gm_decode_device decoder;
     struct gm_segment_cost cost;
-    struct gm_attestation next; /* all that the next attestation has in common with the others */
+    /* the next attestation, with the fields that all of them share filled in */
+    struct gm_attestation next;
 };
 
 struct gm_held_step {
-    struct gm_recipe recipe;     /* the step's: a view of that of the engine that made it */
-    struct gm_manifest manifest; /* of these, and that engine's programs */
-    /* Of a fed step: the blob of its answers, and one like it with the tokens that it has read. */
+    /* the step's recipe, which points into that of the engine that ran it */
+    struct gm_recipe recipe;
+    /* points to this struct's recipe and arrays, and to that engine's programs */
+    struct gm_manifest manifest;
+    /* In a step with rollouts, `answers` is the blob of their outputs. `given` has the same layout,
+       and holds the tokens that the rollout tasks read. */
     uint8_t *answers, *given;
-    uint8_t *lengths; /* Its feed points to these, once they are counted. */
+    /* the answers' lengths once they are counted, which `recipe.feed` points to */
+    uint8_t *lengths;
     struct gm_step_commit commit;
-    struct gm_state_copy *input; /* NULL: the step cannot be queried */
-    uint32_t input_age;          /* the steps that lead from that state to this step's input */
-    bool skipped;                /* by fault injection */
-    uint64_t size_bytes;         /* without the input */
+    /* the state to rerun the step from, or NULL if the step cannot be queried */
+    struct gm_state_copy *input;
+    uint32_t input_age;  /* the number of steps from `input` to this step's own input */
+    bool skipped;        /* Fault injection made the step up instead of running it. */
+    uint64_t size_bytes; /* the step's host memory, without `input` */
     struct gm_hash *roots, *attestations;
-    uint8_t *evaluations; /* the manifest's */
-    struct gm_buf tokens; /* in the order in which the tasks ran */
+    uint8_t *evaluations; /* the storage for `manifest.evaluations` */
+    struct gm_buf tokens; /* the signed attestations, in the order in which the tasks ran */
     struct gm_held_token {
         size_t at, size_bytes;
-    } * places; /* of each task's token */
+    } * places; /* where each task's attestation is in `tokens` */
 };
 
-/* Holds the first `count` tensors of a state on the device, all or none. What is missing comes from
-   `copy`, or without one from the executor's source. GM_UNTRUSTED: the copy's bytes have
-   changed. */
+/* Pins the first `count` tensors of a state on the device, all or none. Missing ones come from
+   `copy`, or from the executor's source if that is NULL. Returns GM_UNTRUSTED if the copy's bytes
+   no longer match their hashes. */
 enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
                               const struct gm_state_copy *copy, struct gm_error *err) GM_MUST_USE;
 void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count);
-/* Drops the result, except for its first `count` outputs: these stay held, and go into `roots`. */
+/* Drops a task's result, except for its first `count` outputs, which stay pinned on the device and
+   have their roots written to `roots`. */
 void gm_engine_adopt(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
                      struct gm_hash *roots);
-/* Moves the running state to the host. The next step brings it back. */
+/* Moves the current training state to the host. The next step brings it back. */
 enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
-/* GM_CANCELLED once the engine has been told to stop. */
+/* Returns GM_CANCELLED once the engine has been told to stop. */
 enum gm_status gm_engine_stop_check(const struct gm_engine *engine,
                                     struct gm_error *err) GM_MUST_USE;
 
 /* ---- round.c ---- */
 
-/* Makes the first state of a replica or an evaluation; `state` begins with the weights' roots. */
+/* Sets up the first state of a DiLoCo replica or evaluation. `engine->state` must begin with the
+   roots of the round's weights. */
 enum gm_status gm_engine_round_begin(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
 
 /* ---- rollouts.c ---- */
 
 struct gm_engine_pass;
 
-/* Makes room for a new fed step's answers, and fetches those that it is to check. */
+/* Allocates the buffers for a new step's sampled answers, and fetches the first run's answers if
+   this run checks them. */
 enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_step *step,
                                        struct gm_error *err) GM_MUST_USE;
-/* The rollout tasks of a pass, with the parameters in `step`. A new step decodes before them. */
+/* Runs the rollout tasks of a pass, with the parameters in `step`. A new step decodes the answers
+   first. */
 enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const struct gm_step *step,
                                       struct gm_error *err) GM_MUST_USE;
 
 /* ---- step.c ---- */
 
-/* Before (`begins`) and after INIT, APPLY or PACK. Only faults that are meant for it touch
-   these. */
+/* Switches fault injection before (`begins`) and after an INIT, APPLY or PACK task, so that only
+   faults meant for that task affect it. */
 void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
 
-/* One pass over the tasks of a step, whose input state is held. */
+/* Describes one run through the tasks of a step, whose input state is pinned on the device. */
 struct gm_engine_pass {
     struct gm_engine *engine;
-    const struct gm_recipe *recipe; /* the step's */
+    const struct gm_recipe *recipe; /* the recipe of this step */
     uint32_t step;
     const struct gm_hash *state;
-    const struct gm_held_step *held; /* a fed step, for its answers */
-    const struct gm_query *query;    /* what it runs again for; NULL: it is new */
-    bool evaluates; /* it runs the tasks of evaluations: all, or those that the query asks about */
+    /* the step's record, which has the answers if the step has rollouts */
+    const struct gm_held_step *held;
+    /* the query that the step is rerun for, or NULL on its first run */
+    const struct gm_query *query;
+    /* If set, evaluation tasks run too: all of them, or those that the query asks about. */
+    bool evaluates;
     bool packs;
-    const struct gm_task_id *alone; /* a gradient that takes the place of all tasks, or NULL */
-    /* After each task, while that is the executor's last run. */
+    /* a single gradient task to run instead of the whole step, or NULL */
+    const struct gm_task_id *alone;
+    /* This is called after each task, while the executor still has that task's tensors as its last
+       run. */
     enum gm_status (*visit)(void *ctx, uint32_t index, const struct gm_task *task,
                             const struct gm_task_result *result, struct gm_error *err);
     void *ctx;
 };
-/* Whether evidence for the query needs the task to run again. */
+/* Returns whether the evidence for the query needs this task to be rerun. */
 bool gm_engine_is_asked(const struct gm_query *query, uint32_t task);
-/* On success the caller drops the result: the update's, PACK's, that of `alone`, or none. */
+/* Runs the pass. On success the caller drops `update`, which is the result of the update, of PACK
+   or of the task `alone`, or is empty. */
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
                                   struct gm_error *err) GM_MUST_USE;
 /* Fills in a new step by running it, or under fault injection by making it up. */

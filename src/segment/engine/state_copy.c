@@ -11,9 +11,9 @@ enum { ALIGN_BYTES = 64 };
 
 struct gm_state_pool {
     pthread_mutex_t lock;
-    uint32_t users;              /* the owner, and the copies that are in use */
-    bool closed;                 /* the owner has left, so nothing is kept for later */
-    struct gm_state_copy *spare; /* a list */
+    uint32_t users; /* counts the owner and the copies that are in use */
+    bool closed;    /* The owner has freed the pool, so returned copies are not kept for reuse. */
+    struct gm_state_copy *spare; /* a linked list of copies for reuse */
     uint32_t count;
     uint64_t data_bytes;
     struct tensor {
@@ -25,7 +25,7 @@ struct gm_state_pool {
 
 struct gm_state_copy {
     struct gm_state_pool *pool;
-    struct gm_state_copy *next; /* while it is spare */
+    struct gm_state_copy *next; /* the next copy in the pool's list of spares */
     atomic_uint references;
     uint8_t *data;
     struct gm_hash roots[];
@@ -66,7 +66,7 @@ enum gm_status gm_state_pool_new(const struct gm_program *update, uint32_t count
     return GM_OK;
 }
 
-/* One user less: a copy that comes back, or with NULL the owner. */
+/* Drops one user of the pool: a copy that is returned, or the owner if `copy` is NULL. */
 static void pool_leave(struct gm_state_pool *pool, struct gm_state_copy *copy)
 {
     struct gm_state_copy *gone = NULL;
@@ -114,7 +114,7 @@ static struct gm_state_copy *copy_new(struct gm_state_pool *pool)
     return copy;
 }
 
-/* NULL: there is no memory. */
+/* Returns a spare or new copy, or NULL if memory runs out. */
 static struct gm_state_copy *copy_take(struct gm_state_pool *pool)
 {
     (void)pthread_mutex_lock(&pool->lock);

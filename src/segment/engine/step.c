@@ -1,4 +1,4 @@
-/* Runs the tasks of a step, and records and attests what they gave. */
+/* Runs the tasks of a step, and records their results in signed attestations. */
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +23,8 @@ static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_
     return gm_engine_stop_check(pass->engine, err);
 }
 
-/* Faults are injected in the second step, or in the first if a replica has no other. */
+/* Faults are injected in the segment's second step, or in the first if a DiLoCo replica has only
+   one. */
 static bool is_faulty_step(const struct gm_engine_pass *pass)
 {
     const struct gm_engine_config *config = &pass->engine->config;
@@ -31,7 +32,8 @@ static bool is_faulty_step(const struct gm_engine_pass *pass)
     return pass->step == first + !gm_segment_packs(config->recipe, first);
 }
 
-/* Under the fault `lie`, the step's executor tells `told` about that step's tasks from now on. */
+/* If the injected fault is `lie` and this is the faulty step, this switches the step's executor to
+   the fault `told`. */
 static void faults_set(const struct gm_step *step, enum gm_lie lie, enum gm_lie told)
 {
     const struct gm_engine_pass *pass = step->ctx;
@@ -51,7 +53,7 @@ void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bo
         gm_lie_set(executor, begins ? GM_LIE_NONE : lie);
 }
 
-/* Runs in the thread of the step's device. */
+/* Computes one shard's gradient. It runs in the thread of the step's device. */
 static enum gm_status shard_compute(const struct gm_step *step, uint32_t shard,
                                     struct gm_task_result *out, struct gm_error *err)
 {
@@ -77,8 +79,9 @@ static enum gm_status shard_run(void *step, uint32_t shard, struct gm_task_resul
     return shard_compute(step, shard, out, err);
 }
 
-/* A group's results are attested in the order of the shards, as one device's are. Evidence is read
-   from the main device's last run, so a shard that a query asks about runs once more there. */
+/* Receives a shard's result from a group of devices, in the order of the shards, so that it is
+   attested as on one device. Evidence is read from the main device's last run, so a shard that a
+   query asks about is rerun there. */
 static enum gm_status shard_arrived(const struct gm_step *step, uint32_t shard,
                                     struct gm_task_result *result, struct gm_error *err)
 {
@@ -99,7 +102,8 @@ static enum gm_status shard_arrived(const struct gm_step *step, uint32_t shard,
     return status;
 }
 
-/* A disputed step is traced even if it holds NaN, which only the main device does. */
+/* Computes and sums the shards' gradients. A disputed step uses only the main device, since only
+   that one traces a task that holds NaN. */
 static enum gm_status shards_reduce(struct gm_step *step, struct gm_step_results *out,
                                     struct gm_error *err)
 {
@@ -124,7 +128,7 @@ static enum gm_status update_run(struct gm_step *step, struct gm_task_result *ou
     return status;
 }
 
-/* Evaluates the step's `state`, which is the one before step `number`. */
+/* Runs the evaluation tasks on `step->state`, which is the state before step `number`. */
 static enum gm_status evaluate(const struct gm_engine_pass *pass, const struct gm_step *step,
                                uint32_t number, struct gm_error *err)
 {
@@ -172,8 +176,9 @@ static enum gm_status pack_run(struct gm_engine *engine, const struct gm_step *s
     return status;
 }
 
-/* Replaces the update's result by PACK's. The optimizer's new tensors leave the device before the
-   round's weights come to it, so that PACK needs less memory than the update did. */
+/* Replaces the update's result by that of PACK, the task that ends a DiLoCo replica. The
+   optimizer's new tensors leave the device before the round's weights are loaded, so that PACK
+   needs less memory than the update did. */
 static enum gm_status pack(struct gm_engine *engine, const struct gm_step *step,
                            struct gm_task_result *result, struct gm_error *err)
 {
@@ -309,7 +314,8 @@ static enum gm_status task_record(void *ctx, uint32_t index, const struct gm_tas
     return attest(r, index, task, result, err);
 }
 
-/* Fault injection: the state stays as it is, and all other roots and the attestations are noise. */
+/* Fakes a step for fault injection. The state stays as it is, and all other roots and the
+   attestations are noise. */
 static void step_make_up(const struct gm_engine *engine, struct gm_held_step *step)
 {
     struct gm_manifest *manifest = &step->manifest;
@@ -328,7 +334,8 @@ static void step_make_up(const struct gm_engine *engine, struct gm_held_step *st
     step->skipped = true;
 }
 
-/* Every second one, but never the last of a replica, which has to give something to upload. */
+/* Under fault injection, every second step is skipped, but never the last of a DiLoCo replica,
+   which must produce something to upload. */
 static bool is_skipped(const struct gm_engine *engine, uint32_t number)
 {
     const struct gm_recipe *recipe = engine->config.recipe;
