@@ -7,7 +7,8 @@
 #include "base/text.h"
 #include "trust/token/token_payout.h"
 
-/* Goes on with a day, or begins one. */
+/* Checks that the leaf is the next part of the current day's balance changes, or the first part of
+   a later day, and advances to it. */
 static enum gm_status day_follow(struct gm_tlog_books *books, const struct gm_leaf *leaf,
                                  struct gm_error *err)
 {
@@ -59,7 +60,8 @@ static enum gm_status row_add(struct gm_tlog_books *books, const struct gm_tlog_
     return GM_OK;
 }
 
-/* Both lists are sorted: one pass. */
+/* Applies the leaf's changes to the balances. Both lists are sorted by account, so they are merged
+   in one pass. */
 static enum gm_status rows_add(struct gm_tlog_books *books, const struct gm_leaf *leaf,
                                struct gm_error *err)
 {

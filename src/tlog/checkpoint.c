@@ -18,7 +18,7 @@ static struct gm_bytes text_of(char out[static TEXT_SIZE], const char *origin,
     return (struct gm_bytes){(const uint8_t *)out, (size_t)chars};
 }
 
-/* Read as if it were right; it is when the same text comes of what was read. */
+/* Parses leniently, and then accepts the text only if formatting the result reproduces it. */
 bool gm_checkpoint_parse(struct gm_checkpoint *out, char name[static GM_VKEY_NAME_SIZE],
                          struct gm_bytes text)
 {

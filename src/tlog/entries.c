@@ -60,7 +60,7 @@ enum gm_status gm_tlog_entries_read(struct gm_tlog_entries *entries, const char 
     if (entries->count == 0)
         return gm_error_set(err, GM_USAGE, "--entries: there are no tokens");
     qsort(entries->list, entries->count, sizeof *entries->list, held_compare);
-    for (size_t i = 1; i < entries->count; i++) { /* one that came twice is one */
+    for (size_t i = 1; i < entries->count; i++) { /* Removes duplicate tokens. */
         if (held_compare(&entries->list[kept], &entries->list[i]) != 0)
             entries->list[++kept] = entries->list[i];
     }

@@ -31,7 +31,7 @@ enum gm_status gm_tlog_file_read(const char *folder, const char *name, struct gm
     char *path = gm_path_join(folder, name);
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
-    /* To a web server, two slashes are not one. */
+    /* Avoid a double slash in the path, since a web server does not treat it as a single one. */
     const size_t length = strlen(folder);
     if (length > 0 && folder[length - 1] == '/')
         memmove(path + length, path + length + 1, strlen(name) + 1);
@@ -83,7 +83,7 @@ enum gm_status gm_tlog_checkpoint_read(const char *folder, const struct gm_vkey 
 
 /* ---- tiles ---- */
 
-/* Which file it is, and how many hashes or leaves it must have. */
+/* The name of a tile's file, and how many hashes or leaves it must contain. */
 struct tile_file {
     char name[GM_TLOG_PATH_SIZE];
     unsigned count;
@@ -156,7 +156,8 @@ enum gm_status gm_tlog_bundle_read(const char *folder, uint64_t index, unsigned 
     return GM_OK;
 }
 
-/* Of 2^bits leaves from a multiple of that on: a row within one tile. */
+/* Reads the root of the subtree of 2^bits leaves that starts at `begin`, a multiple of 2^bits. The
+   hashes that it is computed from lie side by side in one tile. */
 static enum gm_status subtree_read(const char *folder, uint64_t size, uint64_t begin, unsigned bits,
                                    struct gm_hash *out, struct gm_error *err)
 {
@@ -173,7 +174,7 @@ static enum gm_status subtree_read(const char *folder, uint64_t size, uint64_t b
 enum gm_status gm_tlog_range_read(const char *folder, uint64_t size, struct gm_merkle_range range,
                                   struct gm_hash *out, struct gm_error *err)
 {
-    struct gm_hash parts[GM_MERKLE_PROOF_MAX]; /* ever smaller ones */
+    struct gm_hash parts[GM_MERKLE_PROOF_MAX]; /* roots of complete subtrees, largest first */
     size_t count = 0;
     assert(range.begin < range.end && range.end <= size);
     for (uint64_t at = range.begin; at < range.end;) {
@@ -187,7 +188,8 @@ enum gm_status gm_tlog_range_read(const char *folder, uint64_t size, struct gm_m
     return GM_OK;
 }
 
-/* From the log's tiles: they must lead to the root that it signs now, and so to the one before. */
+/* Computes the root that the log had at `size` leaves from its tiles, and checks by a consistency
+   proof that they also lead to the root that it signs now. */
 enum gm_status gm_tlog_old_root_read(const char *folder, const struct gm_checkpoint *now,
                                      uint64_t size, struct gm_hash *out, struct gm_error *err)
 {

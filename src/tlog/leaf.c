@@ -48,7 +48,8 @@ static size_t room_of(const struct gm_tlog_row *row)
     return row->account.bytes[0] == GM_ACCOUNT_CHAIN ? 2 : 1;
 }
 
-/* The first row that does not fit a leaf which begins with `first`. */
+/* Returns the index of the first row that no longer fits into a leaf that begins with row
+   `first`. */
 static size_t part_end(const struct gm_tlog_row *rows, size_t row_count, size_t first)
 {
     size_t room = 0;
@@ -100,7 +101,8 @@ static enum gm_status row_read(struct gm_cbor_reader *reader, struct gm_tlog_row
     return gm_cbor_end(reader);
 }
 
-/* All parts but the last are full, so that a day has one form. */
+/* Reads one part of a day's balance changes. All parts but the last must be full, so that a day has
+   only one encoding. */
 static enum gm_status day_read(struct gm_cbor_reader *reader, struct gm_leaf *out)
 {
     uint64_t row_count;
@@ -117,7 +119,7 @@ static enum gm_status day_read(struct gm_cbor_reader *reader, struct gm_leaf *ou
                                 "day: row %zu is not behind the one before", i);
         room += room_of(&out->rows[i]);
     }
-    /* The next row may be one that takes two places, and only one was left. */
+    /* A full part may have one slot free, because the next row may need two. */
     if (out->part >= out->parts || out->row_count == 0 || room > GM_LEAF_ROWS_MAX ||
         (out->part + 1 < out->parts && room < GM_LEAF_ROWS_MAX - 1))
         return gm_error_set(reader->err, GM_INVALID,

@@ -18,7 +18,7 @@ static struct gm_hash node(const struct gm_hash *left, const struct gm_hash *rig
                      3);
 }
 
-/* How many of `count` are in the left subtree: the largest power of two below. */
+/* Returns how many of `count` leaves are in the left subtree: the largest power of two below it. */
 static uint64_t left_of(uint64_t count)
 {
     assert(count > 1);
@@ -57,7 +57,7 @@ struct gm_hash gm_merkle_tree_root(const struct gm_merkle_tree *tree)
         unsigned width = gm_merkle_width(tree->size, level);
         memcpy(row, tree->tiles[level], width * sizeof *row);
         if (any)
-            row[width++] = root; /* of all that stands right of this tile */
+            row[width++] = root; /* the root of all leaves to the right of this tile's hashes */
         if (width == 0)
             continue;
         root = gm_merkle_row(row, width);
@@ -68,8 +68,9 @@ struct gm_hash gm_merkle_tree_root(const struct gm_merkle_tree *tree)
 
 /* ---- proofs ---- */
 
-/* Down to the range that ends at `cut`, a single leaf or as large as can be, and up again: on the
-   way the other half of each subtree is noted. */
+/* Lists the ranges of leaves that a proof needs, and returns their number. The first ends at `cut`,
+   and is one leaf if `single` is set, or else the largest such subtree. The siblings on its path to
+   the root follow. */
 static size_t ranges_of(uint64_t cut, bool single, uint64_t begin, uint64_t end,
                         struct gm_merkle_range *out)
 {

@@ -10,7 +10,7 @@
 
 enum { ID_BYTES = 4, TIME_BYTES = 8, SIGNED_BYTES_MAX = ID_BYTES + TIME_BYTES + GM_SIGNATURE_SIZE };
 
-static const char dash[] = "\xe2\x80\x94 "; /* U+2014 */
+static const char dash[] = "\xe2\x80\x94 "; /* an em dash (U+2014) begins each signature line */
 
 void gm_vkey_make(struct gm_vkey *out, const char *name, enum gm_vkey_kind kind,
                   const struct gm_key_public *key)
@@ -78,7 +78,7 @@ struct message {
     size_t size_bytes;
 };
 
-/* What the key signs. */
+/* Returns the message that a key signs: the note's text, with a timestamp first for a witness. */
 static struct message message_of(struct gm_bytes text, enum gm_vkey_kind kind, uint64_t unix_s)
 {
     struct message message = {.size_bytes = 0};
@@ -108,7 +108,7 @@ void gm_note_sign(struct gm_buf *note, struct gm_bytes text, const struct gm_vke
     gm_buf_append(note, line, (size_t)chars);
 }
 
-/* The text's size; 0: there is none, or no signature behind it. */
+/* Returns the size of the note's text, or 0 if it has no text or no signature after the text. */
 static size_t text_size(struct gm_bytes note)
 {
     if (note.size_bytes < 3 || note.data[note.size_bytes - 1] != '\n')
@@ -120,7 +120,8 @@ static size_t text_size(struct gm_bytes note)
     return 0;
 }
 
-/* Is the line of this key: other kinds of signatures may stand under the same name. */
+/* Decodes a signature line, and returns whether it is by `signer`. The key's id is compared too,
+   since other kinds of signatures may use the same name. */
 static bool line_take(struct gm_bytes line, const struct gm_vkey *signer,
                       uint8_t signature[static SIGNED_BYTES_MAX])
 {

@@ -8,9 +8,10 @@ struct scan {
     const char *folder;
     gm_tlog_take *take;
     void *ctx;
-    struct gm_error said; /* by `take` */
+    struct gm_error said; /* the first error that the `take` callback returned */
     struct gm_merkle_tree tree;
-    /* The first hash in a tile that is not what the leaves give. */
+    /* Set if a hash in a tile differs from the one computed from the leaves. The members below
+       locate the first such hash. */
     bool differs;
     unsigned level, width, at;
     uint64_t index;
@@ -53,7 +54,8 @@ static enum gm_status bundle_scan(struct scan *scan, unsigned width, struct gm_b
     return GM_OK;
 }
 
-/* Right leaves show a wrong tile, and a right tile shows wrong leaves. */
+/* Reports which file of the log is wrong, if any. If the leaves give the signed root, a differing
+   tile is at fault; otherwise the tile shows which leaf is wrong. */
 static enum gm_status scan_judge(const struct scan *scan, const struct gm_checkpoint *checkpoint,
                                  struct gm_error *err)
 {

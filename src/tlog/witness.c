@@ -33,7 +33,7 @@ void gm_witness_close(struct gm_witness *witness)
     gm_buf_fini(&witness->note);
 }
 
-/* What was signed last; nothing at the first start. */
+/* Reads the checkpoint that the witness signed last. There is none at its first start. */
 static enum gm_status before_read(struct gm_witness *witness, struct gm_error *err)
 {
     struct gm_buf note;

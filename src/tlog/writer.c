@@ -10,14 +10,14 @@
 #include "tlog/files.h"
 
 struct gm_tlog_writer {
-    char *folder; /* the public one */
+    char *folder; /* the folder of the log's public files */
     struct gm_key key;
     struct gm_vkey vkey;
-    uint64_t published; /* leaves */
+    uint64_t published; /* the number of leaves in the last published checkpoint */
     struct gm_merkle_tree tree;
-    struct gm_buf bundle;   /* leaves of the last tile */
-    struct gm_error failed; /* GM_OK: nothing has */
-    uint64_t full_index;    /* of the full tile that was asked for last, + 1 */
+    struct gm_buf bundle;   /* the leaves of the last, partial tile */
+    struct gm_error failed; /* the first failure; its status is GM_OK until there is one */
+    uint64_t full_index;    /* 1 + the index of the tile that is cached in `full`, or 0 */
     struct gm_hash full[GM_MERKLE_TILE];
 };
 
@@ -65,7 +65,7 @@ static enum gm_status checkpoint_put(const struct gm_tlog_writer *writer, uint64
 
 /* ---- opening ---- */
 
-/* Whole or not at all: gm_key_save leaves half a file when it is killed. */
+/* Saves the key atomically, since gm_key_save leaves half a file if the process is killed. */
 static enum gm_status key_put(const struct gm_key *key, const char *path, struct gm_error *err)
 {
     const size_t size = strlen(path) + sizeof ".new";
@@ -81,8 +81,8 @@ static enum gm_status key_put(const struct gm_key *key, const char *path, struct
     return status == GM_OK ? gm_path_name_sync(path, err) : status;
 }
 
-/* A new log. The key comes last: once it is there, so is a checkpoint, and the loss of that one can
-   not look like a first start. */
+/* Creates a new log. The key is written last, so a key implies a checkpoint, and a lost checkpoint
+   cannot be mistaken for a first start. */
 static enum gm_status log_begin(struct gm_tlog_writer *writer, const char *key_path,
                                 struct gm_error *err)
 {
@@ -101,7 +101,7 @@ static enum gm_status log_begin(struct gm_tlog_writer *writer, const char *key_p
     return key_put(&writer->key, key_path, err);
 }
 
-/* The leaves behind the last full tile, and with them their hashes. */
+/* Reloads the leaves that follow the last full tile, and recomputes their hashes. */
 static enum gm_status bundle_resume(struct gm_tlog_writer *writer, unsigned width,
                                     struct gm_error *err)
 {
@@ -208,7 +208,7 @@ void gm_tlog_writer_add(struct gm_tlog_writer *writer, struct gm_bytes leaf)
         writer->bundle.size_bytes = 0;
 }
 
-/* Partial tiles go once a checkpoint counts on the full ones. */
+/* Removes a tile's partial files, once a published checkpoint relies on the full tile. */
 static void partial_remove(const struct gm_tlog_writer *writer, int level, uint64_t index)
 {
     char name[GM_TLOG_PATH_SIZE];

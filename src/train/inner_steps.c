@@ -7,10 +7,10 @@
 
 struct replica {
     const struct gm_step *round;
-    struct gm_step step;        /* of the inner recipe */
-    struct gm_hash *state;      /* the step's */
-    struct gm_hash *packed;     /* room for PACK's inputs */
-    struct gm_task_result last; /* holds the state */
+    struct gm_step step;        /* the current step of the inner recipe */
+    struct gm_hash *state;      /* the Merkle roots of the current step's state */
+    struct gm_hash *packed;     /* a buffer for the inputs of the final GM_TASK_PACK */
+    struct gm_task_result last; /* the latest result, which keeps the state on the device */
 };
 
 static enum gm_status shard_run(void *step, uint32_t shard, struct gm_task_result *out,
@@ -35,7 +35,8 @@ static enum gm_status update_run(struct replica *replica, const struct gm_step_r
 {
     const struct gm_step *step = &replica->step;
     struct gm_task_result next;
-    gm_task_result_drop(step->executor, &replica->last); /* the next state takes its place */
+    /* The update may then write the next state over the old one. */
+    gm_task_result_drop(step->executor, &replica->last);
     GM_TRY(gm_step_update(step, reduced, &next, err));
     replica->last = next;
     for (uint32_t i = 0; i < step->recipe->state_count; i++)
@@ -74,7 +75,8 @@ static enum gm_status steps_run(struct replica *replica, struct gm_diloco_run ru
                         replica->packed, gm_diloco_pack_count(step->recipe), out, err);
 }
 
-/* The round's weights are held meanwhile, so that the first update is not written over them. */
+/* Runs the replica while holding a reference to the round's weights, so that the first update does
+   not overwrite them in place. */
 static enum gm_status replica_run(struct replica *replica, uint32_t index,
                                   struct gm_task_result *out, struct gm_error *err)
 {

@@ -1,7 +1,7 @@
 /* A job's device memory has four parts: the frozen weights, a pool of buffers for the state and the
-   gradients, one workspace for whatever runs, and graphs. The pool has the size of a step's fullest
-   moment. The programs that run the model can trade time for memory, so they are planned for what
-   the other parts leave. Then nothing has to be allocated or evicted after the first steps. */
+   gradients, one workspace for whichever program runs, and CUDA graphs. The pool is sized for a
+   step's peak. The programs that run the model can trade time for memory, so they are planned for
+   what the other parts leave. Then nothing has to be allocated or evicted after the first steps. */
 #include "train/job_memory.h"
 
 #include "base/mem.h"
@@ -9,19 +9,21 @@
 #include "rollout/cache_rows.h"
 #include "train/job_runs.h"
 
-/* From the fastest to the smallest. The first that fits is taken. */
+/* The memory layouts, from the fastest to the smallest. The planner takes the first that fits. */
 enum layout {
     WITH_GRAPHS,
-    WITHOUT_GRAPHS, /* from here on, gradients may use host memory */
-    IN_TURNS,       /* each program is planned for its own moment, and evicts what it must */
+    WITHOUT_GRAPHS, /* In this and later layouts, gradient tasks may use host memory. */
+    IN_TURNS,       /* Each program is planned as if it ran alone, and evicts what it must. */
     LEAST,
 };
 
 enum {
-    SCALARS_BYTES = 1024, /* for losses and counts, whose number peaks at other moments */
+    /* room for scalars such as losses and counts, whose number peaks at other times than the large
+       tensors do */
+    SCALARS_BYTES = 1024,
     LAUNCHES_PER_NODE = 2,
     ROUNDS_MAX = 3,
-    SPARE_PART = 16, /* of the memory, at most, for results that travel between devices */
+    SPARE_PART = 16, /* At most 1/16 of the memory holds results in transit between devices. */
 };
 
 struct planning {
@@ -58,20 +60,21 @@ static uint64_t left_bytes(const struct planning *p, uint64_t taken_bytes)
     return p->request->limit_bytes - gm_u64_min(p->request->limit_bytes, taken_bytes);
 }
 
-/* The frozen weights that a run needs on the device. */
+/* Returns the size of the frozen weights that program `run` needs on the device. */
 static uint64_t weights_bytes(const struct planning *p, uint32_t run)
 {
     const bool reads = run < GM_BUDGET_PROGRAMS && p->runs.list[run].program != NULL;
     return reads ? p->runs.frozen_bytes - p->memory[run].offloaded_bytes : 0;
 }
 
-/* The frozen weights that stay on the device from step to step. */
+/* Returns the size of the frozen weights that stay on the device from step to step. */
 static uint64_t resident_bytes(const struct planning *p)
 {
     return p->runs.frozen_bytes - p->memory[GM_BUDGET_GRADIENT].offloaded_bytes;
 }
 
-/* What a prepared program keeps outside the workspace, such as its slices of data. */
+/* Returns the memory that a prepared program keeps outside the shared workspace, such as its slices
+   of the dataset. */
 static uint64_t unshared_bytes(const struct planning *p, uint32_t run)
 {
     const uint64_t bytes = gm_exec_device_bytes(p->memory[run]) - p->memory[run].workspace_bytes;
@@ -86,8 +89,9 @@ static uint64_t overhead_bytes(const struct planning *p)
     return bytes;
 }
 
-/* Buffers are reused by size. The state and the gradients have the same sizes, but an evaluation's
-   other tensors come on top, and the last one's are still held when the next one's arrive. */
+/* Returns the size of the tensor pool, which reuses buffers of equal size. The state and the
+   gradients have the same sizes, but an evaluation's other tensors come on top. They count twice,
+   since one evaluation's are still held when the next one's arrive. */
 static uint64_t pool_bytes(const struct gm_job_runs *runs)
 {
     const struct gm_job_run *evaluation = &runs->list[GM_BUDGET_EVALUATE];
@@ -99,8 +103,9 @@ static uint64_t pool_bytes(const struct gm_job_runs *runs)
     return bytes + SCALARS_BYTES;
 }
 
-/* A GPU sends its last result while it computes the next. The main one receives a result of each
-   other device meanwhile, of which the pool holds one reduction's operands anyway. */
+/* Returns how many extra results the pool needs so that copies between GPUs overlap with compute. A
+   GPU sends its last result while it computes the next. Meanwhile the main GPU receives one from
+   each other device, but its pool already has room for one reduction's operands. */
 static uint32_t spare_results(const struct planning *p)
 {
     const struct gm_memory_request *request = p->request;
@@ -112,7 +117,8 @@ static uint32_t spare_results(const struct planning *p)
                                 request->limit_bytes / SPARE_PART / p->runs.result_bytes);
 }
 
-/* Estimates one graph of each program for each place that a result can have in the pool. */
+/* Estimates the memory for CUDA graphs: one graph of each program for each position that a result
+   can have in the pool. */
 static uint64_t graph_bytes(const struct planning *p)
 {
     const uint64_t places =
@@ -126,7 +132,8 @@ static uint64_t graph_bytes(const struct planning *p)
                       p->request->limit_bytes / GM_GRAPH_PART);
 }
 
-/* Whether gradients, reductions and the update can all stay prepared beside the whole pool. */
+/* Returns whether the gradient, reduction and update programs can all stay prepared on the device,
+   together with the whole tensor pool. */
 static bool is_steady(const struct planning *p)
 {
     uint64_t workspace_bytes = 0;
@@ -178,8 +185,9 @@ static bool keeps_budget(const struct planning *p, uint32_t run)
     return gm_exec_device_bytes(p->memory[run]) <= p->out->budget.programs[run].device_bytes;
 }
 
-/* All programs keep the same weights in host memory, or these would move at every evaluation. But
-   an evaluation alone is no reason for gradients to use host memory. */
+/* Plans the programs that run the model. They all offload the same weights to host memory, since
+   these would otherwise move at every evaluation. An evaluation that needs host memory does not, by
+   itself, make the gradient programs use it. */
 static enum gm_status models_plan(struct planning *p, enum layout layout, struct gm_error *err)
 {
     uint64_t offloaded_bytes = 0;
@@ -196,7 +204,8 @@ static enum gm_status models_plan(struct planning *p, enum layout layout, struct
     return GM_OK;
 }
 
-/* Sampling needs all weights but embedding tables on the device. */
+/* Returns the size of the frozen weights that text generation needs on the device. Only embedding
+   tables may stay in host memory. */
 static uint64_t sampled_weights_bytes(const struct planning *p)
 {
     const struct gm_program *gradient = p->request->programs->gradient;
@@ -212,8 +221,9 @@ static uint64_t sampled_weights_bytes(const struct planning *p)
     return bytes;
 }
 
-/* The KV cache gets the room beside the pool. If that is too small, and less than half of what it
-   would have in the pool's place, then a larger batch is worth the allocations in every step. */
+/* Plans text generation. The KV cache normally gets the memory that the tensor pool leaves. If that
+   is too small, and evicting the pool would more than double it, the larger batch is worth the
+   allocations that this costs in every step. */
 static enum gm_status decoding_plan(struct planning *p, enum layout layout, struct gm_error *err)
 {
     const struct gm_memory_request *request = p->request;
@@ -250,7 +260,8 @@ static enum gm_status decoding_plan(struct planning *p, enum layout layout, stru
     return GM_OK;
 }
 
-/* Each program's limit depends a little on the others' plans, which can take another round. */
+/* Plans the job in one layout, and sets `holds` if the layout works. Each program's limit depends a
+   little on the others' plans, so this can take several rounds. */
 static enum gm_status layout_plan(struct planning *p, enum layout layout, bool *holds,
                                   struct gm_error *err)
 {
@@ -272,7 +283,7 @@ static enum gm_status layout_plan(struct planning *p, enum layout layout, bool *
     return GM_OK;
 }
 
-/* ---- the figures ---- */
+/* ---- the plan's sizes ---- */
 
 static void peak_raise(struct gm_local_memory *out, uint64_t tensor_bytes, uint64_t arena_bytes,
                        uint64_t other_bytes)
@@ -285,7 +296,8 @@ static void peak_raise(struct gm_local_memory *out, uint64_t tensor_bytes, uint6
     out->peak_bytes = tensor_bytes + arena_bytes + other_bytes;
 }
 
-/* A device can take the arena and the scratch memory as two buffers, but splits no tensor. */
+/* Returns the largest single buffer that the program needs. The arena and the scratch memory can be
+   two buffers, but a tensor is never split. */
 static uint64_t buffer_bytes(const struct gm_program *program, const struct gm_exec_memory *memory)
 {
     uint64_t bytes = gm_u64_max(memory->arena_bytes, memory->workspace_bytes - memory->arena_bytes);
@@ -294,7 +306,8 @@ static uint64_t buffer_bytes(const struct gm_program *program, const struct gm_e
     return bytes;
 }
 
-/* The fullest moment decides whether a job fits, since all that it does not use can be evicted. */
+/* Finds the moment at which the job needs the most memory. That decides whether the job fits, since
+   whatever is unused at that moment can be evicted. */
 static void fullest_find(const struct planning *p)
 {
     struct gm_local_memory *out = p->out;
@@ -327,7 +340,8 @@ static void fullest_find(const struct planning *p)
                 gm_device_buffer_excess_bytes(p->request->device, out->buffer_bytes) == 0;
 }
 
-/* Nothing is evicted before the limit is reached, and graphs use what is left in any layout. */
+/* Raises the peak to what the device will really hold: nothing is evicted before the limit is
+   reached, and in any layout CUDA graphs use what is left. */
 static void peak_find(const struct planning *p)
 {
     const uint64_t other_bytes = overhead_bytes(p) - p->graph_bytes + graph_bytes(p);
@@ -395,14 +409,15 @@ static bool can_park(const struct gm_memory_request *request)
     return gm_diloco_is_outer(request->recipe) && request->role == GM_MEMORY_MAIN;
 }
 
-/* Writing the outer state once in a round costs less than recomputing or moving something in every
-   step. */
+/* If memory is tight, DiLoCo's outer state is offloaded to disk. Writing it once per round costs
+   less than recomputing or moving tensors in every step. */
 enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,
                                   struct gm_local_memory *out, struct gm_error *err)
 {
     const enum layout first = request->device->graph_node_bytes != 0 ? WITH_GRAPHS : WITHOUT_GRAPHS;
     GM_TRY(job_plan(request, first, false, out, err));
-    /* Hiding the copies between devices is not worth moving anything else in every step. */
+    /* Drop the spare results for overlapping copies between devices, if they force other tensors to
+       be moved in every step. */
     if (out->spare_results > 0 && (!out->steady || out->host_bytes > 0)) {
         struct gm_memory_request alone = *request;
         alone.device_count = 1;

@@ -31,7 +31,8 @@ static void state_run_add(struct gm_job_runs *runs, const struct gm_program *pro
     runs->list[runs->count++].rare = rare;
 }
 
-/* Outside segments, an update writes most of its outputs over its inputs. */
+/* Adds the optimizer's update to the list. Except in a worker's segments, the update writes most of
+   its outputs over its inputs. */
 static enum gm_status update_add(const struct gm_memory_request *request, struct gm_job_runs *runs,
                                  const struct gm_program *program, uint64_t beside_bytes, bool rare,
                                  struct gm_error *err)
@@ -50,7 +51,8 @@ static enum gm_status update_add(const struct gm_memory_request *request, struct
     return found ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* The tasks of a step, or of an inner step, while `held_bytes` of other tensors wait. */
+/* Adds the programs of a step, or of a DiLoCo inner step, during which `held_bytes` of other
+   tensors stay on the device. */
 static enum gm_status step_add(const struct gm_memory_request *request, struct gm_job_runs *runs,
                                uint64_t held_bytes, struct gm_error *err)
 {
@@ -89,8 +91,9 @@ static enum gm_status step_add(const struct gm_memory_request *request, struct g
     return update_add(request, runs, programs.update, held_bytes, false, err);
 }
 
-/* The round's weights stay beside a replica. The main device also has the results of the replicas
-   before it, and `rest_bytes` of the outer state. */
+/* Adds the programs of a DiLoCo round. The round's initial weights stay on the device while a
+   replica trains. The main device also holds the results of the earlier replicas, and `rest_bytes`
+   of the outer state. */
 static enum gm_status round_add(const struct gm_memory_request *request, struct gm_job_runs *runs,
                                 uint64_t rest_bytes, struct gm_error *err)
 {
@@ -109,7 +112,8 @@ enum gm_status gm_job_runs_list(const struct gm_memory_request *request, bool pa
     const struct gm_task_id gradient = {.kind = GM_TASK_GRADIENT};
     const uint64_t state_bytes = gm_program_outputs_bytes(programs->update, 0, recipe->state_count);
     const bool trains = recipe->fed != GM_FED_PROMPTS;
-    /* A segment evaluates and samples with a step's new state while it still holds the old one. */
+    /* A worker's segment evaluates and generates with a step's new state while it still holds the
+       old one. */
     const bool two_states =
         request->role == GM_MEMORY_SEGMENTS && trains && !gm_diloco_is_inner(recipe);
     *out = (struct gm_job_runs){

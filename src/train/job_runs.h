@@ -1,28 +1,29 @@
-/* The programs that a device runs for a job, each with the tensors that the device holds at the
-   fullest moment at which it runs. This is the input of the job's memory plan. */
+/* Lists the programs that a device runs for a job, each with the most tensor memory that the device
+   holds while it runs. This list is the input of the job's memory plan. */
 #ifndef GM_TRAIN_JOB_RUNS_H
 #define GM_TRAIN_JOB_RUNS_H
 
 #include "train/job_memory.h"
 
 struct gm_job_run {
-    const struct gm_program *program; /* NULL: the job has none, and the rest is zero */
+    /* NULL if the job has no such program; the other members are then zero. */
+    const struct gm_program *program;
     enum gm_profile profile;
-    bool rare;           /* it runs once in a job or in a round of DiLoCo */
-    uint32_t task_count; /* of a gradient, in one step of the job file */
-    /* Neither of these counts frozen weights. */
+    bool rare;           /* The program runs only once per job or per DiLoCo round. */
+    uint32_t task_count; /* for a gradient program, its tasks in one training step */
+    /* Neither of the two sizes below counts frozen weights. */
     uint64_t own_bytes;  /* the task's input and output tensors */
-    uint64_t held_bytes; /* those and all others */
+    uint64_t held_bytes; /* `own_bytes` plus all other tensors that are held meanwhile */
 };
 
 enum { GM_JOB_RUNS_MAX = GM_BUDGET_PROGRAMS + GM_RECIPE_FANIN + 4 };
 
 struct gm_job_runs {
-    /* Those that run the model come first, in their places in a budget. */
+    /* The programs that run the model come first, at the indexes GM_BUDGET_GRADIENT and so on. */
     struct gm_job_run list[GM_JOB_RUNS_MAX];
     uint32_t count;
     uint64_t params_bytes, frozen_bytes, result_bytes;
-    uint64_t sampling_bytes; /* held while answers are sampled */
+    uint64_t sampling_bytes; /* the tensors that are held while text is generated */
 };
 
 enum gm_status gm_job_runs_list(const struct gm_memory_request *request, bool parks,

@@ -8,7 +8,8 @@
 
 enum { LINK_ONLY = 2, LOOKUP_WAIT_MS = 6000 };
 
-/* The first bits of an address, and what it is then: near, or LINK_ONLY. */
+/* An address range by its prefix. Its kind is 1 for loopback and private addresses, or
+   LINK_ONLY. */
 struct net {
     uint8_t start[4];
     int bits;
@@ -66,7 +67,8 @@ bool gm_address_guard_allows(const struct gm_ip *address, bool broker_is_near)
     return kind == 0 || (kind != LINK_ONLY && broker_is_near);
 }
 
-/* The nearest kind among its addresses; 0 also if it has none. */
+/* Resolves a host, and returns the most restricted kind among its addresses. Returns 0 (public)
+   also if it has none. */
 static int host_kind(const char *host)
 {
     struct gm_host_addresses found;

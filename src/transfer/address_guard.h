@@ -1,5 +1,6 @@
-/* A guard against server-side request forgery: which addresses a worker contacts because its broker
-   names them. A provider rents out a machine, and no way into its network. */
+/* Guards against server-side request forgery, by deciding which addresses a worker may contact when
+   its broker names them. A provider rents out a machine, not access to its network. A "near"
+   address is a loopback, private or link-local one. */
 #ifndef GM_TRANSFER_ADDRESS_GUARD_H
 #define GM_TRANSFER_ADDRESS_GUARD_H
 
@@ -8,21 +9,23 @@
 #include "base/os/socket.h"
 #include "wire/address.h"
 
-/* This machine itself, or one that only its own network can reach. */
+/* Returns whether an address is this machine's own, or reachable only from its local network. */
 bool gm_address_guard_is(const struct gm_ip *address);
-/* Near ones only for a broker that is near, too; never those that have an address on this one cable
-   alone, where clouds keep what a machine may do. */
+/* Returns whether a worker may contact the address. Loopback and private addresses are allowed only
+   if the broker has such an address too. Link-local ones never are, since clouds serve a machine's
+   credentials there. */
 bool gm_address_guard_allows(const struct gm_ip *address, bool broker_is_near);
 
-/* The same for a URL that a proxy is to fetch. The proxy may know names that this machine does not,
-   or know them otherwise, so a broker that is not near must name an https URL: the certificate then
-   shows that the name belongs to the server. Waits a moment for the name. */
+/* Like gm_address_guard_allows, for a URL that a proxy will fetch. The proxy may resolve names
+   differently from this machine, so a broker outside the local network must name an https URL: the
+   certificate then shows that the name belongs to the server. It may block for a DNS lookup. */
 bool gm_address_guard_allows_proxied(const char *url, bool broker_is_near);
-/* The host of an http or https URL, without brackets. False: it is not written so plainly that
-   every reader finds the same one. */
+/* Extracts the host of an http or https URL, without brackets. Returns false if the URL is unusual
+   enough that different parsers could find different hosts. */
 bool gm_address_guard_host(const char *url, char out[static GM_ADDRESS_CHARS]);
 
-/* Whether one of these brokers, with commas between them, is near; waits for their names. */
+/* Returns whether any broker in this comma-separated list is on this machine or its local network.
+   It blocks for DNS lookups. */
 bool gm_address_guard_has_broker(const char *brokers);
 
 #endif

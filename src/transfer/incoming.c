@@ -1,12 +1,12 @@
-/* The pieces of blobs, on several ways at a time: from where the broker says that they are, too, or
-   from the broker. */
+/* Downloads the pieces of blobs on several threads at once: from the S3 bucket if the broker names
+   one, and otherwise from the broker. */
 #include "base/mem.h"
 #include "transfer/parts.h"
 #include "transfer/ways.h"
 
-enum { RUN_PIECES = 4 /* that a bucket is asked for at once: the way there costs time, too */ };
+enum { RUN_PIECES = 4 /* Fetching several pieces at once saves round trips to S3. */ };
 
-/* Neighbours. */
+/* A run of consecutive pieces of one blob, which are fetched together. */
 struct run {
     const struct gm_incoming *blob;
     uint64_t first, count;
@@ -23,7 +23,7 @@ static bool is_elsewhere(const struct gm_transfer *transfer, const struct gm_inc
     return transfer->bypass != NULL && blob->tree.url != NULL;
 }
 
-/* Counts them as long as there is no room for them. */
+/* Splits a blob's missing pieces into runs. While `fetch->runs` is NULL, it only counts them. */
 static void runs_add(struct fetch *fetch, const struct gm_incoming *blob)
 {
     const uint64_t most = is_elsewhere(fetch->transfer, blob) ? RUN_PIECES : 1;

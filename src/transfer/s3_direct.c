@@ -15,12 +15,14 @@
 enum {
     IDLE_MAX = 8,
     CONNECT_S = 10,
-    SLOW_S = 15, /* so long with less than this comes nothing: the broker can do better */
+    /* A download below SLOW_BYTES_PER_S for this long is given up, since the broker can do
+       better. */
+    SLOW_S = 15,
     SLOW_BYTES_PER_S = 16 << 10,
-    REST_MS = 60000, /* after trouble, and then twice as long */
+    REST_MS = 60000, /* the first backoff after a failure; it doubles with each further one */
     REST_MS_MAX = 3600000,
     HTTP_PART = 206,
-    CODE_FORBIDDEN = -1, /* in place of one of libcurl's: the address guard says no */
+    CODE_FORBIDDEN = -1, /* used like a libcurl error code when the address guard refuses */
 };
 
 enum way { WAY_UNKNOWN, WAY_DIRECT, WAY_PROXY };
@@ -29,34 +31,34 @@ struct gm_s3_direct {
     char *brokers;
     void (*tell)(void *ctx, const char *text);
     void *tell_ctx;
-    atomic_int way;       /* by which the last pieces came */
-    pthread_mutex_t lock; /* over what follows */
-    bool looked;          /* for libcurl, and where the broker is */
-    bool useless;         /* without it */
+    atomic_int way;       /* the enum way, direct or by proxy, that last delivered pieces */
+    pthread_mutex_t lock; /* protects the members below */
+    bool looked;          /* libcurl has been loaded and the brokers resolved, or that was tried. */
+    bool useless;         /* libcurl could not be loaded. */
     bool near;
     struct gm_curl curl;
-    void *idle[IDLE_MAX]; /* handles that are kept, with their connections */
+    void *idle[IDLE_MAX]; /* libcurl handles kept for reuse, with their connections */
     size_t idle_count;
     uint64_t rest_ms, rest_until_ms;
     char allowed[GM_ADDRESS_CHARS +
-                 16]; /* the scheme and host that the guard last let a proxy fetch */
+                 16]; /* the last scheme and host that the address guard allowed for a proxy */
 };
 
-/* An answer that is coming. */
+/* The state of one HTTP response that is being received. */
 struct pour {
     const struct gm_s3_direct *bypass;
     const struct gm_transfer *transfer;
     const struct gm_incoming *blob;
     void *handle;
-    const struct gm_proxy *proxy; /* NULL: directly */
-    uint64_t next, end;           /* pieces */
-    uint8_t *room;                /* for one */
+    const struct gm_proxy *proxy; /* NULL for a direct connection */
+    uint64_t next, end;           /* the range of pieces still to be received */
+    uint8_t *room;                /* a buffer for one piece */
     size_t filled_bytes;
-    enum gm_status kept; /* what became of the last one */
+    enum gm_status kept; /* the result of verifying and storing the last piece */
     char refusal[256];   /* the start of an error response */
 };
 
-/* ---- life ---- */
+/* ---- setup and cleanup ---- */
 
 enum gm_status gm_s3_direct_open(const char *brokers, void (*tell)(void *ctx, const char *text),
                                  void *tell_ctx, struct gm_s3_direct **out, struct gm_error *err)
@@ -91,7 +93,8 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-/* The lock is held. */
+/* Loads libcurl, and finds out whether a broker is on the local network. The caller holds the
+   lock. */
 static void look(struct gm_s3_direct *bypass)
 {
     struct gm_error err;
@@ -102,7 +105,7 @@ static void look(struct gm_s3_direct *bypass)
     bypass->near = !bypass->useless && gm_address_guard_has_broker(bypass->brokers);
 }
 
-/* NULL: not now. */
+/* Returns a libcurl handle, or NULL if libcurl is missing or the bucket is in backoff. */
 static void *handle_take(struct gm_s3_direct *bypass)
 {
     void *handle = NULL;
@@ -127,7 +130,7 @@ static void handle_give(struct gm_s3_direct *bypass, void *handle)
         bypass->curl.curl_easy_cleanup(handle);
 }
 
-/* ---- a run of pieces ---- */
+/* ---- downloading consecutive pieces ---- */
 
 static long info_get(const struct pour *pour, int info)
 {
@@ -158,7 +161,7 @@ static size_t refusal_take(struct pour *pour, const char *data, size_t size_byte
     return memchr(data, 0, taken) == NULL ? taken : 0;
 }
 
-/* More than was asked for is not read. */
+/* libcurl's write callback. It stores each complete piece, and reads no more than was requested. */
 static size_t bytes_take(char *data, size_t one, size_t size_bytes, void *ctx)
 {
     struct pour *pour = ctx;
@@ -199,7 +202,8 @@ static gm_socket socket_open(void *ctx, int purpose, const struct gm_curl_addres
                : GM_SOCKET_NONE;
 }
 
-/* No redirects, which libcurl does not follow unless it is told to, and no other protocol. */
+/* Sends the range request, and returns libcurl's code. Only HTTP and HTTPS are allowed, and
+   redirects are not followed, which is libcurl's default. */
 static int bytes_ask(struct pour *pour)
 {
     const struct gm_curl *curl = &pour->bypass->curl;
@@ -235,7 +239,8 @@ static int bytes_ask(struct pour *pour)
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_OPENSOCKETFUNCTION, socket_open);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_WRITEFUNCTION, bytes_take);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
-    /* The address guard would not see the host behind a proxy that libcurl chose itself. */
+    /* Always set the proxy option: the address guard would not see the host behind a proxy that
+       libcurl chose itself. */
     gm_proxy_apply(pour->proxy, curl, pour->handle);
     const int code = curl->curl_easy_perform(pour->handle);
     gm_client_traffic_add(pour->transfer->client,
@@ -246,7 +251,8 @@ static int bytes_ask(struct pour *pour)
 
 /* ---- directly, or through the proxy ---- */
 
-/* The answer is kept, since a lookup may take seconds where only the proxy resolves names. */
+/* Asks the address guard whether a proxy may fetch the URL. The last allowed host is cached, since
+   a lookup may take seconds where only the proxy resolves names. */
 static bool guard_allows(struct gm_s3_direct *bypass, const char *url)
 {
     char origin[sizeof bypass->allowed];
@@ -271,7 +277,8 @@ static int way_ask(struct gm_s3_direct *bypass, struct pour *pour, const struct 
     return bytes_ask(pour);
 }
 
-/* As with the broker: the way that worked last, and the other one if that delivers nothing. */
+/* Fetches directly or through the proxy. Like connections to the broker, it tries the route that
+   worked last, and the other one if that delivers nothing. */
 static int ways_ask(struct gm_s3_direct *bypass, struct pour *pour)
 {
     const struct gm_proxy *proxy = gm_client_proxy(pour->transfer->client);
@@ -298,10 +305,10 @@ static int ways_ask(struct gm_s3_direct *bypass, struct pour *pour)
     return code;
 }
 
-/* ---- trouble ---- */
+/* ---- failures ---- */
 
-/* "HTTP 400 ExpiredToken": only the letters of S3's error code are taken from the stranger's text.
- */
+/* Describes an error response, as in "HTTP 400 ExpiredToken". The body is untrusted, so only the
+   letters of S3's error code are taken from it. */
 static void refusal_write(const struct pour *pour, char *out, size_t out_size)
 {
     const char *tag = strstr(pour->refusal, "<Code>");
@@ -332,7 +339,8 @@ static void trouble_tell(const struct pour *pour, int code, uint64_t rest_ms)
         bypass->tell(bypass->tell_ctx, text);
 }
 
-/* What several ways meet at once is one trouble. */
+/* Starts or resets the backoff after a download. Failures that several threads meet at once count
+   as one. */
 static void answer_judge(struct gm_s3_direct *bypass, const struct pour *pour, int code)
 {
     const bool whole = pour->next == pour->end;

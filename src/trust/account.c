@@ -14,7 +14,7 @@ static uint64_t chain_of(const uint8_t *name)
     return chain;
 }
 
-/* Bytes of whose it is. `name` has GM_ACCOUNT_SIZE. */
+/* Returns the size of the owner's id in an account's name. `name` has GM_ACCOUNT_SIZE bytes. */
 static size_t party_bytes(const uint8_t *name)
 {
     static const uint8_t bytes[GM_ACCOUNT_KINDS] = {
@@ -100,7 +100,7 @@ enum gm_status gm_account_read(struct gm_cbor_reader *reader, const char *field,
     return GM_OK;
 }
 
-/* "chain 8453:0x...:0x...": of a chain's contract, an address. */
+/* Formats a blockchain account as "chain 8453:0x...:0x...": chain, contract and payee's address. */
 static void chain_text(char out[GM_ACCOUNT_CHARS], const struct gm_account *account)
 {
     char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];

@@ -1,6 +1,6 @@
-/* Accounts of a broker's ledger, by name: one byte for the kind, then whose it is, then zeros. The
-   names stand in postings and in the transparency log (docs/internals/format-log.md), so they are
-   for good. */
+/* The names of the accounts in a broker's ledger. A name is one byte for the kind, then the owner's
+   id, then zeros. Names appear in postings and in the transparency log
+   (docs/internals/format-log.md), so their format must never change. */
 #ifndef GM_TRUST_ACCOUNT_H
 #define GM_TRUST_ACCOUNT_H
 
@@ -9,44 +9,50 @@
 #include "trust/chain.h"
 #include "trust/key.h"
 
-/* The longest names are those of addresses on chains: kind, decimals, chain, contract, address. */
+/* The longest names are those of blockchain addresses: kind, decimals, chain, contract and
+   address. */
 enum { GM_ACCOUNT_SIZE = 1 + 1 + 8 + 2 * GM_CHAIN_ADDRESS_MAX, GM_ACCOUNT_JOB_BYTES = 16 };
 
 enum gm_account_kind {
-    GM_ACCOUNT_OUTSIDE,  /* where credits come from and go to: below zero by all there are */
-    GM_ACCOUNT_FREE,     /* a key's */
+    /* The outside world, where credits come from and go to. Its balance is minus the total of all
+       other accounts. */
+    GM_ACCOUNT_OUTSIDE,
+    GM_ACCOUNT_FREE,     /* the credits that a key can spend */
     GM_ACCOUNT_HELD,     /* a key's pay in escrow */
     GM_ACCOUNT_JOB,      /* what is left of a job's budget */
-    GM_ACCOUNT_OPERATOR, /* the operator's */
-    GM_ACCOUNT_CHAIN,    /* all that an address may ever claim of a contract: it only grows */
-    GM_ACCOUNT_STAKE,    /* what a key has put up for its word */
-    GM_ACCOUNT_BURNT,    /* nobody's any more: it only grows, too */
+    GM_ACCOUNT_OPERATOR, /* the broker operator's own credits */
+    /* The total that a blockchain address may ever claim from a payout contract. It only grows. */
+    GM_ACCOUNT_CHAIN,
+    GM_ACCOUNT_STAKE, /* the stake that a key has deposited as collateral */
+    GM_ACCOUNT_BURNT, /* destroyed credits; this only grows */
     GM_ACCOUNT_KINDS
 };
 
-/* Sorted as memcmp does. */
+/* An account's name, padded with zeros. Accounts are ordered as by memcmp. */
 struct gm_account {
     uint8_t bytes[GM_ACCOUNT_SIZE];
 };
 
-/* `id`: a public key's bytes, a job's id, or NULL, as the kind has it. */
+/* Makes an account. Depending on the kind, `id` is a public key's bytes, a job's id, or NULL. */
 struct gm_account gm_account_make(enum gm_account_kind kind, const uint8_t *id);
-/* An address that the contract pays. */
+/* Makes the account of a blockchain address that `contract` pays. */
 struct gm_account gm_account_of_chain(const struct gm_chain_contract *contract,
                                       const uint8_t *address);
-/* The same back; returns the address, which lies in `account`. */
+/* Decodes an account from gm_account_of_chain. Returns the address, which points into `account`. */
 const uint8_t *gm_account_chain(const struct gm_account *account,
                                 struct gm_chain_contract *contract);
-/* The name without the zeros, as it is written down; whose it is: a key, a job, or nobody. */
+/* gm_account_name returns the stored form of a name, without the padding. gm_account_party returns
+   its owner's id: a key, a job, or nothing. */
 struct gm_bytes gm_account_name(const struct gm_account *account);
 struct gm_bytes gm_account_party(const struct gm_account *account);
-/* False: no such name. */
+/* Makes an account from its stored name. Returns false if the name is not valid. */
 bool gm_account_from_name(struct gm_account *out, struct gm_bytes name) GM_MUST_USE;
-/* The name as an item of CBOR. */
+/* Writes or reads an account's name as a CBOR byte string. */
 void gm_account_put(struct gm_buf *out, const struct gm_account *account);
 enum gm_status gm_account_read(struct gm_cbor_reader *reader, const char *field,
                                struct gm_account *out) GM_MUST_USE;
-/* "held 1f3a...": into a caller's buffer; returns `out`. */
+/* gm_account_text formats an account, as in "held 1f3a...", into a buffer of this size, and returns
+   the buffer. */
 enum { GM_ACCOUNT_CHARS = 128 };
 char *gm_account_text(char out[GM_ACCOUNT_CHARS], const struct gm_account *account);
 int gm_account_compare(const struct gm_account *a, const struct gm_account *b);

@@ -4,12 +4,12 @@
 
 #include "base/bytes.h"
 
-/* With the end of the text. */
+/* The size of the encoded text, including its terminating NUL. */
 #define GM_BASE64_SIZE(size_bytes) (((size_bytes) + 2) / 3 * 4 + 1)
 
-/* `out` takes GM_BASE64_SIZE(size_bytes) characters; returns it. */
+/* `out` must have room for GM_BASE64_SIZE(size_bytes) characters. Returns `out`. */
 char *gm_base64_encode(char *out, const uint8_t *data, size_t size_bytes);
-/* False unless the text is the one encoding of exactly so many bytes. */
+/* Returns false unless the text is the canonical encoding of exactly `size_bytes` bytes. */
 bool gm_base64_decode(uint8_t *out, size_t size_bytes, struct gm_bytes text) GM_MUST_USE;
 
 #endif

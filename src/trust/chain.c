@@ -51,7 +51,8 @@ bool gm_chain_address_is_wallet(uint64_t chain, const uint8_t *address)
 
 /* ---- EVM chains ---- */
 
-/* A letter is a capital one where the hash of the small ones has a digit from 8 on (EIP-55). */
+/* Formats an address with EIP-55's checksum: a letter is upper case where the hash of the
+   lower-case address has a hex digit of 8 or more. */
 static void evm_text(char out[static EVM_CHARS + 1], const uint8_t *address)
 {
     char *const digits = out + 2;
@@ -113,7 +114,7 @@ static void solana_text(char out[static GM_CHAIN_ADDRESS_CHARS], const uint8_t *
         while (first < sizeof number && number[first] == 0)
             first++;
     }
-    while (zeros-- > 0) /* each byte of 0 in front is a digit of its own */
+    while (zeros-- > 0) /* Base58 writes each leading zero byte as one digit. */
         digits[--at] = base58[0];
     memcpy(out, digits + at, GM_CHAIN_ADDRESS_CHARS - at);
 }
@@ -138,7 +139,7 @@ static bool solana_read(const char *text, uint8_t out[static SOLANA_BYTES])
     return strcmp(text, again) == 0;
 }
 
-/* ---- either ---- */
+/* ---- addresses on any chain ---- */
 
 enum gm_status gm_chain_address_parse(uint64_t chain, const char *text,
                                       uint8_t out[static GM_CHAIN_ADDRESS_MAX],

@@ -7,7 +7,7 @@ static uint64_t rotated(uint64_t lane, unsigned bits)
     return bits == 0 ? lane : lane << bits | lane >> (64 - bits);
 }
 
-/* FIPS 202, 3.2.1: each lane takes up the parity of two columns. */
+/* FIPS 202, 3.2.1: each lane is XORed with the parities of two columns. */
 static void theta(uint64_t a[static LANES])
 {
     uint64_t parity[5];
@@ -17,7 +17,7 @@ static void theta(uint64_t a[static LANES])
         a[i] ^= parity[(i + 4) % 5] ^ rotated(parity[(i + 1) % 5], 1);
 }
 
-/* 3.2.2 and 3.2.3: the lanes but the first, rotated, each to the next one's place. */
+/* FIPS 202, 3.2.2 and 3.2.3: every lane but the first is rotated and moved to its new position. */
 static void rho_pi(uint64_t a[static LANES])
 {
     int x = 1, y = 0;
@@ -32,7 +32,7 @@ static void rho_pi(uint64_t a[static LANES])
     }
 }
 
-/* 3.2.4 */
+/* FIPS 202, 3.2.4: the nonlinear step, row by row. */
 static void chi(uint64_t a[static LANES])
 {
     for (int row = 0; row < LANES; row += 5) {

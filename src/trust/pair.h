@@ -7,11 +7,12 @@
 #include "trust/stream.h"
 
 struct gm_pair {
-    uint8_t seed[GM_STREAM_KEY_BYTES]; /* of a stream */
-    struct gm_noise_cipher cipher;     /* each side seals under counters of its own */
+    uint8_t seed[GM_STREAM_KEY_BYTES]; /* a shared key for the random generator in trust/stream.h */
+    struct gm_noise_cipher cipher;     /* Each side must encrypt under its own nonce counters. */
 };
 
-/* The same for both, and another one for each purpose. False: the peer's key is none. */
+/* Derives secrets that are the same for both parties, and different for each `purpose`. Returns
+   false if the peer's public key is invalid. */
 bool gm_pair_make(struct gm_pair *pair, const struct gm_key *own, const struct gm_key_public *peer,
                   const struct gm_hash *purpose) GM_MUST_USE;
 void gm_pair_wipe(struct gm_pair *pair);

@@ -10,11 +10,12 @@ struct gm_request_id {
     uint8_t bytes[GM_REQUEST_ID_BYTES];
 };
 
-/* The id for a name that a person chose. Brokers store it, so it must never change. */
+/* Derives a request id from a name that a user chose. Brokers store these ids, so the derivation
+   must never change. */
 struct gm_request_id gm_request_id_of_name(const char *name);
 
-/* The id under which a broker also records a credit or debit that has a note, so that a client can
-   warn of a second one. Only the part of the note that fits a ledger entry counts. */
+/* Derives a second id for a credit or debit that has a note. The broker records it too, so that a
+   client can warn of a duplicate. Only the part of the note that fits a ledger entry counts. */
 struct gm_request_id gm_request_id_of_note(const uint8_t account[static GM_KEY_SIZE], uint64_t nano,
                                            bool debit, struct gm_bytes note);
 

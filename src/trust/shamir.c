@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-/* Modulo x^8 + x^4 + x^3 + x + 1. */
+/* Multiplies in GF(2^8), modulo x^8 + x^4 + x^3 + x + 1. */
 static uint8_t times(uint8_t a, uint8_t b)
 {
     unsigned product = 0, left = a;
@@ -13,7 +13,7 @@ static uint8_t times(uint8_t a, uint8_t b)
     return (uint8_t)product;
 }
 
-/* a^254 */
+/* Returns a^254, which is the inverse of `a` in GF(2^8). */
 static uint8_t inverse(uint8_t a)
 {
     uint8_t power = a, result = 1;
@@ -35,7 +35,7 @@ void gm_shamir_split(const uint8_t secret[static GM_SHAMIR_SECRET_BYTES], const 
     }
 }
 
-/* Lagrange's polynomials at 0. */
+/* The secret is the Lagrange interpolation of the shares at x = 0. */
 void gm_shamir_combine(const uint8_t *shares, const uint8_t *numbers, uint32_t least,
                        uint8_t out[static GM_SHAMIR_SECRET_BYTES])
 {

@@ -1,5 +1,6 @@
-/* Secrets in shares (Shamir 1979), byte by byte over GF(2^8): so many of them give the secret, and
-   fewer say nothing about it. Pure functions, whose time does not depend on the bytes. */
+/* Shamir's secret sharing (1979), byte by byte over GF(2^8). Any `least` shares give the secret,
+   and fewer reveal nothing about it. The functions are pure, and their running time does not depend
+   on the bytes. */
 #ifndef GM_TRUST_SHAMIR_H
 #define GM_TRUST_SHAMIR_H
 
@@ -7,11 +8,13 @@
 
 enum { GM_SHAMIR_SECRET_BYTES = 32 };
 
-/* The share number `number`, 1 to 255. `chance` are least - 1 times as many random bytes, the same
-   for all shares of a secret and for no other. */
+/* Computes the share with `number`, from 1 to 255. `chance` has (least - 1) *
+   GM_SHAMIR_SECRET_BYTES random bytes, which must be the same for all shares of a secret and never
+   be used for another. */
 void gm_shamir_split(const uint8_t secret[static GM_SHAMIR_SECRET_BYTES], const uint8_t *chance,
                      uint32_t least, uint8_t number, uint8_t out[static GM_SHAMIR_SECRET_BYTES]);
-/* The secret, of `least` shares one behind the other and their numbers, which differ. */
+/* Recovers the secret from `least` concatenated shares and their numbers, which must be
+   distinct. */
 void gm_shamir_combine(const uint8_t *shares, const uint8_t *numbers, uint32_t least,
                        uint8_t out[static GM_SHAMIR_SECRET_BYTES]);
 

@@ -1,5 +1,5 @@
-/* A keyed pseudo-random generator, ChaCha20: whoever has the key draws the same numbers again. One
-   thread at a time. */
+/* A keyed pseudo-random generator based on ChaCha20: the same key always gives the same numbers. A
+   stream must be used by one thread at a time. */
 #ifndef GM_TRUST_STREAM_H
 #define GM_TRUST_STREAM_H
 
@@ -10,8 +10,8 @@ enum { GM_STREAM_KEY_BYTES = 32, GM_STREAM_WORDS = 512 };
 
 struct gm_stream {
     uint8_t key[GM_STREAM_KEY_BYTES];
-    uint64_t block; /* the next one */
-    size_t left;    /* words that were not drawn yet */
+    uint64_t block; /* ChaCha20's next block counter */
+    size_t left;    /* how many of `words` have not been returned yet */
     uint64_t words[GM_STREAM_WORDS];
 };
 

@@ -1,4 +1,4 @@
-/* The work behind the library's functions for verification. */
+/* The implementations of the library's public functions for verification. */
 #ifndef GM_VERIFY_CALLS_H
 #define GM_VERIFY_CALLS_H
 
@@ -6,7 +6,7 @@
 
 enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *err) GM_MUST_USE;
 
-/* This does what the public function of the same name does, since a pool calls it too. */
+/* Implements gradmill_job_verify. It is declared here because src/pool calls it too. */
 gradmill_status gm_job_verify_call(gradmill_context *context, gradmill_broker *broker,
                                    const char *job, gradmill_options options);
 

@@ -12,7 +12,8 @@
 #include "client/assurance.h"
 #include "proof/confidence.h"
 
-/* What the broker's word comes to, if it is true. */
+/* Prints the 95 % confidence bound on the share of wrong results that follows from the broker's
+   counts, if those are true. */
 static void bound_print(FILE *out, const char *share, double below, const char *draws,
                         uint64_t right, uint64_t wrong)
 {
@@ -27,7 +28,7 @@ static void bound_print(FILE *out, const char *share, double below, const char *
 static void redo_print(FILE *out, const struct gm_redo *redo)
 {
     const char *unit = redo->rounds ? "round" : "step";
-    const uint32_t number = redo->step + redo->rounds; /* rounds count from 1 */
+    const uint32_t number = redo->step + redo->rounds; /* DiLoCo's rounds are shown from 1. */
     (void)fprintf(out,
                   "yours       %llu of the %llu %s of %s %u%s were recomputed "
                   "here: %llu right, %llu wrong, %llu missing\n",
@@ -69,7 +70,8 @@ double gm_job_forgery_chance(const struct gm_msg_job_audit *audit, double seen)
     return replayed + (1 - replayed) * fmin(1, (double)audit->segment_audit_ppm / GM_PPM) * seen;
 }
 
-/* Rounding must not turn "nearly always" into 100 %. */
+/* Returns the chance of detection in percent. It is capped at 99.9 unless it is certain, so that
+   rounding cannot print 100 %. */
 static double found_percent(const struct gm_msg_job_audit *audit, double seen)
 {
     const double chance = gm_job_forgery_chance(audit, seen);
@@ -102,7 +104,7 @@ static void sabotage_print(FILE *out, const struct gm_msg_job_audit *audit,
         found_percent(audit, 1));
 }
 
-/* Of all replicas under DiLoCo. */
+/* Returns the job's finished steps. Under DiLoCo, these are the inner steps of all replicas. */
 static uint64_t steps_done(const struct gm_job_view *view)
 {
     const uint64_t steps = view->step * view->inner_steps;
@@ -124,7 +126,8 @@ static void segments_print(FILE *out, const struct gm_job_view *view,
     if (audit->segment_steps < steps_done(view))
         (void)fprintf(out,
                       "            this leaves out the job's other steps: see \"keys\" above\n");
-    /* An older broker does not say whether there are any. */
+    /* An older broker, whose `single_steps` is UINT64_MAX, does not report steps moved from another
+       broker. */
     if (audit->segment_steps < steps_done(view) &&
         (view->moved_steps > 0 || view->single_steps == UINT64_MAX))
         (void)fprintf(
@@ -136,7 +139,7 @@ static void segments_print(FILE *out, const struct gm_job_view *view,
                       "update counts with more than the median norm\n");
 }
 
-/* Why the broker has counted nothing. */
+/* Returns the explanation for a job of which the broker has counted no checks. */
 static const char *no_checks_text(const struct gm_job_view *view)
 {
     if (strcmp(view->profile, gm_profile_name(GM_PROFILE_FAST)) == 0 ||

@@ -1,4 +1,4 @@
-/* What is known of how a job was checked, and the report that people read. */
+/* What is known about how a broker checked a job's results, and the report on that for the user. */
 #ifndef GM_VERIFY_JOB_CHECKS_H
 #define GM_VERIFY_JOB_CHECKS_H
 
@@ -7,17 +7,17 @@
 
 struct gm_job_checks {
     struct gm_job_view view;
-    struct gm_msg_job_audit audit; /* the broker's counts; holds no view */
-    bool asked;                    /* for replays of one's own */
+    struct gm_msg_job_audit audit; /* the broker's counts; has no pointers into its message */
+    bool asked;                    /* The user asked to recompute stored results locally. */
     struct gm_redo redo;
 };
 
 /* The bound on the share of wrong work in shards. Tiles say nothing of what they cannot reach. */
 double gm_job_wrong_work_below(const struct gm_job_checks *checks);
-/* The chance per attempt that one forged step of a segment is found, if an audit of that step sees
-   the forgery with the chance `seen`. A replay sees all. */
+/* Returns the probability that one attempt to forge a step of a segment is detected. An audit of
+   that step detects it with probability `seen`, and a replay always does. */
 double gm_job_forgery_chance(const struct gm_msg_job_audit *audit, double seen);
-/* Lines that are safe to show; NULL without memory. */
+/* Returns the report as a JSON string that is safe to print, or NULL if memory runs out. */
 json_t *gm_job_checks_text(const struct gm_job_checks *checks);
 
 #endif

@@ -1,4 +1,4 @@
-/* A result's folder: which checks are made, and what they have established. */
+/* Verifies a result's folder: it decides which checks to run, and reports what they have shown. */
 #include "verify/result.h"
 
 #include <string.h>
@@ -79,7 +79,7 @@ enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *
                : GM_OK;
 }
 
-/* ---- doubts ---- */
+/* ---- asking the broker whether the weights are in doubt ---- */
 
 /* Returns why the user's configured broker is not asked about the job, or NULL if it is. */
 static const char *asking_obstacle(const struct gm_result_check *check, const char *job)
@@ -100,7 +100,8 @@ static const char *asking_obstacle(const struct gm_result_check *check, const ch
                : NULL;
 }
 
-/* The broker is the one that the user has named. The record gives only the id of the job. */
+/* Asks the broker that the user has configured about the job. The untrusted record supplies only
+   the job's id. */
 static enum gm_status broker_ask(struct gm_call *call, const char *job, struct gm_error *err)
 {
     struct gm_market_settings settings;
@@ -113,7 +114,8 @@ static enum gm_status broker_ask(struct gm_call *call, const char *job, struct g
     return status;
 }
 
-/* Sets *report to the broker's, if one is asked, and `doubt` to the reason for any doubt. */
+/* Sets `doubt` if the weights may rest on a cheater's or a disputed result. If a broker is asked
+   about that, *report gets its report. */
 static enum gm_status doubt_find(const struct gm_result_check *check, json_t **report,
                                  struct gm_error *doubt, struct gm_error *err)
 {
@@ -147,7 +149,8 @@ static enum gm_status doubt_find(const struct gm_result_check *check, json_t **r
 
 /* ---- the outcome ---- */
 
-/* Returns the roles of the inputs that nothing vouches for, and says so in the sentence. */
+/* Returns the roles of the inputs whose own origin cannot be verified, and adds a note on each to
+   `sentence`. */
 static json_t *unchecked_list(const struct gm_result_check *check,
                               char sentence[static SENTENCE_CHARS])
 {
@@ -165,7 +168,7 @@ static json_t *unchecked_list(const struct gm_result_check *check,
 
 static const struct {
     const char *name, *established;
-    const char *refuted; /* The check of the next level has found a mismatch. */
+    const char *refuted; /* the text for when the next level's check has found a mismatch */
 } levels[] = {
     {"none", "Nothing was established.", "Nothing was established."},
     {"files", "The folder matches its own list of files. Its training was not checked.",
@@ -176,7 +179,7 @@ static const struct {
      "Not reproduced: the inputs match the record, but the replay does not."},
     {"all", "Reproduced: the recorded job and these inputs give these files.", NULL}};
 
-/* Adds to the sentence what the level does not cover. */
+/* Appends to the summary `sentence` what the checks did not cover. */
 static void scope_tell(const struct gm_result_check *check, char sentence[static SENTENCE_CHARS])
 {
     if (check->pulled && check->level >= GM_LEVEL_FILES)
@@ -192,7 +195,8 @@ static void scope_tell(const struct gm_result_check *check, char sentence[static
                        gm_provenance_file);
 }
 
-/* `before` is the text of the broker's report, or NULL. */
+/* Returns the report's text for the user. It starts with `before`, the broker's report, unless that
+   is NULL. */
 static json_t *text_json(const struct gm_result_check *check, const char *before,
                          const char *sentence)
 {
@@ -214,7 +218,8 @@ static json_t *text_json(const struct gm_result_check *check, const char *before
     return whole;
 }
 
-/* Takes the broker's report, whose fields stay as they are without a record. */
+/* Builds the JSON result, and takes ownership of the broker's `report`. Its fields are copied
+   unchanged, so they are the same as when a job is verified without a result's folder. */
 static json_t *outcome_json(const struct gm_result_check *check, bool refuted, json_t *report,
                             const struct gm_error *doubt)
 {
@@ -262,7 +267,8 @@ static enum gm_status training_check(struct gm_result_check *check, struct gm_er
     return GM_OK;
 }
 
-/* A mismatch proves no fraud: devices fail, and releases correct how files are read. */
+/* Runs the requested levels of checks. A mismatch is reported as "not reproduced", not as fraud,
+   since devices can fail and new releases correct how files are read. */
 static enum gm_status levels_check(struct gm_result_check *check, struct gm_error *err)
 {
     GM_TRY(gm_subject_check(check->folder, check->record.files, check->call->cancelled, err));

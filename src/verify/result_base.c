@@ -1,5 +1,5 @@
-/* Which snapshot of a pulled base the verifier's name for it means. The record chooses only among
-   the commits of that name that are on this machine. */
+/* Decides which snapshot in the Hub's cache the user means by the name of a pulled base. The
+   untrusted record can choose only among the commits of that name that are on this machine. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,15 +13,16 @@
 #include "train/result/result_prompting.h"
 #include "verify/result.h"
 
-/* Returns the folder of a pulled model on the heap, or NULL. */
+/* Returns the folder of a pulled model, which the caller frees, or NULL. */
 static char *pulled_folder(const char *name)
 {
     char *folder;
     return gm_hub_find(name, &folder, NULL) == GM_OK ? folder : NULL;
 }
 
-/* A name means the recorded commit if it has no revision, or the job's own, which may have moved.
-   Where that commit is missing and the name is not, the name may still have the same files. */
+/* Returns whether to replace the `given` name by the recorded commit. That applies to a name
+   without a revision, or with the job's own, which may have moved. If the commit is missing but the
+   name was pulled, the name is kept, since it may still have the same files. */
 static bool means_recorded_commit(const struct gm_result_check *check, const char *given)
 {
     const char *recorded =
@@ -39,8 +40,9 @@ static bool means_recorded_commit(const struct gm_result_check *check, const cha
 
 /* ---- a base as an earlier release pulled it ---- */
 
-/* Releases whose records have no commit did not pull these files of a published result. A job that
-   had such a result as its base is therefore replayed on a folder of links that lacks them. */
+/* Returns whether the recorded run lacked this file of its base. Releases whose records have no
+   commit did not pull these files of a published result, so such a job is replayed on a folder of
+   links that omits them. */
 static bool was_not_pulled(const struct gm_result_check *check, const char *name)
 {
     return (strcmp(name, gm_prompting_file) == 0 || strcmp(name, gm_prompting_original_file) == 0 ||
@@ -61,7 +63,8 @@ static enum gm_status link_make(const char *from, const char *to, const char *na
     return status;
 }
 
-/* The folder has the same path in every run, so that a stopped replay can continue. */
+/* Makes the folder of links to the base's files. It has the same path in every run, so that a
+   stopped replay can continue. */
 static enum gm_status links_make(struct gm_result_check *check, const char *snapshot,
                                  const struct gm_names *names, struct gm_error *err)
 {
@@ -96,7 +99,7 @@ static enum gm_status earlier_pull_restore(struct gm_result_check *check, const 
     return status;
 }
 
-/* ---- the choice ---- */
+/* ---- choosing the base ---- */
 
 enum gm_status gm_result_base_choose(struct gm_result_check *check, json_t *job,
                                      struct gm_error *err)

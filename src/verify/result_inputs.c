@@ -1,4 +1,5 @@
-/* The level "inputs": the recorded job, with the verifier's paths in place of its own. */
+/* The verification level "inputs". It composes the recorded job with the verifier's own copies of
+   the input files, and compares their digests and the files that follow from them. */
 #include <stdio.h>
 #include <string.h>
 
@@ -24,7 +25,8 @@ enum { LABEL_CHARS = 512 };
 
 /* ---- the job ---- */
 
-/* Returns the path that an option gives for the role, or NULL if the option is about another. */
+/* Returns the path that a command-line option gives for an input's role, or NULL if the option is
+   for another role. */
 static const char *role_path(const char *role, const char *option, const char *value)
 {
     const size_t length = strlen(role);
@@ -39,7 +41,8 @@ static bool is_input_option(const char *option)
     return gm_text_word_find("--base --data --input", option) != NULL;
 }
 
-/* A base that is no folder stays the name of a pulled model. NULL: the path is not UTF-8. */
+/* Returns the absolute path as a JSON string, or NULL if it is not UTF-8. A base that is not a
+   folder is left as the name of a pulled model. */
 static json_t *path_json(const struct gm_input_role *role, const char *here, const char *path)
 {
     if (gm_path_is_absolute(path) || (role == gm_input_roles && !gm_pretrained_has(path, ".")))
@@ -50,7 +53,8 @@ static json_t *path_json(const struct gm_input_role *role, const char *here, con
     return absolute;
 }
 
-/* Returns the folder that has the job's files under their recorded names, or NULL. */
+/* Returns the folder from "--input folder=", which has the job's files under their recorded names,
+   or NULL. */
 static const char *folder_find(const struct gm_args *args)
 {
     const char *folder = NULL;
@@ -59,7 +63,8 @@ static const char *folder_find(const struct gm_args *args)
     return folder;
 }
 
-/* Only the last part of the recorded path is used, so a record cannot lead out of the folder. */
+/* Returns the last part of a recorded path, or NULL if that is no safe file name. The rest is
+   dropped, so that a record cannot lead out of the folder. */
 static const char *member_name(const char *recorded)
 {
     const char *name = recorded != NULL ? gm_path_last_part(recorded) : "";
@@ -75,7 +80,8 @@ static json_t *member_json(const struct gm_input_role *role, const char *here, c
     return member;
 }
 
-/* Adds the number of options that it has used to *used. */
+/* Replaces the job's path for one role by the paths from the command line, and adds the number of
+   options that it used to *used. */
 static enum gm_status role_bind(const struct gm_args *args, const struct gm_input_role *role,
                                 const char *here, json_t *holder, size_t *used,
                                 struct gm_error *err)
@@ -131,7 +137,8 @@ static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct
                          : gm_error_set(err, GM_USAGE, "the job has only these inputs: %s", roles);
 }
 
-/* The job's folder is a regular file, so a relative path that was not replaced leads nowhere. */
+/* Builds the job's source with the verifier's paths. Its folder is set to provenance.json, a
+   regular file, so a relative path that was not replaced cannot be opened. */
 static enum gm_status source_make(struct gm_result_check *check, struct gm_error *err)
 {
     json_t *job = json_deep_copy(check->record.job);
@@ -156,7 +163,8 @@ static enum gm_status source_make(struct gm_result_check *check, struct gm_error
 
 /* ---- digests ---- */
 
-/* A `fetch` without the rewards at hand has listed none. They must still be a regular file. */
+/* Compares the inputs' digests with the record. If `fetch` had no rewards file, the record lists
+   none; the given one must then still be a regular file. */
 static enum gm_status digests_compare(const struct gm_result_check *check, const struct gm_job *job,
                                       json_t *found, struct gm_error *err)
 {
@@ -211,7 +219,8 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
     for (const char *const *name = gm_subject_names; *name != NULL; name++) {
         const char *claimed = gm_subject_digest(check->record.files, *name);
         const char *made = gm_subject_digest(own, *name);
-        /* Only the sketch, which comes first, has the Modelfile in the recorded form. */
+        /* The Modelfile is compared only before training, when it is written in the recorded
+           form. */
         const bool skipped =
             (trained ? strcmp(*name, gm_modelfile_name) == 0 : needs_weights(*name)) ||
             (claimed == NULL && (made == NULL || is_optional(*name))) ||
@@ -226,7 +235,7 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
     return GM_OK;
 }
 
-/* Removes the base from an adapter's config, and returns it as NAME or NAME@REVISION. */
+/* Removes the base's name from an adapter's config, and returns it as NAME or NAME@REVISION. */
 static const char *label_take(json_t *config, char out[static LABEL_CHARS])
 {
     const char *name = json_string_value(json_object_get(config, "base_model_name_or_path"));
@@ -239,8 +248,9 @@ static const char *label_take(json_t *config, char out[static LABEL_CHARS])
     return out;
 }
 
-/* Whether the label is the pulled base of the verifier's own job. Without a revision it fits any
-   commit, and with the recorded branch or tag it fits the recorded commit. */
+/* Returns whether `label`, an adapter's name for its base, means the pulled base of the verifier's
+   job. Without a revision it matches any commit, and with the recorded branch or tag it matches the
+   recorded commit. */
 static bool label_is_pulled(const struct gm_result_check *check, const char *label,
                             const struct gm_job *job)
 {
@@ -253,8 +263,9 @@ static bool label_is_pulled(const struct gm_result_check *check, const char *lab
              strcmp(label + length + 1, gm_path_last_part(job->base)) == 0));
 }
 
-/* A local base may lie anywhere. A name is what loaders will ask the Hub for, so it must be the
-   recorded job's, and the verifier's if that is a name too. */
+/* Checks the name that the adapter's config gives its base. A local path may be anything. A Hub
+   name is what loaders will download, so it must be the recorded job's, and also the verifier's if
+   that is a Hub name too. */
 static enum gm_status base_name_check(struct gm_result_check *check, const struct gm_job *job,
                                       json_t *claimed, json_t *own, struct gm_error *err)
 {
@@ -263,7 +274,7 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
         json_string_value(json_object_get(json_object_get(check->record.job, "model"), "base"));
     if (strcmp(label_take(claimed, label), label_take(own, own_label)) == 0 ||
         !json_equal(claimed, own))
-        return GM_OK; /* The digests decide. */
+        return GM_OK; /* The usual comparison of the files' digests decides. */
     if (!gm_path_is_absolute_somewhere(label) && label[0] != '.' &&
         (recorded == NULL || strcmp(label, recorded) != 0 ||
          (job->base_pulled && !label_is_pulled(check, label, job))))
@@ -274,7 +285,7 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
     check->config_checked = true;
     if (recorded != NULL && strcmp(label, recorded) == 0 &&
         (check->base_links != NULL || (job->base_pulled && label_is_pulled(check, label, job))))
-        return GM_OK; /* The verifier has only been more exact about the revision. */
+        return GM_OK; /* The verifier has only named the revision more exactly. */
     check->base_renamed = true;
     gm_call_log(check->call, GM_LOG_WARN,
                 "the adapter names its base \"%.200s\", and only the files that --base names are "
@@ -326,7 +337,8 @@ static enum gm_status outline_check(struct gm_result_check *check,
     return sketch_compare(check, composed, record->export.later_merge ? merged : folder, err);
 }
 
-/* An outline reads no weights and writes no steps, however many the record asks for. */
+/* Composes and checks the job's outline. That reads no weights and writes no steps, so it is cheap
+   however many steps the record claims. */
 static enum gm_status job_outline(struct gm_result_check *check, struct gm_error *err)
 {
     char *scratch;

@@ -1,5 +1,6 @@
-/* What a result's folder holds beside its subject: files that no check covers, subfolders with
-   records of their own, and the model card. A downloader may load or believe any of them. */
+/* Inspects what a result's folder holds besides the files that its record lists: other files,
+   subfolders with records of their own, and the model card. Whoever downloads the folder may load
+   or believe any of them. */
 #include <string.h>
 
 #include "base/file.h"
@@ -10,9 +11,9 @@
 #include "train/result/provenance_files.h"
 #include "verify/result.h"
 
-enum { DEPTH_MAX = 32 }; /* A deeper folder is named as a whole. */
+enum { DEPTH_MAX = 32 }; /* A deeper folder is reported as unchecked, and not entered. */
 
-/* `path` begins with the result's folder. */
+/* Adds a path, which begins with the result's folder, to the list of unchecked files. */
 static enum gm_status unchecked_add(struct gm_result_check *check, const char *path, bool folder,
                                     struct gm_error *err)
 {
@@ -29,8 +30,9 @@ static enum gm_status unchecked_add(struct gm_result_check *check, const char *p
 static enum gm_status entries_check(struct gm_result_check *check, const char *folder,
                                     const json_t *subject, int depth, struct gm_error *err);
 
-/* Anyone can rewrite a subfolder's record, so the higher levels cover it only if it has the same
-   files as the result. */
+/* Checks a subfolder, against its own record if it has one. Anyone can rewrite that record, so
+   above the level "files" the subfolder counts as verified only if it has the same files as the
+   result. */
 static enum gm_status subfolder_check(struct gm_result_check *check, const char *folder, int depth,
                                       struct gm_error *err)
 {
@@ -73,7 +75,8 @@ static enum gm_status entry_check(struct gm_result_check *check, const char *fol
     return status;
 }
 
-/* Git and huggingface_hub keep their own notes in a folder that they have downloaded. */
+/* Returns whether this is the bookkeeping that Git or huggingface_hub keeps in a downloaded
+   folder. */
 static bool is_downloaders(const char *folder, const char *name, int depth)
 {
     return (depth == 0 && strcmp(name, ".git") == 0) ||
@@ -81,7 +84,8 @@ static bool is_downloaders(const char *folder, const char *name, int depth)
             strcmp(gm_path_name(folder), ".cache") == 0);
 }
 
-/* `subject` lists the files of the folder that were checked, or is NULL. */
+/* Inspects a folder's entries, except those in `subject`, the list of files that were checked
+   already. `subject` may be NULL. */
 static enum gm_status entries_check(struct gm_result_check *check, const char *folder,
                                     const json_t *subject, int depth, struct gm_error *err)
 {

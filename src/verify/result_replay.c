@@ -1,5 +1,5 @@
-/* The level "all": the job is trained again, in a folder of the verifier's own. That lies in the
-   cache, so a replay that was stopped goes on from its checkpoint. */
+/* The verification level "all", which trains the job again in a folder of the verifier's own. That
+   folder is in the cache, so a stopped replay resumes from its checkpoint. */
 #include <stdio.h>
 #include <string.h>
 
@@ -27,13 +27,15 @@ static bool is_stopped(const char *run)
            !gm_pretrained_has(run, "model.safetensors");
 }
 
-/* A later merge that has only added a vision tower is part of every local export. */
+/* Returns whether the replay needs a separate merge. A `merge` that only added a vision tower does
+   not count, since every local run adds the tower itself. */
 static bool merges_later(const struct gm_provenance *record)
 {
     return record->export.later_merge && json_object_get(record->job, "adapter") != NULL;
 }
 
-/* The options of `train` that repeat the export, with the caller's for devices. */
+/* Builds the options of `train` that repeat the recorded merging and rounding, plus the caller's
+   options for devices. */
 static enum gm_status args_make(const struct gm_result_check *check, const char *run,
                                 struct gm_option_list *devices, struct gm_args *out,
                                 struct gm_error *err)
@@ -99,7 +101,8 @@ static enum gm_status export_compare(const struct gm_result_check *check, const 
     return status;
 }
 
-/* The interval lies between the recorded states around `step`, where the replay has differed. */
+/* Reports that the replay differed at `step`, as the interval between the recorded states around
+   that step. */
 static enum gm_status difference_explain(struct gm_result_check *check, uint32_t step,
                                          struct gm_error *err)
 {
@@ -125,7 +128,8 @@ static enum gm_status run_replay(struct gm_result_check *check, const char *run,
     enum gm_status status = job_train(check, run, &replay, err);
     if (status == GM_OK)
         status = export_compare(check, run, err);
-    /* Training fails like this where an answer is not the recorded one, or a number overflows. */
+    /* These errors arise inside a step: a GRPO answer differs from the recorded one, or a number
+       overflows. */
     const bool within_step = status == GM_STALE || status == GM_DIVERGED;
     if (status != GM_UNTRUSTED && !within_step)
         return status;
@@ -145,9 +149,9 @@ static void cost_tell(const struct gm_result_check *check)
                 gm_text_from_size(size, check->data_bytes));
 }
 
-/* Returns whether this process has got the replay's folder in the cache. Its name covers the
-   verifier's paths besides the record, because a checkpoint does not fit a job with others. Only
-   the data may move, as rows from Python do with every call. */
+/* Locks the replay's folder in the cache, and returns whether that worked. The folder's name is a
+   hash of the record and of the verifier's paths, because a checkpoint does not fit a job with
+   other paths. Only the data's paths are left out, since rows from Python move with every call. */
 static bool cache_take(const struct gm_result_check *check, char folder[static GM_PATH_MAX],
                        struct gm_file **lock)
 {
@@ -178,7 +182,8 @@ enum gm_status gm_result_replay(struct gm_result_check *check, struct gm_error *
     }
     (void)snprintf(run, sizeof run, "%s/run", scratch != NULL ? scratch : folder);
     const enum gm_status status = run_replay(check, run, err);
-    /* A damaged checkpoint would fail every later replay too. */
+    /* Keep the checkpoint only if it can be trusted; a damaged one would fail every later replay
+       too. */
     const bool continues =
         scratch == NULL && status != GM_UNTRUSTED && status != GM_INVALID && is_stopped(run);
     if (status == GM_CANCELLED)

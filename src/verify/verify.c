@@ -13,7 +13,7 @@ bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public 
     return gm_key_public_among(key, verify->keys, verify->key_count);
 }
 
-/* Says why bytes are no token at all. */
+/* Sets an error that says why the bytes are not one of Gradmill's signed tokens. */
 static enum gm_status not_a_token(const char *path, struct gm_bytes bytes, struct gm_error *err)
 {
     struct gm_cose cose;
@@ -77,7 +77,8 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
     if (gm_verify_has_record(path) || gm_verify_is_pulled(path) ||
         gm_verify_asks_for_result(&call->args))
         return gm_verify_result_folder(call, path, err);
-    /* Never from the environment, where GRADMILL_KEY is a secret key. */
+    /* The keys come only from --key, never from the environment, where GRADMILL_KEY is a secret
+       key. */
     GM_TRY(gm_args_keys(&call->args, "--key", verify.keys, &verify.key_count, err));
     if (gm_path_is_folder(path)) {
         const enum gm_status status = gm_verify_papers(&verify, err);

@@ -1,4 +1,4 @@
-/* Whether a fraud proof holds, and what it says. */
+/* Checks a fraud proof, and reports what it proves. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,7 +38,7 @@ static json_t *bits_text(uint32_t bits)
 
 static json_t *report_json(const struct gm_fraud_report *r, size_t size_bytes)
 {
-    /* pack takes what it is given also when it fails. */
+    /* json_pack takes ownership of "o" values even when it fails. */
     json_t *where = json_pack("{s:I, s:I, s:s, s:I, s:I, s:I, s:I, s:I}", "iteration",
                               (json_int_t)r->tile.iteration, "operation", (json_int_t)r->tile.node,
                               "name", r->operation, "output", (json_int_t)r->tile.output, "tile",

@@ -1,4 +1,4 @@
-/* What the tokens of a folder prove together, lease by lease. */
+/* Checks a folder of signed tokens, and reports what they prove together about each lease. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,14 +10,14 @@
 
 struct folder {
     const struct gm_verify *verify;
-    const char *unpacked; /* where each token gets a file of its own; NULL: nowhere */
+    const char *unpacked; /* the folder of --unpack, where each token gets its own file, or NULL */
     struct gm_paper *papers;
     size_t count, capacity;
 };
 
 /* ---- reading ---- */
 
-/* "verdict-01c9a7b2c3d4e5f6.cose" */
+/* Writes a token to a file named by its kind and hash, such as "verdict-01c9a7b2c3d4e5f6.cose". */
 static enum gm_status token_write(const char *folder, struct gm_bytes token, struct gm_error *err)
 {
     char name[64];
@@ -67,7 +67,7 @@ static enum gm_status folder_read(struct folder *folder, struct gm_error *err)
     return GM_OK;
 }
 
-/* ---- judging ---- */
+/* ---- checking each lease's tokens against each other ---- */
 
 static json_t *say_json(const char *lease, const char *broker, const struct gm_papers_say *say)
 {
@@ -93,7 +93,8 @@ static bool named(const struct gm_verify *verify, const struct gm_hash *broker)
 }
 
 struct sums {
-    size_t broken, strangers; /* leases */
+    /* how many leases have contradictory tokens, and how many a broker that --key does not name */
+    size_t broken, strangers;
 };
 
 static struct sums leases_judge(const struct folder *folder, json_t *list)

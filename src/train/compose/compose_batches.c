@@ -11,7 +11,7 @@
 #include "train/compose/compose_validation.h"
 
 enum {
-    /* Every epoch is stored, as each has other steps. A job that exceeds both of these limits
+    /* Each epoch is packed differently, so each is stored. A job that exceeds both of these limits
        repeats the stored epochs. */
     STORED_EPOCHS = 16,
     STORED_TOKENS = 1 << 24,
@@ -25,8 +25,9 @@ static uint32_t sides_of(const struct gm_job *job)
 
 /* ---- what the job asks for ---- */
 
-/* They are read off small programs, so that no family has to describe its own. The precision is
-   left out, so that it does not change which samples share a step. */
+/* Measures the FLOPs per token, of attention and of the head on small programs, so that no model
+   family has to describe its costs. The precision is left out, so that it does not change which
+   samples share a step. */
 static enum gm_status costs_measure(const struct gm_composed *composed,
                                     const struct gm_job_traits *traits,
                                     struct gm_batching_costs *out, struct gm_error *err)
@@ -35,7 +36,8 @@ static enum gm_status costs_measure(const struct gm_composed *composed,
     const struct gm_dpo dpo = {composed->job->beta, gm_job_has_reference_copy(composed->job),
                                false};
     const uint32_t pairs = sides_of(composed->job) - 1;
-    /* The last shape measures what sharing saves. Its head has as many positions as the first's. */
+    /* The last shape measures what prefix sharing saves. Its head has as many positions as the
+       first shape's. */
     const struct gm_packed_shape shapes[] = {{4, LENGTH, HEAD, pairs, 1, 0},
                                              {2, 2 * LENGTH, HEAD, pairs, 1, 0},
                                              {4, LENGTH, 2 * HEAD, pairs, 1, 0},
@@ -83,7 +85,8 @@ struct gm_batching_request gm_compose_request(const struct gm_job *job,
     return request_make(job, job->traits, sizes, count);
 }
 
-/* `sizes` is the list of a gm_record_sizes. */
+/* Returns the job's sequence length, and chooses one if the job file leaves it open. `sizes` is the
+   list of a struct gm_record_sizes. */
 static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_buf *sizes)
 {
     const struct gm_job *job = composed->job;
@@ -92,7 +95,7 @@ static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_b
     if (!job->train.seq_open)
         return job->train.seq;
     const uint32_t context = (uint32_t)gm_job_batched_seq(composed->model, UINT32_MAX);
-    /* For pairs, the limit counts the last target too. */
+    /* For DPO's pairs, the length limit also counts the last target token. */
     return gm_job_batched_seq(composed->model,
                               (uint64_t)gm_batching_seq_whole(&request, context) + request.pairs);
 }
@@ -102,7 +105,7 @@ static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_b
 struct source {
     struct gm_samples samples;
     uint32_t count;
-    uint32_t *numbers; /* of the samples; those that are held out come last */
+    uint32_t *numbers; /* the samples' indexes, with the held-out ones last */
 };
 
 static void source_fini(struct source *source)
@@ -275,10 +278,10 @@ void gm_compose_batches_apply(struct gm_composed *out)
     recipe->evaluate_every = evaluates ? (uint32_t)train->eval_every : 0;
 }
 
-/* ---- what version 1 loses ---- */
+/* ---- estimating what an unpacked job would gain from packing ---- */
 
-/* Cuts the sizes at `seq`, and keeps the longest and evenly spaced others. Returns how many it
-   keeps; `all_count` gets how many they stand for. */
+/* Truncates the sample sizes to `seq`, and subsamples them in place: the longest stays, and evenly
+   spaced others. Returns how many stay; `all_count` gets how many they represent. */
 static uint32_t sizes_thin(struct gm_buf *buffer, uint32_t seq, uint64_t *all_count)
 {
     struct gm_sample_size *sizes = (void *)buffer->data, longest = {0};
@@ -310,7 +313,7 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
     struct gm_batching_request request =
         request_make(job, latest, (const void *)sizes->data, count);
     struct gm_batching packed;
-    /* Texts that are joined have no padding. */
+    /* Concatenated texts have no padding, so packing would save nothing. */
     if (count == 0 || out->text.joined)
         return GM_OK;
     GM_TRY(costs_measure(out, latest, &request.costs, err));
@@ -320,8 +323,8 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
         .steps = 1,
         .shards = 1,
         .shape = {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
-    /* A cut is assumed to take targets first, so `all_count` misses some conversations of several
-       turns. Without "packing", there are at least as many samples as rows. */
+    /* Truncation is assumed to remove target tokens first, so `all_count` misses some multi-turn
+       conversations. Without "packing", there are at least as many samples as rows. */
     const uint64_t rows = out->dataset.fields[0].desc.dims[0];
     const uint64_t samples = job->data.packing ? out->text.packed : gm_u64_max(all_count, rows);
     const double rows_per_sample = (double)rows / (double)samples;

@@ -10,7 +10,8 @@
 
 __extension__ typedef unsigned __int128 wide;
 
-/* Returns what sharing must not exceed, for work that costs so much without it. */
+/* Returns the most FLOPs at which prefix sharing is worthwhile, for work that costs `flops` without
+   it. */
 static wide sharing_limit(wide flops)
 {
     return flops * (100 - GM_SHARING_PERCENT) / 100;
@@ -25,7 +26,8 @@ static void class_add(struct gm_composed *out, struct gm_length_class entry,
 
 /* ---- the update's classes ---- */
 
-/* A job file that sets the shards has chosen how large a task may be. */
+/* Collects the sizes from which the classes' shapes are derived. If the job file sets the shards, a
+   task may not grow beyond the size that they imply. */
 static struct gm_grpo_sizes sizes_measure(const struct gm_composed *composed)
 {
     const struct gm_job *job = composed->job;
@@ -67,8 +69,9 @@ static bool has_shape(const struct gm_recipe *recipe, const struct gm_packed_sha
     return false;
 }
 
-/* Returns how many shards of the newest class fit a feed. It does not ask whether the job is fed,
-   because that must not change the weights. */
+/* Returns how many shards of the newest class fit into a feed, the data that a buyer uploads for
+   one step. The limit also applies to local jobs, since where a job runs must not change its
+   weights. */
 static uint64_t shards_fitting(const struct gm_recipe *recipe)
 {
     const struct gm_feed plain = {.shard_count = recipe->shard_count,
@@ -80,7 +83,8 @@ static uint64_t shards_fitting(const struct gm_recipe *recipe)
     return (all_bytes - prompts_bytes) / gm_feed_rows_bytes(recipe, &one);
 }
 
-/* The shape becomes a class if it saves enough on the answers for which it is made. */
+/* Adds the shape as a length class if it saves enough FLOPs on the completions that it is made
+   for. */
 static enum gm_status shape_try(struct gm_composed *out, const struct gm_grpo_shape *shape,
                                 uint32_t task_tokens, struct gm_error *err)
 {
@@ -123,15 +127,16 @@ enum {
     CHECK_ROWS_MAX = 256, /* A class has a node for each row, and audits open a tile of each. */
 };
 
-/* Returns the next of 16, 24, 32, 48, 64, ..., or with `coarse` of the powers of two. These do not
-   depend on the limit, so neither does the pay for an answer below it. */
+/* Returns the next class length in 16, 24, 32, 48, 64, ..., or with `coarse` the next power of two.
+   The lengths do not depend on the job's token limit, so neither does the pay for a shorter
+   completion. */
 static uint64_t length_after(uint64_t length, bool coarse)
 {
     return coarse ? 2 * length : length % 3 == 0 ? length / 3 * 4 : length / 2 * 3;
 }
 
-/* Counts those that can hold a prompt and are below `seq`, and keeps the longest that `out` holds.
- */
+/* Counts the class lengths that can hold the shortest prompt and are below `seq`, and writes as
+   many of the longest as fit into `out`. */
 static uint32_t lengths_list(uint32_t shortest_prompt, uint32_t seq, bool coarse,
                              uint32_t out[static CHECK_CLASSES])
 {
@@ -162,7 +167,7 @@ static enum gm_status check_classes_add(struct gm_composed *out, struct gm_error
         GM_TRY(gm_train_short_rollout_program(out->model, &sampling, rows, seq, lengths[i],
                                               &program, err));
         gm_program_profile_set(program, out->recipe.profile);
-        /* A row that is hardly shorter does not pay for cutting the prompts. */
+        /* A class whose rows are hardly shorter saves less than slicing the prompts costs. */
         if (gm_program_flops(program) < gm_program_flops(out->programs.evaluate))
             class_add(out, (struct gm_length_class){.shape = {.rows = rows, .length = lengths[i]}},
                       program);
@@ -183,8 +188,8 @@ enum gm_status gm_compose_classes(struct gm_composed *out, struct gm_error *err)
 
 /* ---- the rows of an update ---- */
 
-/* Replaces the feed's plain shards by those of the cheapest class, if that saves enough. It never
-   takes more shards, since each has to be added up. */
+/* Replaces the feed's full-length shards by those of the cheapest length class, if that saves
+   enough. It never uses more shards, since each one's gradient has to be added up. */
 static enum gm_status class_choose(const struct gm_composed *composed,
                                    const struct gm_rollouts *rollouts, struct gm_feed *feed,
                                    struct gm_error *err)

@@ -16,7 +16,7 @@
 #include "train/compose/compose_weights.h"
 #include "train/result/result_prompting.h"
 
-/* The job's folder is a name, whatever characters it has. */
+/* The job's folder is escaped, so that its characters are never taken as wildcards. */
 char *gm_compose_files_pattern(const struct gm_job *job, const char *field)
 {
     const json_t *given = json_object_get(json_object_get(job->doc->root, "data"), field);
@@ -71,8 +71,9 @@ static enum gm_status template_inherit(struct gm_job *job, struct gm_error *err)
     return GM_OK;
 }
 
-/* Most adapters have their base's tokenizer, though not always in the same bytes. Such a job keeps
-   the base's files, and so its hash. */
+/* Uses the tokenizer of the continued adapter if it really differs from the base's. Most adapters
+   have their base's tokenizer, though not always byte for byte. Such a job keeps the base's files,
+   and therefore its hash. */
 static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
 {
     struct gm_model_files base = {0}, own = {0};
@@ -94,9 +95,9 @@ static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
     gm_model_files_close(&own);
 }
 
-/* A template that the job names is its own choice, but perhaps not a deliberate one. If it is the
-   adapter's original, the job goes on with the adapter's defaults, unless it names the very file
-   that is kept without them. */
+/* Warns if the job names another chat template than the continued adapter was trained with, which
+   may be a mistake. If it is the same template without the adapter's defaults, the job inherits
+   those defaults, unless it names the adapter's own file that is kept without them. */
 static enum gm_status template_compare(struct gm_job *job, struct gm_error *err)
 {
     struct gm_model_files given = {0}, before = {0};
@@ -191,7 +192,7 @@ enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool va
         job->base, vocab, out->vocab);
 }
 
-/* The job's files, with their paths as they can be opened; NULL where it names none. */
+/* The resolved paths of the job's data files. A member is NULL if the job names no such file. */
 struct paths {
     char *training, *y, *validation, *validation_y;
 };
@@ -228,7 +229,8 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
     return status;
 }
 
-/* The list of the job's blobs holds those of the validation files. It names each blob once. */
+/* Adds the validation files' blobs to the job's list, with a reference to each. A blob that is
+   already listed is skipped. */
 static enum gm_status validation_hold(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_dataset *dataset = &out->dataset;
@@ -277,7 +279,8 @@ static enum gm_status rows_hold_out(struct gm_composed *out, const bool *held, s
     return GM_OK;
 }
 
-/* `validation` is empty without validation files. Bytes and tokens have no rows to compare. */
+/* Holds out the validation rows. `validation` is empty without validation files. A stream of bytes
+   or tokens has no rows to compare, and is split later. */
 static enum gm_status rows_split(struct gm_composed *out, const struct gm_dataset *validation,
                                  struct gm_error *err)
 {
@@ -315,7 +318,8 @@ static enum gm_status rows_import(struct gm_composed *out, const struct paths *p
     return status;
 }
 
-/* Samples are held out before they are packed, so they are the same ones as without packing. */
+/* Packs the samples into rows. They are held out first, so that the validation samples are the same
+   as without packing. */
 static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samples *samples,
                                    const struct gm_samples *files, const bool *held,
                                    struct gm_dataset *validation, struct gm_error *err)
@@ -361,7 +365,8 @@ static enum gm_status packed_import(struct gm_composed *out, const struct paths 
     return status;
 }
 
-/* Fills `validation` unless its samples are the last ones of the dataset. */
+/* Imports the training and validation data. `validation` stays empty if its samples are the last
+   ones of the dataset. */
 static enum gm_status parts_import(struct gm_composed *out, const struct paths *paths,
                                    struct gm_record_sizes *sizes, struct gm_dataset *validation,
                                    struct gm_error *err)
@@ -386,7 +391,7 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
     struct gm_record_sizes sizes;
     gm_buf_init(&sizes.list, SIZE_MAX);
     enum gm_status status = parts_import(out, paths, &sizes, &validation, err);
-    /* The estimate is only advice, so the job does not fail with it. */
+    /* The estimate is only advice, so its failure does not fail the job. */
     if (status == GM_OK && !out->job->traits->packs_steps && out->job->data.kind == GM_DATA_TEXT &&
         gm_compose_gain_estimate(out, &sizes.list, NULL) != GM_OK)
         out->upgrade_gain = 0;
@@ -399,7 +404,8 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
     return status;
 }
 
-/* Returns NULL if the job does not name the field. It also clears *made without memory. */
+/* Returns the path or pattern in the job's data `field`, or NULL unless `named`. If memory runs
+   out, it also clears *made. */
 static char *path_make(const struct gm_job *job, const char *field, bool named, bool *made)
 {
     const json_t *given = json_object_get(json_object_get(job->doc->root, "data"), field);
@@ -432,7 +438,8 @@ static enum gm_status paths_import(struct gm_composed *out, struct gm_error *err
 
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err)
 {
-    const bool shared = out->dataset.field_count > 0; /* with an outline */
+    /* The dataset came from an outline of the job. */
+    const bool shared = out->dataset.field_count > 0;
     GM_TRY(shared ? blobs_list(out, err) : paths_import(out, err));
     if (out->text.spaced)
         gm_warn(&out->job->warnings,
@@ -457,7 +464,7 @@ static enum gm_status files_split(const struct gm_composed *out, struct gm_split
                         job->data.validation_path, job->train.seq + 1);
 }
 
-/* Too few samples may be what is left after the others were dropped. */
+/* Explains why the job has too few samples for a batch. The cause may be that many were dropped. */
 static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
 {
     if (out->job->data.packing)
@@ -478,7 +485,8 @@ static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_e
                        out->text.dropped, out->text.documents, out->job->train.seq);
 }
 
-/* One sample is spared for validation even if there is none, because hashes depend on that. */
+/* Shrinks the default batch to fit a small dataset. One sample is left for validation even if the
+   job has no validation, because the hashes of existing jobs depend on that. */
 static void batch_shrink(struct gm_job *job, uint64_t samples, bool apart)
 {
     job->train.batch = apart || samples == 1 ? samples : samples - 1;
@@ -494,7 +502,8 @@ static enum gm_status slices_fill(struct gm_composed *out, const struct gm_split
 {
     const struct gm_job_train *train = &out->job->train;
     struct gm_recipe *recipe = &out->recipe;
-    /* Rows are whole samples, whatever they hold. */
+    /* Only a stream of bytes or tokens is cut by `seq`. In other datasets, each row is one
+       sample. */
     const uint64_t seq = out->dataset.field_count == 1 ? train->seq : 0;
     const bool evaluates = split->validation_count > 0;
     for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {

@@ -7,7 +7,8 @@
 #include "model/job/job_base.h"
 #include "train/compose/compose_data.h"
 
-/* A plan keeps the tokens of the first documents, because a dry run shows some samples. */
+/* A job that is only being planned keeps just the first documents' tokens, from which a dry run
+   shows some samples. */
 enum { SHOWN_DOCUMENTS = 64, SHOWN_POSITIONS = 1 << 20 };
 
 static enum gm_status documents_read(const struct gm_composed *composed, const char *pattern,

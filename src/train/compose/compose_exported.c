@@ -16,7 +16,7 @@ enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
     uint32_t counts[GM_EXPORTED_ARRAYS] = {0};
     for (int i = 0; i < GM_EXPORTED_ARRAYS; i++) {
         needs[i] = (struct gm_array_needs){.desc = graph->arrays[i], .spans = spans[i]};
-        /* This stands for the one column of an array without fields. */
+        /* The default span covers the single column of an array that has no fields. */
         spans[i][0] = (struct gm_array_span){.end = 1, .limit = UINT32_MAX, .may_omit = true};
     }
     for (uint32_t i = 0; i < graph->field_count; i++) {

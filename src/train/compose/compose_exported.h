@@ -1,11 +1,13 @@
-/* What composing a job does otherwise for an exported model (model/families/exported.h). */
+/* The parts of composing a job that differ for a model exported from PyTorch
+   (model/families/exported.h). */
 #ifndef GM_TRAIN_COMPOSE_EXPORTED_H
 #define GM_TRAIN_COMPOSE_EXPORTED_H
 
 #include "data/dataset.h"
 #include "model/families/exported.h"
 
-/* Imports two arrays as the graph lays them out, and checks their ids and labels. */
+/* Imports the arrays of inputs and targets in the layout that the exported graph expects, and
+   checks their ids and labels. */
 enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
                                         const struct gm_exported *graph, const char *x_path,
                                         const char *y_path, struct gm_dataset *out,

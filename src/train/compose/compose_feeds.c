@@ -7,7 +7,8 @@
 #include "job/feed.h"
 #include "train/compose/compose_prompts.h"
 
-/* Fewer steps may be evaluated more often by default, so the advice names the interval too. */
+/* Reports that the job has too many steps for a broker, and suggests settings that fit. They
+   include "eval_every", since a shorter job may be evaluated more often by default. */
 static enum gm_status steps_refuse(const struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
@@ -50,7 +51,8 @@ enum gm_status gm_compose_feed_count(struct gm_composed *out, struct gm_error *e
     return out->recipe.step_count > GM_FEED_STEPS_MAX ? steps_refuse(out, err) : GM_OK;
 }
 
-/* All that a row is paid for grows about as its forward pass does. */
+/* Measures the FLOPs of one row's forward pass. The whole price of a row is roughly proportional to
+   them. */
 static enum gm_status row_flops(const struct gm_composed *out, uint64_t seq, double *flops,
                                 struct gm_error *err)
 {

@@ -1,10 +1,11 @@
-/* What a buyer hears of a job that samples answers, before it goes to a broker. */
+/* Checks the size and the price of a GRPO or generation job before it is submitted to a broker. */
 #ifndef GM_TRAIN_COMPOSE_FEEDS_H
 #define GM_TRAIN_COMPOSE_FEEDS_H
 
 #include "train/compose/compose.h"
 
-/* Sets the recipe's steps. GM_LIMIT: they are too many, and the message has settings that fit. */
+/* Sets the recipe's number of steps. Returns GM_LIMIT if a broker cannot run that many, with a
+   message that suggests settings which fit. */
 enum gm_status gm_compose_feed_count(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 /* Warns if a few long prompts double the price. */
 enum gm_status gm_compose_price_warn(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;

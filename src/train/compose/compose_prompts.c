@@ -11,9 +11,10 @@
 #include "train/compose/compose_validation.h"
 #include "trust/blake3/blake3.h"
 
-/* Small enough that a step's last shard wastes little, and large enough for a GPU's matmuls. */
+/* The default tokens per shard are few enough that a step's last shard wastes little, and enough
+   for a GPU's matmuls. */
 enum { SHARD_TOKENS = 1024 };
-/* By default, training samples so many times as much as the evaluations between its steps. */
+/* By default, training generates at least this many times as many batches as its evaluations. */
 enum { TRAINING_TIMES = 5 };
 
 static enum gm_status speech_open(const struct gm_composed *composed, struct gm_token_io *out,
@@ -70,7 +71,7 @@ static enum gm_status files_read(struct gm_job_prompts *prompts,
     return lacks_find(prompts, err);
 }
 
-/* `digests` and `held` have room for all prompts. */
+/* Marks the prompts that are held out. `digests` and `held` must have room for all prompts. */
 static enum gm_status prompts_mark(struct gm_composed *out, uint64_t *digests, bool *held,
                                    struct gm_error *err)
 {
@@ -113,7 +114,8 @@ static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct 
                         split->validation_count, split->skipped_count, split->limit);
 }
 
-/* A string may have been through the chat template before it got into the file. */
+/* Returns whether a prompt is plain text rather than a chat. A string with special tokens is not,
+   since it may have been through the chat template before it was written to the file. */
 static bool prompt_is_plain(const struct gm_job_prompts *prompts, size_t index)
 {
     const struct gm_tokenizer *tokenizer = prompts->speech.voice.tokenizer;
@@ -139,7 +141,8 @@ static void prompting_note(struct gm_composed *out)
     gm_prompting_tally_end(&tally, out->job->data.system, NULL, &out->text.prompting);
 }
 
-/* What the dry run shows, and the mark that the model has to write. */
+/* Records the statistics that the dry run shows, and the end-of-turn token that the model has to
+   generate. */
 static void facts_note(struct gm_composed *out)
 {
     const struct gm_prompts *prompts = &out->prompts->read;
@@ -160,7 +163,8 @@ static void facts_note(struct gm_composed *out)
                    (const char *)name.data);
 }
 
-/* An answer's last token is only a target, so a row holds one token more than "seq". */
+/* Reads and splits the prompts. A completion's last token is only a target, so prompt and
+   completion may have one token more than "seq". */
 static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
@@ -201,7 +205,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
     return GM_OK;
 }
 
-/* ---- numbers ---- */
+/* ---- default settings ---- */
 
 static uint64_t trained_count(const struct gm_composed *composed)
 {
@@ -236,7 +240,7 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
     const struct gm_job_prompts *prompts = out->prompts;
     const json_t *said = json_object_get(job->doc->root, "train");
     const bool sharded = json_object_get(said, "shards") != NULL;
-    if (job->grpo.only_answers && !sharded) /* idle rows are paid, too */
+    if (job->grpo.only_answers && !sharded) /* Unused rows of a batch would be paid for too. */
         train->batch = gm_u64_min(train->batch, trained_count(out));
     if (train->seq == 0)
         train->seq = gm_u64_max(2, gm_u64_min(prompts->split.longest + job->grpo.tokens,
@@ -273,7 +277,8 @@ static void list_hash(struct gm_blake3 *hasher, const uint32_t *words, uint32_t 
         word_hash(hasher, words[i]);
 }
 
-/* What is left at its default adds nothing, so that jobs keep their hashes. */
+/* Hashes the GRPO settings. Those left at their defaults add nothing, so that existing jobs keep
+   their hashes. */
 static void settings_hash(struct gm_blake3 *hasher, const struct gm_job_grpo *grpo)
 {
     if (grpo->mask_truncated || grpo->reward_weights != NULL)
@@ -284,14 +289,15 @@ static void settings_hash(struct gm_blake3 *hasher, const struct gm_job_grpo *gr
         memcpy(&bits, &weight, sizeof bits);
         list_hash(hasher, (uint32_t[]){(uint32_t)bits, (uint32_t)(bits >> 32)}, 2);
     }
-    if (grpo->tools != NULL) /* Their schemas are in the prompts. */
+    if (grpo->tools != NULL) /* The tools' schemas are hashed as part of the prompts. */
         list_hash(hasher,
                   (uint32_t[]){(uint32_t)json_array_size(grpo->tools), (uint32_t)grpo->tool_turns,
                                (uint32_t)grpo->result_bytes},
                   3);
 }
 
-/* The temperature is in the gradient program, and the seed in the slices. */
+/* Makes a slice whose root is a hash of the prompts and settings. It omits the temperature, which
+   is in the gradient program, and the seed, which is a member of the slice. */
 static struct gm_slice slice_make(const struct gm_composed *composed, bool validation)
 {
     const struct gm_job *job = composed->job;
@@ -320,8 +326,8 @@ static struct gm_slice slice_make(const struct gm_composed *composed, bool valid
         .order_seed = job->train.seed};
 }
 
-/* No task reads these slices, so the second of the evaluation can carry its schedule to `fetch`,
-   also through a broker that knows nothing of held-out prompts. */
+/* No task reads these slices, so the second evaluation slice is used to carry the evaluation
+   schedule to `fetch`. That works even through a broker that knows nothing of held-out prompts. */
 void gm_compose_prompt_slices(struct gm_composed *out)
 {
     const struct gm_rollout_schedule schedule = gm_composed_schedule(out);

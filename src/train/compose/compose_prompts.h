@@ -1,6 +1,6 @@
-/* The part of composing a GRPO job that reads its prompts. Its rows are made anew for every step
-   (train/local/local_rollouts.h), so the recipe's slices name no blob: their root is a hash of the
-   prompts and of all that decides how they are answered. */
+/* Reads the prompts of a GRPO job. Its training rows are generated anew for every step
+   (train/local/local_rollouts.h), so the recipe's dataset slices refer to no blob. Their root is a
+   hash of the prompts and of all settings that affect the completions. */
 #ifndef GM_TRAIN_COMPOSE_PROMPTS_H
 #define GM_TRAIN_COMPOSE_PROMPTS_H
 
@@ -8,36 +8,43 @@
 #include "rollout/schedule.h"
 #include "train/compose/compose.h"
 
-/* Shared by a job and its variants. */
+/* A job's prompts, which it shares with its variants by the reference count `holds`. */
 struct gm_job_prompts {
     uint32_t holds;
     struct gm_token_io speech;
     struct gm_prompts read;
-    size_t validation_first;  /* of the prompts of validation files; 0: there are none */
-    json_t *validation_lacks; /* This list, or NULL, has the columns that validation lacks. */
+    /* the index of the first prompt from validation files, or 0 if there is none */
+    size_t validation_first;
+    json_t *validation_lacks; /* the columns that the validation prompts lack, or NULL */
     struct gm_prompt_split split;
 };
 
-/* Reads them unless they are shared, and completes the job's numbers that depend on them. */
+/* Reads the job's prompts unless it shares those of another job, and completes the settings that
+   depend on them. */
 enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 void gm_compose_prompt_slices(struct gm_composed *out);
 
 struct gm_rollout_schedule gm_composed_schedule(const struct gm_composed *composed);
-/* Returns the schedule of a GRPO job at a broker, whose job file is not at hand. */
+/* Recovers a GRPO job's schedule from its recipe, for a submitted job whose job file is not
+   available. */
 struct gm_rollout_schedule gm_recipe_schedule(const struct gm_recipe *recipe);
-/* A view of any job's recipe for job/best.h and gm_graph_evaluates. GRPO's evaluations are not in
-   the recipe itself, because they are no tasks of its graph. */
+/* Returns a shallow copy of any job's recipe with its evaluation schedule, for job/best.h and
+   gm_graph_evaluates. A GRPO recipe lacks that schedule, because its evaluations are not tasks of
+   its graph. */
 struct gm_recipe gm_composed_evaluations(const struct gm_composed *composed);
 
-/* An evaluation's last batch may have fewer than the others, and so may a generation job's. */
+/* Returns the number of completions in a batch. The last batch of an evaluation or of a generation
+   job may have fewer than the others. */
 uint32_t gm_composed_answer_count(const struct gm_composed *composed,
                                   struct gm_rollout_batch batch);
-/* The answers to each of the batch's prompts. */
+/* Returns how many completions are generated for each of the batch's prompts. */
 uint32_t gm_composed_group(const struct gm_composed *composed, struct gm_rollout_batch batch);
-/* The number of its first answer. Every evaluation has the same numbers, and so the same draws. */
+/* Returns the serial number of the batch's first completion. Every evaluation uses the same
+   numbers, and therefore the same random draws. */
 uint32_t gm_composed_first_number(const struct gm_composed *composed,
                                   struct gm_rollout_batch batch);
-/* For all answers to the prompt of the batch's answer `place`; `index` gets that prompt's. */
+/* Returns the decoding request for the prompt that the batch's completion `place` belongs to. It
+   covers all completions of that prompt. `index` gets the prompt's index. */
 struct gm_decode_request gm_composed_request(const struct gm_composed *composed,
                                              struct gm_rollout_batch batch, uint32_t place,
                                              uint64_t *index);

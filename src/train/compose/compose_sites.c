@@ -27,7 +27,8 @@ static enum gm_status layout_fit(const struct gm_exported *graph, const struct g
         card->name, have, want, alike ? ", with other fields" : "");
 }
 
-/* All are about the same: what a model reads, and what it is to say. */
+/* Checks that a site's dataset has the inputs that the model reads and the targets that it
+   predicts. */
 static enum gm_status site_fit(const struct gm_composed *out, const struct gm_card *card,
                                struct gm_error *err)
 {
@@ -60,7 +61,8 @@ static enum gm_status site_fit(const struct gm_composed *out, const struct gm_ca
     return GM_OK;
 }
 
-/* Of texts: as they will be there, with the job's tokenizer. */
+/* Makes the slices that describe a site's dataset. Texts get the shape that they will have once the
+   site has tokenized them with the job's tokenizer. */
 static void site_slice(const struct gm_card *card, uint64_t seq,
                        struct gm_slice out[GM_RECIPE_DATA_FIELDS])
 {
@@ -76,7 +78,8 @@ static void site_slice(const struct gm_card *card, uint64_t seq,
                                    .count = 1};
 }
 
-/* A job with secure aggregation uses it in every round. */
+/* Records the site's key for secure aggregation. The job and the site must agree on whether to use
+   it, since it then applies to every round. */
 static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_card *card,
                                     struct gm_error *err)
 {
@@ -92,7 +95,8 @@ static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_ca
     return GM_OK;
 }
 
-/* Named twice it would spend twice, and have two votes in a median. */
+/* Adds a site to the recipe. A duplicate is refused, since it would spend its privacy budget twice,
+   and have two votes in a median. */
 static enum gm_status site_take(struct gm_recipe *recipe, const struct gm_card *card,
                                 struct gm_error *err)
 {
@@ -129,14 +133,15 @@ static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
             site_slice(&card, out->job->train.seq, recipe->train);
         recipe->texts = card.text;
     }
-    /* One person's gradient is cut, and their sum is not. */
+    /* DP-SGD clips each person's gradient, so the update does not clip their sum. */
     recipe->clip =
         out->job->train.update.clip_norm > 0 ? (float)out->job->train.update.clip_norm : 1;
     out->job->train.update.clip_norm = 0;
     return GM_OK;
 }
 
-/* Of plain results the mean; else the update sees all at once. */
+/* For a mean, the sites' results are simply added up. For a median or a trimmed mean, the update
+   takes all of them as inputs at once. */
 void gm_compose_rounds(struct gm_composed *out)
 {
     const struct gm_job_train *train = &out->job->train;
@@ -145,7 +150,7 @@ void gm_compose_rounds(struct gm_composed *out)
     recipe->local = (struct gm_local_steps){(uint32_t)rounds->local_steps, (float)rounds->lr,
                                             (float)rounds->mu};
     if (rounds->combine == GM_JOB_SECURE)
-        recipe->update_fanin = 1; /* the sum */
+        recipe->update_fanin = 1; /* The update sees only the sum of the results. */
     if (rounds->combine == GM_JOB_MEAN || rounds->combine == GM_JOB_SECURE)
         return;
     /* Models of texts would take a trusted worker too long, and so would exported ones. */
@@ -159,8 +164,9 @@ void gm_compose_rounds(struct gm_composed *out)
         .judge_count = recipe->judges ? recipe->evaluate[0].count : 0};
 }
 
-/* Sites skip the conversations that they cannot write, and tell the requester nothing. Whether
-   they have any is private too, so the base's own template is only a reason to warn. */
+/* Checks that the sites can use the chat template. They skip conversations that they cannot format,
+   and do not tell the buyer. Whether they have any conversations is private too, so an unsupported
+   template of the base model causes only a warning. */
 static enum gm_status template_check(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
@@ -173,7 +179,8 @@ static enum gm_status template_check(struct gm_composed *out, struct gm_error *e
     const bool built_in = files.chat != NULL;
     gm_mem_free(path);
     gm_model_files_close(&files);
-    if (status == GM_NOT_FOUND && job->chat_template == NULL) /* an outline has only the config */
+    /* An outline may have only the model's config, and no tokenizer files. */
+    if (status == GM_NOT_FOUND && job->chat_template == NULL)
         return GM_OK;
     if (status != GM_OK)
         return gm_error_set(err, status, "%s", why.text);
@@ -189,7 +196,8 @@ static enum gm_status template_check(struct gm_composed *out, struct gm_error *e
     return GM_OK;
 }
 
-/* What the requester has is for evaluations, all of it up to a few batches. */
+/* Imports the buyer's own data, which is used only for evaluations. They read all of it, up to
+   "eval_batches" batches. */
 static enum gm_status evaluation_take(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_recipe *recipe = &out->recipe;

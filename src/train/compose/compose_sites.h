@@ -6,7 +6,7 @@
 
 /* Puts the sites into the recipe, and imports the buyer's own validation data. */
 enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
-/* Sets the local steps, and how the sites' results are combined. */
+/* Sets a federated round's local steps, and how the sites' results are combined. */
 void gm_compose_rounds(struct gm_composed *out);
 
 #endif

@@ -10,18 +10,19 @@
 #include "job/evaluation.h"
 #include "model/families/exported.h"
 
-/* The defaults of version 3. */
+/* The defaults for validation in version 3 of the job file. */
 enum {
-    SAMPLES_MAX = 512, /* held out, and evaluated */
-    COST_PERCENT = 5,  /* of the job's operations */
-    /* Evaluations after the one of the untrained weights. Each may write a checkpoint and end a
-       segment, so there is a limit even where they cost nothing. */
+    SAMPLES_MAX = 512, /* the most samples that are held out and evaluated */
+    COST_PERCENT = 5,  /* the evaluations' share of the job's operations */
+    /* Limits on the number of evaluations, not counting that of the untrained weights. Each may
+       write a checkpoint and end a worker's segment, so there is a maximum even if they are
+       cheap. */
     EVALUATIONS_MIN = 4,
     STOPPING_EVALUATIONS_MIN = 10,
     EVALUATIONS_MAX = 100,
 };
-/* An evaluation's task may be so much larger than a gradient task, because it keeps nothing for a
-   backward pass. */
+/* An evaluation task may be larger than a gradient task by this factor, because it keeps nothing
+   for a backward pass. */
 static const double TASK_GROWTH = 1.25;
 
 static uint32_t sides_of(const struct gm_job *job)
@@ -65,7 +66,8 @@ enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_sp
     return gm_repeats_count(all->digests, held, all->end, &out->split.repeats, err);
 }
 
-/* If it were held out, an evaluation could need longer rows than any step has. */
+/* Returns the index of the longest sample, which stays in training. If it were held out, an
+   evaluation could need longer rows than any training step has. */
 static uint64_t longest_find(const struct gm_samples *samples, uint32_t sides)
 {
     uint64_t longest = UINT64_MAX, most = 0;
@@ -200,8 +202,8 @@ static enum gm_status batch_fit(const struct gm_job_batches *batches,
     return GM_OK;
 }
 
-/* To the packer, an evaluation is one epoch, and its tasks are steps of one shard. It reads the
-   first of the validation samples. */
+/* Packs the first evaluated_count() validation samples. The packer treats an evaluation as one
+   epoch, and its tasks as steps of one shard each. */
 static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample_choice *choice,
                                        struct gm_dataset *validation, struct gm_error *err)
 {
@@ -223,7 +225,7 @@ static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample
     return gm_compose_steps_place(choice, &request, plan->steps, plan, validation, err);
 }
 
-/* The seed draws their order, because a file may be sorted. */
+/* The samples are shuffled by the job's seed, because a file may be sorted. */
 enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
                                           const struct gm_sample_choice *held,
                                           struct gm_dataset *validation, struct gm_error *err)
@@ -246,7 +248,7 @@ enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
 
 /* ---- rows ---- */
 
-/* Rows have no padding, so the tasks divide them without a remainder. */
+/* A task cannot have padding rows, so the rows per task must divide the number of rows. */
 enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t validation_count,
                                           struct gm_error *err)
 {
@@ -254,13 +256,14 @@ enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t vali
     const struct gm_exported *graph = gm_exported_of(out->model);
     uint64_t rows = evaluated_count(out, validation_count);
     uint64_t each = job->traits->evaluates_in_tasks ? job->train.batch / job->train.shards : rows;
-    /* Smaller tasks would give a loss that couples samples another meaning. */
+    /* If the loss couples a batch's samples, smaller tasks would change its meaning. Drop the
+       remaining rows instead. */
     if (graph != NULL && graph->couples_samples && rows > each)
         rows -= rows % each;
     while (rows % each != 0)
         each--;
-    /* The first rows of a sorted file do not stand for all. Before version 3, the draw of a share
-       leaves them in its own order. */
+    /* Shuffle rows that may be sorted, since the first ones would not be representative. Before
+       version 3, rows that were held out at random are already in random order. */
     const bool sorted =
         out->dataset.validation[0].desc.rank > 0 || job->traits->keeps_repeats_together;
     for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
@@ -273,9 +276,9 @@ enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t vali
     return tasks_check(job, rows / each, rows, err);
 }
 
-/* ---- when ---- */
+/* ---- how often to evaluate ---- */
 
-/* Returns an interval that gives about `wanted` evaluations in so many steps, and at least `least`
+/* Returns an interval that gives about `wanted` evaluations in `steps` steps, and at least `least`
    if there are enough steps. */
 static uint32_t interval_of(uint32_t steps, uint32_t wanted, uint32_t least)
 {

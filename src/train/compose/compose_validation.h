@@ -10,46 +10,47 @@
 
 /* ---- the split ---- */
 
-/* Returns how many of so many samples the job holds out if no two are equal. */
+/* Returns how many of `count` samples the job holds out for validation if none are duplicates. */
 uint64_t gm_compose_held_wanted(const struct gm_job *job, uint64_t count);
 
 /* The digests (data/repeats.h) of a job's samples. */
 struct gm_split_samples {
     const uint64_t *digests;
-    uint64_t count;  /* from the training files; they come first */
-    uint64_t end;    /* with those from validation files */
-    uint64_t spared; /* version 3 trains on this sample; `count` or more: on any */
+    uint64_t count; /* the samples from the training files, which come first */
+    uint64_t end;   /* the number of all samples, including those from validation files */
+    /* Version 3 never holds this sample out. A value of `count` or more names no sample. */
+    uint64_t spared;
 };
-/* Marks the validation samples among all, and fills `out->split`. */
+/* Sets `held` for each sample that is held out for validation, and fills `out->split`. */
 enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_split_samples *all,
                                      bool *held, struct gm_error *err) GM_MUST_USE;
-/* Does the same for samples that have been read. `files` are those of validation files, or NULL.
-   The caller frees `*held` in every case. */
+/* Like gm_compose_split_mark, but computes the samples' digests itself. `files` has the samples of
+   the validation files, or is NULL. The caller frees `*held` even on failure. */
 enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_samples *training,
                                        const struct gm_samples *files, bool **held,
                                        struct gm_error *err) GM_MUST_USE;
-/* Equal documents give unequal rows once they are joined. So this counts the documents of
-   validation files that are trained on, or else warns of repeats that a share of the rows may
-   divide. */
+/* Checks for duplicates in a job that concatenates its documents, where equal documents no longer
+   give equal rows. With validation files, it counts their documents that are also trained on.
+   Otherwise it warns that duplicates may lie on both sides of the split. */
 enum gm_status gm_compose_joined_compare(struct gm_composed *out,
                                          const struct gm_split_samples *documents,
                                          struct gm_error *err) GM_MUST_USE;
-/* Fills `numbers` with those of the training files' samples, the held-out ones last. */
+/* Fills `numbers` with the indexes of the training files' samples, the held-out ones last. */
 enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,
                                    const struct gm_samples *files, uint32_t *numbers,
                                    struct gm_error *err) GM_MUST_USE;
 
 /* ---- evaluations ---- */
 
-/* Returns the samples that one unit of "eval_batches" stands for. */
+/* Returns how many samples one unit of the job's "eval_batches" setting stands for. */
 uint64_t gm_compose_evaluation_batch(const struct gm_composed *composed);
 /* Packs the validation samples, once the training samples have been packed. */
 enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
                                           const struct gm_sample_choice *held,
                                           struct gm_dataset *validation,
                                           struct gm_error *err) GM_MUST_USE;
-/* Divides an evaluation of data that is not packed into tasks. The recipe's slices must name the
-   `validation_count` rows, which is at least 1. */
+/* Divides the evaluation of an unpacked dataset into tasks. The recipe's slices must already refer
+   to the `validation_count` rows, of which there is at least one. */
 enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t validation_count,
                                           struct gm_error *err) GM_MUST_USE;
 /* Chooses "eval_every" for version 3, once the programs have been made. */

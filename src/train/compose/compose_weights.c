@@ -15,7 +15,8 @@
 #include "train/result/model_card.h"
 #include "trust/blake3/blake3.h"
 
-/* Where the values of a parameter come from: a file, or else its own rule and the job's seed. */
+/* The source of a parameter's values: a file, or else its initialization rule and the job's
+   seed. */
 struct import {
     const struct gm_weight *weight;
     const struct gm_param *param;
@@ -24,7 +25,7 @@ struct import {
     struct gm_blob_writer *writer;
 };
 
-/* The values that the init program would give. */
+/* Fills a band of rows with the same random values that the init program would give. */
 static void band_draw(const struct import *import, const struct gm_tensor_band *band)
 {
     const float scale = (float)import->param->scale;
@@ -53,7 +54,8 @@ static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, str
     return gm_blob_writer_write(import->writer, band->blob, band->layout.blob_bytes, err);
 }
 
-/* A pulled model's folder is named by its commit. */
+/* Returns whether the weights are a model pulled from the Hub, and gets its name and commit. A
+   pulled model's folder is named after its commit. */
 static bool published_find(const struct gm_job *job, const struct gm_weights *weights,
                            struct gm_hub_model *out)
 {
@@ -65,7 +67,8 @@ static bool published_find(const struct gm_job *job, const struct gm_weights *we
     return gm_hub_is_commit(out->revision);
 }
 
-/* Without `weights`, the roots are placeholders. */
+/* Writes the model's parameters into blobs and lists their roots. If `weights` is NULL, the roots
+   are placeholders. */
 static enum gm_status model_put(struct gm_composed *out, const struct gm_model *model,
                                 const struct gm_weights *weights, struct gm_hash **roots,
                                 uint32_t *count, struct gm_error *err)
@@ -97,7 +100,8 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
     return GM_OK;
 }
 
-/* Frees `path`. An outline does without files that are missing, and *out stays NULL. */
+/* Opens a weights file, and frees `path`. For an outline a missing file is no error, and *out stays
+   NULL. */
 static enum gm_status file_open(enum gm_compose_aim aim, const struct gm_model *model, char *path,
                                 struct gm_weights **out, struct gm_error *err)
 {
@@ -108,7 +112,7 @@ static enum gm_status file_open(enum gm_compose_aim aim, const struct gm_model *
     return aim == GM_COMPOSE_OUTLINE && status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-/* The reference model of DPO is the one that training starts from. */
+/* Appends the initial weights to the frozen ones, since they are DPO's reference model. */
 static enum gm_status reference_append(struct gm_recipe *recipe, struct gm_error *err)
 {
     const uint32_t count = recipe->frozen_count + recipe->given_count;
@@ -121,7 +125,9 @@ static enum gm_status reference_append(struct gm_recipe *recipe, struct gm_error
     return GM_OK;
 }
 
-/* A recipe brings all parameters or none, and no init program can copy the base. */
+/* Returns whether the adapter trains full copies of base parameters. All initial values must then
+   come from blobs, since no init program can copy the base, and a recipe supplies all parameters or
+   none. */
 static bool has_copies(const struct gm_model *model)
 {
     const struct gm_param *param;
@@ -132,8 +138,8 @@ static bool has_copies(const struct gm_model *model)
     return false;
 }
 
-/* A fine-tuned base is its own base plus a small update, which rounding to a coarser grid removes.
- */
+/* Warns about rounding the weights of a fine-tuned base. Fine-tuning adds only a small update,
+   which rounding to a coarser grid removes. */
 static void coarseness_warn(struct gm_job *job)
 {
     const bool int8 = job->profile == GM_PROFILE_INT8;
@@ -159,8 +165,9 @@ static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weig
     return gm_untrained_rows_warn(out, base, err);
 }
 
-/* Frozen weights keep their published types where the profile is exact: the libraries that other
-   profiles call want f32. The caller closes both files. */
+/* Imports the frozen and the initial weights. Under an exact profile, frozen weights keep their
+   published types; the libraries that other profiles call need f32. The caller closes both
+   files. */
 static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_aim aim,
                                      struct gm_weights **frozen, struct gm_weights **given,
                                      struct gm_error *err)

@@ -107,7 +107,8 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
         repeats_warn(composed, to);
 }
 
-/* The untrained weights are never the best, so the count begins at the evaluation after theirs. */
+/* Warns if early stopping can never trigger. The untrained weights never count as the best, so the
+   patience starts at the second evaluation. */
 static void stopping_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_recipe *recipe = &composed->recipe;
@@ -315,7 +316,7 @@ static void prompts_tell(const struct gm_composed *composed, const struct tellin
 static void sharing_tell(const struct gm_packed_shape *shape, const char *task,
                          const struct telling *to)
 {
-    /* Short rows are rounded up to whole blocks, which may leave no saving to tell of. */
+    /* Short rows are rounded up to whole blocks, which may leave no saving to report. */
     if (shape->distinct > 0 && shape->distinct < gm_packed_x_words(shape))
         say(to, "shared prefixes: %s computes %u distinct tokens instead of %" PRIu64, task,
             shape->distinct, gm_packed_x_words(shape));
@@ -372,7 +373,7 @@ static void adapter_tell(const struct gm_composed *composed, const struct tellin
 {
     const struct gm_job_adapter *adapter = &composed->job->adapter;
     const struct gm_model *model = composed->model;
-    uint32_t factors = 0; /* two for each layer; the other tensors are trained in full */
+    uint32_t factors = 0; /* LoRA has two factors per layer; other tensors are trained in full. */
     char whole[48] = "";
     for (uint32_t i = 0; i < model->param_count; i++)
         factors += strstr(model->params[i].name, ".lora_") != NULL;

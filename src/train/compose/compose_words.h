@@ -1,21 +1,22 @@
-/* What a person should hear of a job before it runs: what was read, what was chosen where the job
-   file says nothing, and where another numeric profile would be faster. */
+/* The messages that a user sees before a job runs: what was read, which defaults were chosen, and
+   where another numeric profile would be faster. */
 #ifndef GM_TRAIN_COMPOSE_WORDS_H
 #define GM_TRAIN_COMPOSE_WORDS_H
 
 #include "train/compose/compose.h"
 
-/* Calls `say` with one line after the other. */
+/* Describes the job by calling `say` once for each line. */
 void gm_composed_tell(const struct gm_composed *composed, void (*say)(void *ctx, const char *line),
                       void *ctx);
-/* Only the lines about data that is not used as it stands, which gm_composed_tell says, too. */
+/* Reports only the warnings about data that is not used unchanged. gm_composed_tell includes these
+   lines too. */
 void gm_composed_warn(const struct gm_composed *composed, void (*say)(void *ctx, const char *line),
                       void *ctx);
-/* As gm_composed_tell, and each of those lines begins with GM_WARNING. */
+/* Like gm_composed_tell, but the lines that are warnings begin with GM_WARNING. */
 void gm_composed_tell_marked(const struct gm_composed *composed,
                              void (*say)(void *ctx, const char *line), void *ctx);
-/* Says a line if `devices`, a name or a count, would emulate the job's tensor cores.
-   `native` is the profile that their own compute, or the exact one. */
+/* Reports one line if `devices` (a name or a count) would have to emulate the tensor cores of the
+   job's profile. `native` is the profile of their own tensor cores, or else the exact profile. */
 void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum gm_profile native,
                              const char *devices, void (*say)(void *ctx, const char *line),
                              void *ctx);

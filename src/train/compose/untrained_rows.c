@@ -8,14 +8,14 @@
 
 enum { SAMPLES = 512 };
 
-/* Trained rows are about as far from each other as from their mean. This is the square of the share
-   of that distance within which two rows count as the same. */
+/* Trained rows are about as far from each other as from their mean. Two rows count as the same
+   within 15 % of that distance. The value is squared, like the distances. */
 static const double NEAR = 0.15 * 0.15;
 
 struct head {
     const struct gm_weight *weight;
     uint64_t rows, cols;
-    float *mean, *row, *other; /* `cols` each */
+    float *mean, *row, *other; /* buffers of `cols` floats each */
     double spread;             /* the mean squared distance of a row from `mean` */
 };
 
@@ -25,7 +25,7 @@ static enum gm_status row_read(const struct head *head, uint64_t row, float *out
     return gm_weight_read(head->weight, GM_DTYPE_F32, row * head->cols, head->cols, out, err);
 }
 
-/* Squared; `b` NULL is the origin. */
+/* Returns the squared distance between two rows, or from the origin if `b` is NULL. */
 static double distance(const struct head *head, const float *a, const float *b)
 {
     double sum = 0;
@@ -48,8 +48,9 @@ static enum gm_status head_sample(struct head *head, struct gm_error *err)
     return GM_OK;
 }
 
-/* Unused rows start near zero or, after resizing, at the mean. Pretraining then pushes them all the
-   same way, and they lie side by side at the vocabulary's end. */
+/* Decides whether a token's row is untrained. Unused rows start near zero or, after resizing, at
+   the mean. Pretraining then moves them all alike, and they lie side by side at the vocabulary's
+   end, so the row is also compared with its neighbors and the last row. */
 static enum gm_status row_judge(const struct head *head, uint64_t id, bool *untrained,
                                 struct gm_error *err)
 {

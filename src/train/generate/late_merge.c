@@ -6,12 +6,13 @@
 
 struct layer {
     uint64_t rows, cols, rank;
-    enum gm_dtype dtype; /* as published */
-    uint32_t a;          /* among the adapter's parameters; B follows */
+    enum gm_dtype dtype; /* the type of the weights in the base's file */
+    uint32_t a;          /* the index of LoRA's A among the adapter's parameters; B follows it */
     bool in_out;
 };
 
-/* Embeddings and heads are left out: merged for a moment, they would take more than they save. */
+/* Describes a parameter that can be merged late, or returns false. Embeddings and heads are left
+   out, since their temporary merged copy would take more memory than is saved. */
 static bool layer_find(const struct gm_pretrained *source, uint32_t index, struct layer *out)
 {
     const struct gm_param *param = &source->model->params[index];
@@ -43,7 +44,8 @@ uint64_t gm_late_merge_size_bytes(const struct gm_pretrained *source, uint32_t i
     return words < count ? words * sizeof(uint32_t) : 0;
 }
 
-/* `a` is (rank, in) and `b` is (out, rank). */
+/* Converts LoRA's factors to the merge kernel's layout. `a` is (rank, in) and `b` is (out,
+   rank). */
 static void factors_arrange(const struct layer *layer, const float *a, const float *b, double *out)
 {
     const uint64_t rows = layer->rows, cols = layer->cols, rank = layer->rank;
@@ -77,8 +79,8 @@ enum gm_status gm_late_merge_read(const struct gm_pretrained *source, uint32_t i
                           (double *)out + factor_count(&layer), err);
 }
 
-/* Late merging is several times slower, so it is not used while the weights leave a tenth of the
-   memory. Once it is, a quarter is left for the text, or as much as can be. */
+/* Late merging is several times slower, so it is not used while the merged weights leave a tenth of
+   the memory free. Once it is used, it frees a quarter for generation, or as much as it can. */
 uint32_t gm_late_merge_first(const struct gm_pretrained *source, uint64_t memory_bytes)
 {
     const struct gm_model *base = source->model;
@@ -124,7 +126,8 @@ static gm_value merge_append(const struct gm_pretrained *source, uint32_t index,
     return to->value_count++;
 }
 
-/* `map` has the values of `to` for those of `from`; GM_VALUE_NONE until one is written. */
+/* Copies the nodes, and inserts a merge before the first use of each late parameter. `map` takes
+   values of `from` to those of `to`, and has GM_VALUE_NONE for a parameter not yet merged. */
 static void nodes_copy(const struct gm_pretrained *source, const struct gm_program *from,
                        gm_value *map, struct gm_program *to)
 {

@@ -9,19 +9,21 @@
 #include "train/local/exported_run.h"
 
 enum { SAMPLES = 4 };
-/* This is a share of the gradient's length. bench/results/accuracy.md has what published models
-   give. */
+/* The largest tolerated error, relative to the gradient's norm. bench/results/accuracy.md has the
+   errors of published models. */
 static const double ERROR_MAX = 0.1;
-/* The CPU emulates a whole profile slowly. This admits ResNet-50 at 224 pixels. */
+/* The CPU emulates a whole profile slowly, so that error is measured only up to this many FLOPs,
+   which is enough for ResNet-50 at 224 pixels. */
 static const double WHOLE_FLOPS_MAX = 1.5e11;
 
 struct comparison {
     enum gm_profile profile;
-    bool of_products, of_whole; /* These say which errors are measured. */
+    bool of_products, of_whole; /* whether to measure each of the two errors below */
     double products_error, whole_error;
 };
 
-/* Gives `tc` to the matmuls with an operand that depends on no weight, sample or draw. */
+/* Sets the tensor-core rounding `tc` on each matmul that has a constant operand, one that depends
+   on no weight, sample or random number. `count` gets how many there are. */
 static enum gm_status products_round(struct gm_program *program, const struct gm_exported *graph,
                                      uint8_t tc, uint32_t *count, struct gm_error *err)
 {
@@ -46,7 +48,8 @@ static enum gm_status products_round(struct gm_program *program, const struct gm
     return GM_OK;
 }
 
-/* Writes the gradients into `values`, one tensor after the other. The program may then change. */
+/* Runs the program and writes all gradients into `values`, tensor after tensor. The caller may
+   change the program afterwards. */
 static enum gm_status gradients_compute(struct gm_exported_run *run, float *values,
                                         struct gm_error *err)
 {
@@ -60,7 +63,8 @@ static enum gm_status gradients_compute(struct gm_exported_run *run, float *valu
     return GM_OK;
 }
 
-/* Runs the program as it is now. `values` has the exact gradient, and room for a second one. */
+/* Runs the program with its current rounding, and measures the gradient's relative error. `values`
+   has the exact gradient, followed by room for a second one. */
 static enum gm_status error_measure(struct gm_exported_run *run, float *values, double *out,
                                     struct gm_error *err)
 {
@@ -93,7 +97,7 @@ static enum gm_status errors_measure(struct gm_exported_run *run, float *values,
     return error_measure(run, values, &c->whole_error, err);
 }
 
-/* Takes the program. */
+/* Measures the errors on the CPU, and frees `program`. */
 static enum gm_status errors_find(const struct gm_composed *composed, struct gm_program *program,
                                   struct comparison *c, struct gm_error *err)
 {
@@ -130,7 +134,8 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
     const bool rounds = job->profile != GM_PROFILE_EXACT && job->profile != GM_PROFILE_PRIVATE;
     if (graph == NULL || !rounds || !has_weights(job))
         return GM_OK;
-    /* Under fast/1 a GPU rounds to bf16 too. int8/1 leaves constants alone. */
+    /* Under the profile fast/1 a GPU also rounds to bf16, so a tensor-core profile stands in for
+       it. The profile int8/1 does not round constants. */
     struct comparison c = {.profile = job->profile == GM_PROFILE_FAST ? GM_PROFILE_TENSOR24
                                                                       : job->profile};
     const uint64_t samples = gm_u64_min(SAMPLES, job->train.batch / job->train.shards);

@@ -21,7 +21,7 @@ static enum gm_status weight_load(struct gm_buffer *buffer, const struct gm_devi
     return status;
 }
 
-/* `part` is the model or its frozen tensors, which are the inputs from `first` on. */
+/* Loads the trained or the frozen tensors, `part`, into the program's inputs from `first` on. */
 static enum gm_status part_load(struct gm_exported_run *run, const struct gm_model *part,
                                 uint32_t first, const char *path, struct gm_error *err)
 {

@@ -1,4 +1,4 @@
-/* The evaluation of a local job's state, on all its devices. */
+/* Computes the validation loss of a local job's current weights, on all of its devices. */
 #include "base/mem.h"
 #include "job/evaluation.h"
 #include "kernels/dialect.h"
@@ -6,7 +6,7 @@
 
 enum { OUTPUT_REWARDS = GM_OUTPUT_COUNT + 1 };
 
-/* Sums over the pairs of DPO. */
+/* DPO's rewards, summed over pairs. `right` counts the pairs whose chosen answer scores higher. */
 struct reward_sums {
     double chosen, rejected, right;
 };
@@ -19,7 +19,7 @@ struct results {
 
 /* ---- DPO's rewards ---- */
 
-/* The program with the rewards takes the memory that was planned for the recipe's own. */
+/* Gives the evaluation program's memory budget to the program that also outputs DPO's rewards. */
 static void budgets_rename(struct gm_local *local)
 {
     local->memory.budget.programs[GM_BUDGET_EVALUATE].name = local->rewards_name;
@@ -53,7 +53,8 @@ static enum gm_status rewards_prepare(struct gm_local *local, struct gm_error *e
     return GM_OK;
 }
 
-/* A task may have room for more pairs than it holds. The others have no rewards. */
+/* Adds up a task's DPO rewards. Slots that the task has for more pairs than it holds add
+   nothing. */
 static enum gm_status rewards_read(struct gm_executor *executor,
                                    const struct gm_task_output *output, struct reward_sums *out,
                                    struct gm_error *err)

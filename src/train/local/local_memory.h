@@ -6,18 +6,18 @@
 #include "train/compose/compose.h"
 #include "train/job_memory.h"
 
-/* Within the device's own limits. */
+/* Plans the job's memory within the device's own limits. */
 enum gm_status gm_local_memory(const struct gm_composed *composed, const struct gm_device *device,
                                struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
 
-/* The same for one of several devices (data_parallel.h). One that has room for shards, but not for
- * sampling, leaves that to the others. */
+/* Plans the memory of one of several devices that share a job (data_parallel.h). A device that has
+   room for shards but not for text generation leaves the generation to the others. */
 enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
                                       const struct gm_device *device, enum gm_memory_role role,
                                       uint32_t device_count, struct gm_local_memory *out,
                                       struct gm_error *err) GM_MUST_USE;
 
-/* The lowest limit in which the job runs on such a device, given so much host memory. */
+/* Finds the least device memory with which the job runs, given `host_bytes` of host memory. */
 enum gm_status gm_local_memory_least(const struct gm_composed *composed,
                                      const struct gm_device *device, uint64_t host_bytes,
                                      struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;

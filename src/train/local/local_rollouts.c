@@ -10,7 +10,7 @@
 
 /* ---- sampling ---- */
 
-/* The marks of inserted tokens lie behind the tokens, in the same allocation. */
+/* Copies a finished completion. Its `inserted` flags follow the tokens in the same allocation. */
 static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
     const struct gm_rollouts *rollouts = ctx;

@@ -1,4 +1,4 @@
-/* The further devices of a local job. */
+/* Sets up and frees the additional devices of a local job that trains on several. */
 #include <assert.h>
 
 #include "base/mem.h"

@@ -14,7 +14,7 @@ static bool is_preferred(const struct gm_device *a, const struct gm_device *b)
     return x.memory_bytes > y.memory_bytes;
 }
 
-/* Moves a device forward; the others keep their order. */
+/* Moves a device to an earlier position in the list; the others keep their order. */
 static void promote(struct gm_placed *devices, uint32_t from, uint32_t to)
 {
     const struct gm_placed moved = devices[from];

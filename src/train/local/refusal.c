@@ -7,7 +7,8 @@
 #include "base/text.h"
 #include "train/compose/compose_documents.h"
 
-/* Sequence lengths and amounts of host memory are tried in so many equal steps. */
+/* The search for a remedy tries this many evenly spaced sequence lengths and amounts of host
+   memory. */
 enum { STEPS = 16 };
 
 enum remedy { SHARDS, EVALUATION, SEQ, QUANTIZE, HOST, REMEDY_COUNT };
@@ -23,7 +24,7 @@ struct adviser {
     const struct gm_device *device;
     struct gm_device_info info;
     uint64_t host_step_bytes;
-    bool cuts; /* a shorter "seq" is among the remedies */
+    bool cuts; /* whether to suggest a shorter sequence length */
 };
 
 uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_bytes)
@@ -34,7 +35,8 @@ uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_byt
     return count * unit;
 }
 
-/* A change that cannot be composed or planned is no remedy. */
+/* Plans the least memory that the job needs with `change`. If the changed job cannot be composed or
+   planned, the result says that it does not fit. */
 static struct gm_local_memory least_of(const struct adviser *a, const struct change *change)
 {
     struct gm_local_memory memory = {.fits = false};
@@ -53,7 +55,7 @@ static bool shards_suit(const struct gm_job_train *train, uint64_t shards)
     return train->batch % shards == 0 && (replicas == 0 || shards % replicas == 0);
 }
 
-/* The next number of shards that the job can have; its batch at most. */
+/* Returns the next larger number of shards that the job can have, at most its batch size. */
 static uint64_t shards_after(uint64_t shards, const struct gm_job_train *train)
 {
     while (shards < train->batch && !shards_suit(train, ++shards))
@@ -61,7 +63,7 @@ static uint64_t shards_after(uint64_t shards, const struct gm_job_train *train)
     return shards;
 }
 
-/* How many doses of a remedy there are, from the mildest, 1, to the strongest. */
+/* Returns how many strengths ("doses") of a remedy can be tried. Dose 1 is the mildest change. */
 static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
 {
     const struct gm_job *job = a->composed->job;
@@ -108,8 +110,9 @@ static bool dose_fits(const struct adviser *a, enum remedy remedy, uint32_t dose
     return least_of(a, &change).fits;
 }
 
-/* Adds the mildest dose that makes the job fit; false: none does. More shards also leave more
-   gradients waiting, so their doses are tried in order. */
+/* Adds to `change` the mildest setting of a remedy that makes the job fit, or returns false. More
+   shards also leave more gradients waiting in memory, so shard counts are tried in order, not by
+   bisection. */
 static bool remedy_find(const struct adviser *a, enum remedy remedy, struct change *change)
 {
     const uint32_t count = dose_count(a, remedy);
@@ -129,8 +132,8 @@ static bool remedy_find(const struct adviser *a, enum remedy remedy, struct chan
     return true;
 }
 
-/* For when no remedy does by itself: the strongest doses of all, of which those are taken back
-   that are not needed, beginning with the ones that change what is learned. */
+/* Combines remedies when none is enough alone. It starts with all at their strongest, and then
+   takes back what is not needed, beginning with those that change what the model learns. */
 static bool combination_find(const struct adviser *a, const struct change *none, struct change *out)
 {
     static const enum remedy order[] = {SEQ, QUANTIZE, HOST, EVALUATION, SHARDS};
@@ -154,8 +157,9 @@ static bool combination_find(const struct adviser *a, const struct change *none,
     return true;
 }
 
-/* QLoRA on smaller shards is the usual way onto a small card, so it is named even where a shorter
-   sequence or host memory would do. False also where one of the two is enough. */
+/* Finds a combination of quantization and more shards. That is the usual way to fit a small GPU, so
+   it is suggested even where a shorter sequence or host memory would do. Returns false if it does
+   not fit, or if one of the two is enough. */
 static bool qlora_find(const struct adviser *a, const struct change *none, struct change *out)
 {
     *out = *none;

@@ -19,7 +19,8 @@ enum { NAME_CHARS = 32 };
 static const char prefix[] = "checkpoint-";
 static const char note_file[] = "checkpoint.json";
 
-/* A path that is too long becomes "", which no call accepts. */
+/* Joins a folder and a name. A path that is too long becomes "", on which every file operation
+   fails. */
 static const char *path_make(char out[static GM_PATH_MAX], const char *folder, const char *name)
 {
     if (snprintf(out, GM_PATH_MAX, "%s/%s", folder, name) >= GM_PATH_MAX)
@@ -33,7 +34,7 @@ static const char *checkpoint_name(char out[static NAME_CHARS], uint32_t step)
     return out;
 }
 
-/* The N of checkpoint-N; 0: it is another name. */
+/* Returns the N of a name "checkpoint-N", or 0 for any other name. */
 static uint32_t step_of(const char *name)
 {
     char again[NAME_CHARS];
@@ -43,7 +44,7 @@ static uint32_t step_of(const char *name)
     return strcmp(name, checkpoint_name(again, step)) == 0 ? step : 0;
 }
 
-/* ---- whose folder it is ---- */
+/* ---- which job wrote a folder ---- */
 
 enum owner { NOBODY, STRANGER, OTHER_JOB, THIS_JOB };
 
@@ -106,7 +107,8 @@ static float validation_loss(const struct gm_local *local)
     return gm_graph_evaluates(&local->composed->recipe, local->step) ? local->loss_validation : NAN;
 }
 
-/* False: the step has no weights yet, or the file system has no links. */
+/* Hard-links `path` to the weights that were already written for this step. Returns false if there
+   are none, or if the file system has no hard links. */
 static bool weights_link(const struct gm_saver *saver, const char *path)
 {
     char temporary[GM_PATH_MAX];
@@ -117,7 +119,8 @@ static bool weights_link(const struct gm_saver *saver, const char *path)
            gm_path_rename(temporary, path, NULL) == GM_OK && gm_path_name_sync(path, NULL) == GM_OK;
 }
 
-/* Weights that are changed after they were written are only replaced by a link afterwards. */
+/* Writes the model into a folder. Weights that are post-processed after writing are not linked at
+   once, but replaced by a link to the step's earlier copy at the end. */
 static enum gm_status model_write(struct gm_saver *saver, const char *folder, bool last,
                                   struct gm_error *err)
 {
@@ -160,7 +163,8 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
 
 /* ---- folders ---- */
 
-/* It is moved first, so that a crash leaves no part of it under its name. */
+/* Removes a folder, and puts `replacement` in its place unless that is NULL. The folder is first
+   moved aside, so that a crash leaves no partial folder under its name. */
 static enum gm_status folder_try_remove(const struct gm_saver *saver, const char *name,
                                         const char *replacement, struct gm_error *err)
 {
@@ -175,7 +179,8 @@ static enum gm_status folder_try_remove(const struct gm_saver *saver, const char
     return GM_OK;
 }
 
-/* On Windows, a terminal or a program that has loaded the model can keep its folder in place. */
+/* Removes or replaces a folder, and explains the failure if it is in use. On Windows, a terminal or
+   a program that has loaded the model can prevent that. */
 static enum gm_status folder_remove(const struct gm_saver *saver, const char *name,
                                     const char *replacement, struct gm_error *err)
 {
@@ -207,7 +212,8 @@ static enum gm_status folder_write(struct gm_saver *saver, const char *name, str
     return GM_OK;
 }
 
-/* Counts the job's checkpoints after a held one and up to the present step. Finds the oldest. */
+/* Counts this job's checkpoints up to the current step, and finds the oldest. It ignores those up
+   to `held_step`, which could not be removed. */
 static uint32_t checkpoints_count(const struct gm_saver *saver, uint32_t *oldest)
 {
     uint32_t count = 0;
@@ -257,7 +263,7 @@ enum gm_status gm_saver_result(struct gm_saver *saver, struct gm_hash *params, s
 
 /* ---- what earlier runs have left ---- */
 
-/* The highest N up to `most` of a checkpoint-N, or 0. */
+/* Returns the highest N, up to `most`, for which a checkpoint-N exists, or 0. */
 static uint32_t newest_find(const struct gm_saver *saver, uint32_t most)
 {
     uint32_t newest = 0;
@@ -276,8 +282,8 @@ uint32_t gm_saver_newest(const struct gm_saver *saver)
     return newest_find(saver, UINT32_MAX);
 }
 
-/* Whether clearing removes the file `name`, or without one the model, of this folder, which may be
- * NULL. */
+/* Returns whether gm_saver_clear would remove the file `name` in `folder`, or, if `name` is NULL,
+   the model in that folder. `folder` may be NULL. */
 static bool is_cleared(const struct gm_saver *saver, const char *folder, const char *name)
 {
     char parent[GM_PATH_MAX];
@@ -287,7 +293,8 @@ static bool is_cleared(const struct gm_saver *saver, const char *folder, const c
                                gm_path_is_same(saver->out, path_make(parent, folder, ".."))));
 }
 
-/* What the job reads and clearing would remove, as the job names it, or NULL. */
+/* Returns an input of the job that gm_saver_clear would remove, as the job file names it, or
+   NULL. */
 static const char *cleared_input(const struct gm_saver *saver)
 {
     const struct gm_job *job = saver->local->composed->job;
@@ -328,9 +335,10 @@ enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *
     return gm_result_files_remove(saver->out, saver->local->composed->job->base, kept, err);
 }
 
-/* ---- life ---- */
+/* ---- setup and cleanup ---- */
 
-/* Before the work, not in the middle of it. */
+/* Checks that no foreign folder has the name of a checkpoint, so that the job fails before it
+   trains rather than midway. */
 static enum gm_status names_check(const struct gm_saver *saver, struct gm_error *err)
 {
     const struct gm_recipe view = gm_composed_evaluations(saver->local->composed), *recipe = &view;

@@ -8,37 +8,42 @@
 #include "train/result/result_finish.h"
 
 struct gm_saver {
-    struct gm_local *local; /* not owned, nor are the two paths */
+    struct gm_local *local; /* The job and the two paths below are not owned. */
     const char *out;
     const char *scratch; /* a folder on the file system of `out` */
-    uint32_t keep;       /* the newest checkpoint-N that stay; 0: none is written, nor the best */
-    bool merge;          /* of the result alone */
+    /* How many of the newest checkpoint-N folders are kept. With 0, none is written, nor is
+       "best". */
+    uint32_t keep;
+    bool merge; /* Merge the adapter in the final result, but not in checkpoints. */
     bool half;
-    /* These are as in struct gm_run_facts. The saver owns the last two. */
+    /* These four are copied into struct gm_run_facts. The saver owns `origin` and `states`. */
     float loss_start;
     const struct gm_reward_history *rewards;
     const char *release;
     json_t *origin, *states;
 
-    struct gm_buf files; /* as gm_result_files_write takes them */
-    /* The newest weights that were written; NULL: none. */
+    struct gm_buf files; /* the result's other files, packed for gm_result_files_write */
+    /* The path of the newest weights file that was written, or NULL. */
     char *weights;
     uint32_t step;
-    uint32_t held_step; /* Another program has kept this checkpoint from being removed. */
+    /* the last checkpoint that could not be removed because another program had it open */
+    uint32_t held_step;
     struct gm_hash params;
-    struct gm_result_notes notes; /* of the result */
+    struct gm_result_notes notes; /* notes for the user about the final result */
 };
 
-/* The caller has set the fields before `files`, and the others are zero. GM_EXISTS: something else
-   has the name of a folder that the job will write. gm_saver_fini follows in any case. */
+/* Prepares a saver whose fields before `files` are set, and whose others are zero. Returns
+   GM_EXISTS if something else has the name of a folder that the job will write. Call gm_saver_fini
+   in any case. */
 enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
 void gm_saver_fini(struct gm_saver *saver);
 
-/* Removes what an earlier job has left in `out`: its result and its checkpoints. GM_USAGE: this job
-   reads one of them. `kept` names the files that stay and may describe that result. */
+/* Removes the result and the checkpoints that an earlier job left in `out`. Returns GM_USAGE if
+   this job reads one of them. `kept` gets the names of files that stay but may describe the old
+   result. */
 enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *kept,
                               struct gm_error *err) GM_MUST_USE;
-/* Writes the checkpoint.json of a folder. Either figure of validation may be NaN. */
+/* Writes a folder's checkpoint.json. The validation `loss` and `reward` may each be NaN. */
 enum gm_status gm_checkpoint_note_write(const char *folder, const struct gm_hash *job,
                                         uint32_t step, float loss, float reward,
                                         struct gm_error *err) GM_MUST_USE;
@@ -47,7 +52,8 @@ uint32_t gm_saver_newest(const struct gm_saver *saver);
 
 enum gm_status gm_saver_checkpoint(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_saver_best(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
-/* `params` is the hash of the weights as they were trained, before they are merged or halved. */
+/* Writes the final result. `params` gets the hash of the weights as trained, before they are merged
+   or converted to 16 bits. */
 enum gm_status gm_saver_result(struct gm_saver *saver, struct gm_hash *params,
                                struct gm_error *err) GM_MUST_USE;
 

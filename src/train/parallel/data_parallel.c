@@ -1,4 +1,4 @@
-/* The members of a data-parallel job, and their copies of the parameters. */
+/* Manages the devices ("members") of a data-parallel job, and their copies of the parameters. */
 #include "train/parallel/data_parallel.h"
 
 #include <assert.h>
@@ -36,7 +36,8 @@ bool gm_parallel_member_keeps_up(const struct gm_parallel_member *member,
 enum gm_status gm_parallel_member_check(struct gm_parallel_member *member, enum gm_status status,
                                         struct gm_error *err)
 {
-    if (status == GM_OK || status == GM_DIVERGED) /* which is the job's doing, not the device's */
+    /* Divergence is the job's fault, not the device's. */
+    if (status == GM_OK || status == GM_DIVERGED)
         return status;
     if (member->failure.status == GM_OK)
         (void)gm_error_set(&member->failure, status, "%s", err->text);
@@ -95,7 +96,8 @@ enum gm_status gm_parallel_params_receive(const struct gm_data_parallel *all,
     struct gm_task_result *params = &member->params;
     if (member == all->members[0] || outputs_equal(params, &all->params))
         return GM_OK;
-    gm_executor_forget(member->executor); /* its last run holds the old ones */
+    /* The executor's last run still holds the old parameters. */
+    gm_executor_forget(member->executor);
     gm_task_result_drop(member->executor, params);
     GM_TRY(outputs_new(params, all->params.output_count, err));
     memcpy(params->outputs, all->params.outputs, params->output_count * sizeof *params->outputs);
@@ -106,7 +108,7 @@ enum gm_status gm_parallel_params_receive(const struct gm_data_parallel *all,
     return status;
 }
 
-/* ---- life ---- */
+/* ---- setup and cleanup ---- */
 
 enum gm_status gm_data_parallel_new(uint64_t (*now_ns)(void), struct gm_data_parallel **out,
                                     struct gm_error *err)

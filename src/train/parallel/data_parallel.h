@@ -1,15 +1,16 @@
-/* Data parallelism inside one machine, for `train` and for a worker's segments.
+/* Data parallelism inside one machine, for `train` and for a worker's segments. Each device that
+   takes part is called a member.
 
    The main device keeps the state, adds all results by the job's fixed tree and runs the update, so
    the bits do not depend on which device computed a shard. Every other member has the frozen
-   weights and a copy of the parameters. These and the results travel through host memory, of which
+   weights and a copy of the parameters. Parameters and results travel through host memory, of which
    each member has one block, however many shards there are.
 
    The shards of a DiLoCo job's outer recipe are its replicas, so there each device runs whole
    replicas.
 
-   Threads: one caller, which drives the main device. Each other member has a thread while shards,
-   evaluations or answers are computed. At all other times no member is in use. */
+   There is one calling thread, which drives the main device. Each other member has a thread while
+   shards, evaluations or completions are computed. At all other times no member is in use. */
 #ifndef GM_TRAIN_DATA_PARALLEL_H
 #define GM_TRAIN_DATA_PARALLEL_H
 
@@ -19,52 +20,54 @@
 #include "train/job_memory.h"
 #include "train/step.h"
 
-/* One device's part in one job. Its owner sets the first four fields, and zeroes the rest. */
+/* One device's role in a data-parallel job. The caller sets the first four fields, and zeroes the
+   rest. */
 struct gm_parallel_member {
-    const char *name;             /* begins the text of its failures; may be NULL */
-    struct gm_executor *executor; /* has the budget of `memory` */
+    const char *name;             /* a prefix for its error messages; may be NULL */
+    struct gm_executor *executor; /* must have the budget from `memory` */
     const struct gm_local_memory *memory;
-    const struct gm_guest *guest; /* of its thread; may be NULL */
+    const struct gm_guest *guest; /* its thread's priority and pausing; may be NULL */
 
-    struct gm_error failure; /* its first one since the caller last cleared this */
-    uint64_t shard_count;    /* that it has computed */
+    struct gm_error failure; /* the first error since the caller last cleared it */
+    uint64_t shard_count;    /* how many shards it has computed */
 
-    struct gm_task_result params; /* the copy that it holds */
-    struct gm_tensor_block block; /* for its results */
+    struct gm_task_result params; /* the device's copy of the parameters */
+    struct gm_tensor_block block; /* host memory for sending its results */
     struct gm_decode_device decoder;
 };
 
-/* Frees what it holds on its device and in host memory, but not the executor. */
+/* Frees the member's memory on its device and on the host, but not its executor. */
 void gm_parallel_member_fini(struct gm_parallel_member *member);
 
 struct gm_data_parallel;
 
-/* `now_ns` is a monotonic clock for any thread, by which the devices' speeds are measured. */
+/* `now_ns` is a thread-safe monotonic clock, with which the devices' speeds are measured. */
 enum gm_status gm_data_parallel_new(uint64_t (*now_ns)(void), struct gm_data_parallel **out,
                                     struct gm_error *err) GM_MUST_USE;
 /* Must be called before the main device is closed. NULL is allowed. */
 void gm_data_parallel_free(struct gm_data_parallel *all);
 
-/* Sets the members for the steps that follow. The first is the main device, and never changes. */
+/* Sets the devices for the following steps. The first is the main device, and must never change. */
 void gm_data_parallel_set(struct gm_data_parallel *all, struct gm_parallel_member *const *members,
                           uint32_t count);
-/* Whether there is more than one member. NULL is allowed. */
+/* Returns whether the job runs on more than one device. `all` may be NULL. */
 bool gm_data_parallel_is_spread(const struct gm_data_parallel *all);
-/* How many shards a member has computed so far. */
+/* Returns how many shards the device with index `member` has computed so far. */
 uint64_t gm_data_parallel_shard_count(const struct gm_data_parallel *all, uint32_t member);
 
 struct gm_parallel_shards {
-    /* Runs in each member's thread, with that member's executor in `step`, and without `ran`. */
+    /* Computes one shard. It runs in a device's own thread, and gets a `step` with that device's
+       executor and without the `ran` callback. */
     enum gm_status (*compute)(const struct gm_step *step, uint32_t shard,
                               struct gm_task_result *out, struct gm_error *err);
-    /* Runs in the caller's thread, in the order of the shards, once the result is on the main
-       device. It may replace the result. NULL: nothing is called. */
+    /* This optional callback runs in the caller's thread, in the order of the shards, once a result
+       is on the main device. It may replace the result. */
     enum gm_status (*arrived)(const struct gm_step *step, uint32_t shard,
                               struct gm_task_result *result, struct gm_error *err);
 };
 
-/* gm_step_reduce over all members; the step's executor is the main device's. If several shards
-   fail, the failure is that of the first, as it is on one device. */
+/* Like gm_step_reduce, but computes the shards on all devices. The step's executor is the main
+   device's. If several shards fail, it returns the first one's error, as a single device would. */
 enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *all, const struct gm_step *step,
                                        struct gm_parallel_shards shards,
                                        struct gm_step_results *out,
@@ -72,20 +75,22 @@ enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *all, const struc
 
 struct gm_parallel_tasks {
     uint32_t count;
-    /* Runs in any member's thread, with that member's executor in `step`. */
+    /* Runs one task. It is called in any device's thread, with that device's executor in `step`. */
     enum gm_status (*run)(void *ctx, const struct gm_step *step, uint32_t task,
                           struct gm_error *err);
     void *ctx;
 };
 
-/* Runs each task of an evaluation once, on a member that has the step's parameters. If several
-   fail, the failure is that of the first. If `all` is NULL, the main device runs them alone. */
+/* Runs each task of an evaluation once, on any device, after giving it the step's parameters. If
+   several fail, it returns the first one's error. If `all` is NULL, the main device runs them
+   alone. */
 enum gm_status gm_data_parallel_evaluate(struct gm_data_parallel *all, const struct gm_step *step,
                                          struct gm_parallel_tasks tasks,
                                          struct gm_error *err) GM_MUST_USE;
 
-/* gm_step_decode, with the answers divided among the members that can sample. `answered` is called
-   from their threads, one call at a time. If `all` is NULL, the main device samples alone. */
+/* Like gm_step_decode, but divides the completions among the devices that can generate text.
+   `answered` is called from their threads, one call at a time. If `all` is NULL, the main device
+   works alone. */
 enum gm_status gm_data_parallel_decode(struct gm_data_parallel *all, const struct gm_step *step,
                                        struct gm_decoding decoding,
                                        const struct gm_decode_request *requests, size_t count,

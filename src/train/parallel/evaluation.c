@@ -1,14 +1,14 @@
-/* The tasks of an evaluation on several devices. Their results are a few numbers, which the caller
-   keeps by task, so any division gives the same loss. */
+/* Runs the tasks of an evaluation on several devices. Their results are a few numbers, which the
+   caller stores by task, so the loss does not depend on how the tasks are divided. */
 #include "train/parallel/state.h"
 
 struct sharing {
     struct gm_data_parallel *all;
     const struct gm_step *step;
     struct gm_parallel_tasks tasks;
-    /* These are under the lock. */
+    /* The remaining fields are protected by `all->lock`. */
     uint32_t next;
-    uint32_t failed; /* the first task that has failed, or the count of all */
+    uint32_t failed; /* the first task that has failed, or the number of tasks if none has */
     struct gm_error error;
 };
 

@@ -1,10 +1,10 @@
-/* Samples a step's answers on several devices. An answer does not depend on the batch that it is
-   decoded in, so any division gives the same tokens. */
+/* Generates a step's completions on several devices. A completion does not depend on the batch that
+   it is decoded in, so any division of the work gives the same tokens. */
 #include "base/mem.h"
 #include "train/generate/executor_decode.h"
 #include "train/parallel/state.h"
 
-/* One member's answers. */
+/* The completions that one device generates. */
 struct share {
     struct gm_data_parallel *all;
     struct gm_parallel_member *member;
@@ -24,8 +24,8 @@ static bool samples(const struct gm_parallel_member *member, const struct gm_ste
            (member->memory->decoding.rows > 0 && gm_parallel_member_keeps_up(member, step));
 }
 
-/* Gives the share the answers from `begin` to before `end`, counted through all requests. Those to
-   one prompt mostly stay together, and so share its KV cache. */
+/* Assigns the completions from `begin` up to `end` to a device's share, counting across all
+   requests. Those of one prompt mostly stay together, and so share its KV cache. */
 static void share_cut(struct share *share, const struct gm_decode_request *requests, uint64_t begin,
                       uint64_t end)
 {
@@ -100,7 +100,7 @@ enum gm_status gm_data_parallel_decode(struct gm_data_parallel *all, const struc
     if (!gm_data_parallel_is_spread(all))
         return gm_step_decode(step, decoding, requests, count, err);
     GM_TRY(gm_parallel_params_send(all, step, err));
-    /* Each cut divides at most one request in two. */
+    /* Each boundary between two devices' shares splits at most one request in two. */
     struct share *shares =
         gm_mem_new(1, all->count * sizeof *shares + (count + all->count) * sizeof *requests);
     if (shares == NULL)

@@ -3,13 +3,15 @@
 #include <assert.h>
 
 enum {
-    /* A device that got no shard for so many times its own pace is tried again, as it may have been
-       slow for a passing reason. If it still is, that costs a 64th of the time. */
+    /* A device that got no shard for this many times its own shard time is tried again, as it may
+       have been slow only for a while. If it still is, that costs a 64th of the time. */
     RETRY_PACES = 64,
-    /* Nothing is added while device 0 computes, and another device stalls after two results. */
+    /* Device 0 gets no shards if it is more than this many times slower than another device. It
+       cannot add results while it computes, and the others stall after two results. */
     ADDER_SLOWER_MAX = 2,
-    /* Bids within this part of a shard's time are a tie, which the first device wins. Equal devices
-       then take turns in a fixed order, so every step finds the buffers and graphs of the last. */
+    /* Finishing times within 1/8 of a shard's time are a tie, which the first device wins. Equal
+       devices then take turns in a fixed order, so every step can reuse the buffers and CUDA graphs
+       of the last. */
     TIE_PART = 8,
 };
 
@@ -40,7 +42,8 @@ static uint64_t end_ns_of(const struct gm_shard_scheduler_device *device, uint32
     return (device->free_ns > now_ns ? device->free_ns : now_ns) + device->paces[kind].shard_ns;
 }
 
-/* The lowest bid gets the shard; UINT64_MAX never does. */
+/* Returns when a device would finish the next shard; the lowest value wins it. 0 asks for a new
+   measurement, and UINT64_MAX rules the device out. */
 static uint64_t bid_of(const struct gm_shard_scheduler *scheduler, uint32_t index, uint32_t kind,
                        uint64_t now_ns)
 {
@@ -52,7 +55,8 @@ static uint64_t bid_of(const struct gm_shard_scheduler *scheduler, uint32_t inde
     return end_ns_of(device, kind, now_ns);
 }
 
-/* Some device must be free. */
+/* Assigns the next shard to the device that would finish it first. At least one device must be
+   idle. */
 static void assign(struct gm_shard_scheduler *scheduler, uint64_t now_ns)
 {
     const uint32_t kind = kind_of(scheduler, scheduler->assigned);
@@ -79,7 +83,7 @@ void gm_shard_scheduler_begin(struct gm_shard_scheduler *scheduler, uint64_t now
         device->next = device->pending = 0;
         device->free_ns = now_ns;
     }
-    /* The first round does not depend on whose thread wakes first. */
+    /* Assign the first shards now, so that they do not depend on which thread wakes first. */
     scheduler->assigned = 0;
     while (scheduler->assigned < scheduler->device_count &&
            scheduler->assigned < scheduler->shard_count)

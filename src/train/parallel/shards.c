@@ -1,5 +1,6 @@
-/* The shards of one step on several devices. Where memory allows it, a GPU copies results while it
-   computes its next shard, so a step waits only for the copies of each member's last one. */
+/* Computes the shards of one step on several devices. Where memory allows it, a GPU copies results
+   while it computes its next shard, so a step waits only for the copy of each device's last
+   result. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -14,29 +15,29 @@ struct outcome {
     struct gm_task_result result; /* without outputs after a failure */
 };
 
-/* A member during the step. */
+/* The state of one device and its thread during a step. */
 struct lane {
     struct spread *spread;
     uint32_t index;
     struct gm_parallel_member *member;
     pthread_t thread;
-    /* The member's thread owns these, and its block, until it sets `full` under the lock. The main
-       thread then owns them until it clears that. */
+    /* The device's thread owns these fields, and its block of host memory, until it sets `full`
+       under the lock. The main thread then owns them until it clears `full`. */
     struct outcome outcome;
     bool full;
-    bool packed; /* the result is in the block, and no longer on the member's device */
+    bool packed; /* The result is in the host block, and no longer on the device. */
 };
 
 struct spread {
     struct gm_data_parallel *all;
     const struct gm_step *step;
     struct gm_parallel_shards shards;
-    bool over; /* under the lock */
+    bool over; /* The step has ended. Protected by `all->lock`. */
 
-    /* These belong to the main thread. */
-    uint32_t received; /* the results of the shards before this one have reached the main device */
+    /* Only the main thread uses the next three fields. */
+    uint32_t received; /* how many shards' results have reached the main device */
     uint32_t ahead_end;
-    struct gm_task_result ahead[AHEAD_MAX]; /* those of them that the tree has not taken */
+    struct gm_task_result ahead[AHEAD_MAX]; /* received results that are not yet reduced */
     struct lane lanes[];
 };
 
@@ -54,9 +55,10 @@ static void full_set(struct lane *lane, bool full)
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-/* ---- any member ---- */
+/* ---- code for any device's thread ---- */
 
-/* Calls `beside` while the device computes, or at the latest before it returns. */
+/* Computes one shard on the lane's device. `beside` is called while the device computes, or at the
+   latest before this function returns. */
 static void shard_compute(struct lane *lane, uint32_t shard, struct gm_device_task beside,
                           struct outcome *out)
 {
@@ -85,7 +87,7 @@ static void shard_compute(struct lane *lane, uint32_t shard, struct gm_device_ta
     (void)pthread_mutex_unlock(&all->lock);
 }
 
-/* Moves the lane's result from its device to its block, and gives it to the main thread. */
+/* Moves the lane's result from its device to host memory, and hands it to the main thread. */
 static void outcome_send(void *ctx)
 {
     struct lane *lane = ctx;
@@ -104,7 +106,8 @@ static void outcome_send(void *ctx)
     full_set(lane, true);
 }
 
-/* The device is idle meanwhile, so the time counts for its next shard. */
+/* Sends the result without overlapping it with compute. The device is idle meanwhile, so the time
+   is added to that of its next shard. */
 static void outcome_send_now(struct lane *lane)
 {
     struct gm_data_parallel *all = lane->spread->all;
@@ -113,7 +116,7 @@ static void outcome_send_now(struct lane *lane)
     all->send_ns[lane->index] = all->now_ns() - begin_ns;
 }
 
-/* ---- the other members' threads ---- */
+/* ---- the threads of the other devices ---- */
 
 static bool shard_take(struct lane *lane, uint32_t *shard)
 {
@@ -125,7 +128,8 @@ static bool shard_take(struct lane *lane, uint32_t *shard)
     return taken;
 }
 
-/* Returns false if the step has failed meanwhile. */
+/* Waits until the main thread has taken the lane's last result. Returns false if the step has
+   failed meanwhile. */
 static bool block_await(struct lane *lane)
 {
     struct gm_data_parallel *all = lane->spread->all;
@@ -161,7 +165,7 @@ static void *lane_main(void *arg)
 
 /* ---- the main thread ---- */
 
-/* Brings the next result to the main device, from its owner's full lane. */
+/* Moves the next result to the main device from the lane that computed it, which must be `full`. */
 static enum gm_status outcome_receive(struct lane *lane, struct gm_error *err)
 {
     struct spread *spread = lane->spread;
@@ -178,8 +182,9 @@ static enum gm_status outcome_receive(struct lane *lane, struct gm_error *err)
     return GM_OK;
 }
 
-/* Receives earlier results while the main device computes. It waits for at most half of that time,
-   so that a late member does not make this device seem slow. A failure is met again in its turn. */
+/* Receives earlier shards' results while the main device computes. It waits for at most half of a
+   shard's time, so that a late device does not make the main one seem slow. A failure is ignored
+   here, and reported when that shard's turn comes. */
 static void ahead_receive(void *ctx)
 {
     struct spread *spread = ctx;
@@ -197,8 +202,9 @@ static void ahead_receive(void *ctx)
     }
 }
 
-/* The plan has room for the operands of the next reduction, and for its spare results. One of these
-   is the main device's own before its turn, which waits on the host if there is none. */
+/* Computes a shard on the main device. Its memory plan has room for the next reduction's operands
+   and for the spare results. If this shard is done before its turn, its result takes a spare slot,
+   or waits in host memory if there is no room. */
 static void own_compute(struct spread *spread, uint32_t shard)
 {
     struct lane *lane = &spread->lanes[0];
@@ -237,7 +243,8 @@ static enum gm_status main_advance(struct spread *spread, struct gm_error *err)
     while (!computes && !owner->full)
         (void)pthread_cond_wait(&all->changed, &all->lock);
     (void)pthread_mutex_unlock(&all->lock);
-    gm_executor_forget(spread->step->executor); /* a traced reduction still holds its operands */
+    /* A traced reduction still holds its operands, so release them. */
+    gm_executor_forget(spread->step->executor);
     if (!computes)
         return outcome_receive(owner, err);
     own_compute(spread, own);
@@ -259,7 +266,8 @@ static enum gm_status shard_fetch(void *ctx, uint32_t shard, struct gm_task_resu
     return GM_OK;
 }
 
-/* After a failure shards may still be running. Their results are discarded. */
+/* Stops and joins the devices' threads. After a failure, shards may still be running; their results
+   are discarded. */
 static void spread_end(struct spread *spread, uint32_t lane_count)
 {
     struct gm_data_parallel *all = spread->all;

@@ -26,13 +26,14 @@ static const char params_label[] =
     "Hash of the trained weights (`params`), before any merging or rounding";
 static const char training_heading[] = "\n## Training\n";
 
-/* Each word is safe between quotes in YAML and between backticks in Markdown; "": not known. */
+/* A model card being written. Its strings are safe between quotes in YAML and between backticks in
+   Markdown, and are empty if unknown. */
 struct card {
     char name[WORD_CHARS], base[WORD_CHARS], revision[WORD_CHARS];
     char license[WORD_CHARS], license_name[WORD_CHARS];
-    bool published;          /* `base` is a name on the Hub, not that of a folder */
-    bool merged, language;   /* `language`: a model that transformers generates text with */
-    struct gm_json *adapter; /* its config; NULL: a whole model was trained */
+    bool published;        /* `base` is a name on the Hub, not that of a folder */
+    bool merged, language; /* `language` is set if transformers can generate text with the model. */
+    struct gm_json *adapter; /* the adapter's config; NULL if a whole model was trained */
     const json_t *graph;     /* the config of an exported model, or NULL */
     struct gm_buf text;
 };
@@ -58,7 +59,8 @@ GM_PRINTF(2, 3) static void put(struct card *card, const char *format, ...)
 
 /* ---- files ---- */
 
-/* The folder's README.md as a string on the heap; NULL: it cannot be read. */
+/* Returns the text of the folder's README.md, which the caller frees, or NULL if it is
+   unreadable. */
 static char *readme_read(const char *folder)
 {
     struct gm_buf text;
@@ -87,7 +89,8 @@ static size_t seal_make(char seal[SEAL_CHARS], const void *text, size_t size_byt
     return strlen(seal);
 }
 
-/* Whether this is a card of ours as we wrote it. Then its seal is cut off. */
+/* Returns whether the card ends with the hash line ("seal") of the rest, and so is ours and
+   unedited. If so, it cuts that line off. */
 static bool seal_remove(char *text)
 {
     char seal[SEAL_CHARS];
@@ -130,7 +133,7 @@ static enum gm_status card_finish(struct card *card, const char *folder, struct 
 
 /* ---- the base ---- */
 
-/* The value of a line `key` in a card's metadata, if it is a plain identifier. */
+/* Copies the value of `key` in a card's YAML metadata to `word`, if it is a plain identifier. */
 static void metadata_find(const char *text, const char *key, char word[WORD_CHARS])
 {
     const char *end = text != NULL && strncmp(text, "---", 3) == 0 ? strstr(text, "\n---") : NULL;
@@ -144,7 +147,8 @@ static void metadata_find(const char *text, const char *key, char word[WORD_CHAR
         (void)snprintf(word, WORD_CHARS, "%.*s", (int)size, at);
 }
 
-/* `folder`: where the base is here, or NULL. Of a path only the last part is told. */
+/* Records the base model's name, revision and licence. `folder` is its local folder, or NULL. If
+   the name is a path, only its last part is shown. */
 static void base_note(struct card *card, const char *name, const char *folder, bool pulled)
 {
     struct gm_hub_model model;
@@ -159,7 +163,7 @@ static void base_note(struct card *card, const char *name, const char *folder, b
     gm_mem_free(text);
 }
 
-/* `base` NULL: the one that the adapter names. */
+/* Locates the base model and records it in the card. A NULL `base` means the adapter's own base. */
 static void base_find(struct card *card, const char *adapter, const char *base)
 {
     const json_t *config = card->adapter != NULL ? card->adapter->root : NULL;
@@ -233,11 +237,13 @@ static void paths_shorten(json_t *value)
     json_t *each;
     size_t i;
     if (text != NULL && gm_path_is_absolute(text))
-        (void)json_string_set(value, gm_path_last_part(text)); /* it copies before it frees */
+        /* Jansson copies the new text before it frees the old. */
+        (void)json_string_set(value, gm_path_last_part(text));
     json_object_foreach(value, name, each)
     {
         if (strcmp(name, "system") != 0 &&
-            strcmp(name, "chat_template_kwargs") != 0) /* "/no_think" */
+            /* Prompts such as "/no_think" are not paths. */
+            strcmp(name, "chat_template_kwargs") != 0)
             paths_shorten(each);
     }
     json_array_foreach(value, i, each) paths_shorten(each);
@@ -246,7 +252,8 @@ static void paths_shorten(json_t *value)
 char *gm_model_card_job(const struct gm_job *job)
 {
     json_t *root = json_deep_copy(job->doc->root);
-    if (job->train.batch_open) /* the default, unlike a number, gives way to a small dataset */
+    /* Leave the default batch out: unlike an explicit one, it shrinks to fit a small dataset. */
+    if (job->train.batch_open)
         (void)json_object_del(json_object_get(root, "train"), "batch");
     paths_shorten(root);
     char *text = gm_provenance_dump(root);
@@ -293,7 +300,7 @@ static void word_put(struct card *card, const char *what, const char *text)
     put(card, "- %s: `%s`\n", what, word);
 }
 
-/* A figure is a loss, or a mean reward with those of its functions. */
+/* Writes one metric: a loss, or a mean reward with the mean of each reward function. */
 static void figure_put(struct card *card, const char *what, const json_t *figure)
 {
     char word[WORD_CHARS];
@@ -318,7 +325,7 @@ static const char *method_of(const json_t *job)
                                                        : "supervised training";
 }
 
-/* Each figure has a label in the card, and a name in the record. */
+/* Each metric's label in the model card, and its name in the provenance record. */
 static const char *const figure_lines[][2] = {
     {"First training loss", "loss_first"},
     {"Last training loss", "loss_last"},
@@ -331,7 +338,7 @@ static const char *const figure_lines[][2] = {
 };
 enum { FIGURE_LINES = sizeof figure_lines / sizeof *figure_lines };
 
-/* The graph may be anybody's, so its texts stay between backticks. */
+/* Describes an exported graph. Its texts are untrusted, so they stay between backticks. */
 static void graph_put(struct card *card)
 {
     const json_t *notes = json_object_get(card->graph, "notes");
@@ -483,9 +490,9 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     return card_finish(&card, folder, err);
 }
 
-/* ---- a card beside its record ---- */
+/* ---- comparing a model card with the provenance record ---- */
 
-/* Returns what follows the label in the next line of the list that has it, or NULL. */
+/* Finds the next list item "- LABEL: " in `text`, and returns what follows it, or NULL. */
 static const char *value_next(const char *text, const char *label)
 {
     char lead[WORD_CHARS];
@@ -494,7 +501,8 @@ static const char *value_next(const char *text, const char *label)
     return at != NULL ? at + strlen(lead) : NULL;
 }
 
-/* A publisher may have rounded a figure, so it counts with the digits that it has. */
+/* Returns whether the card shows another value for a metric. A publisher may have rounded it, so
+   only the digits that it has are compared. */
 static bool figure_differs(const char *text, const char *label, const json_t *figure)
 {
     const json_t *mean = json_object_get(figure, "mean");
@@ -550,7 +558,8 @@ const char *gm_model_card_contradiction(const char *folder, const struct gm_prov
 
 /* ---- the card of a merged model ---- */
 
-/* `eval` and `init` still learn from the job how the adapter was prompted. */
+/* Writes the training section for a merge without a provenance record. It still quotes the job,
+   from which `eval` and `init` learn how the adapter was prompted. */
 static void unchecked_put(struct card *card, const char *adapter)
 {
     json_t *job = gm_model_card_job_read(adapter);
@@ -567,7 +576,7 @@ enum gm_status gm_model_card_derive(const char *folder, const char *adapter, con
                                     const struct gm_provenance *record, struct gm_error *err)
 {
     struct card card = {.adapter = gm_json_find(adapter, gm_adapter_config_file), .language = true};
-    card.merged = card.adapter != NULL; /* else only a vision tower was added */
+    card.merged = card.adapter != NULL; /* Without an adapter, only a vision tower was added. */
     gm_buf_init(&card.text, CARD_MAX);
     word_set(card.name, gm_path_last_part(folder));
     base_find(&card, adapter, base);

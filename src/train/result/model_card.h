@@ -7,28 +7,31 @@
 #include "hub/hub.h"
 #include "train/result/provenance.h"
 
-/* Whether the folder has a card of ours, unedited: any, of a fine-tuned model, or of a merged one.
- */
+/* gm_model_card_says returns whether a folder has an unedited model card that Gradmill wrote: for
+   any model, for a fine-tuned one, or for a merged one. */
 enum gm_card_kind { GM_CARD_ANY, GM_CARD_TUNED, GM_CARD_MERGED };
 bool gm_model_card_says(const char *folder, enum gm_card_kind kind);
 
-/* Returns the job file with its defaults, on the heap, or NULL without memory. Absolute paths are
-   cut to their last part, since results get published. */
+/* Returns the text of the job file with its defaults filled in, which the caller frees, or NULL if
+   memory runs out. Absolute paths are cut to their last part, since results get published. */
 char *gm_model_card_job(const struct gm_job *job) GM_MUST_USE;
-/* Returns the job file that the folder's card shows, or NULL. */
+/* Returns the job file that is quoted in the folder's model card, or NULL. */
 json_t *gm_model_card_job_read(const char *folder) GM_MUST_USE;
-/* Returns `out`, with the revision of the base that the folder's card shows, or empty. */
+/* Writes the base model's revision from the folder's model card into `out`, and returns `out`. It
+   is empty if the card has none. */
 const char *gm_model_card_revision_read(const char *folder, char out[static GM_HUB_REVISION_SIZE]);
-/* Returns the name of a figure, hash or job that the folder's card shows otherwise than the record,
-   or NULL. A card that a publisher has written is read as far as it has kept our lines. */
+/* Returns the name of a metric, hash or job on which the folder's model card contradicts the
+   provenance record, or NULL. In a card that a publisher has edited, it checks those of our lines
+   that remain. */
 const char *gm_model_card_contradiction(const char *folder, const struct gm_provenance *record);
 
-/* The card of a run's result, whose config is in the folder. An adapter must still be there. */
+/* Writes the model card of a run's result. The folder must have the model's config, and must still
+   have the adapter if the run trained one. */
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,
                                    const struct gm_provenance *record,
                                    struct gm_error *err) GM_MUST_USE;
-/* The card of what was merged from the folder `adapter`, with the merged model's record.
-   `base`: as gm_pretrained_open takes it. */
+/* Writes the model card of a model that was merged from the folder `adapter`. `record` is the
+   merged model's provenance, and `base` has the same meaning as in gm_pretrained_open. */
 enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
                                     const struct gm_provenance *record,
                                     struct gm_error *err) GM_MUST_USE;

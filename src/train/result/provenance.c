@@ -52,7 +52,7 @@ static enum gm_status run_take(struct gm_provenance *out, json_t *run, struct gm
     return GM_OK;
 }
 
-/* Takes `root` in every case. */
+/* Fills `out` from the record's JSON. It takes ownership of `root`, even on failure. */
 static enum gm_status root_take(struct gm_provenance *out, json_t *root, struct gm_error *err)
 {
     const char *types[3];
@@ -164,7 +164,8 @@ bool gm_provenance_reports(const struct gm_provenance *record, const char *flag)
 
 /* ---- making ---- */
 
-/* Nine digits name any float, and keep the text short. NULL: the figure is not known. */
+/* Returns a metric as JSON, or NULL if it is unknown. Nine digits identify any float, and keep the
+   text short. */
 static json_t *figure(float value)
 {
     char text[32];

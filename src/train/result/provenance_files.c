@@ -22,14 +22,16 @@ const char *const gm_subject_names[] = {
     "special_tokens_map.json", "tokenizer.json", "tokenizer.model", "tokenizer_config.json",
     "video_preprocessor_config.json", NULL};
 
-/* No result has such a file, but transformers, PEFT, vLLM or llama.cpp's converters look for it. */
+/* Files that Gradmill never writes into a result, but that transformers, PEFT, vLLM or llama.cpp's
+   converters would load. */
 static const char *const foreign_patterns[] = {
     "*.safetensors", "*.index.json", "pytorch_model*", "adapter_model.bin", "consolidated*",
     "additional_chat_templates", "vocab.*", "merges.txt", "tekken.json", "tokenizer.*.json",
     "params.json", "*quant*_config.json", "modeling*.py", "configuration*.py", "tokenization*.py",
     "custom_generate", NULL};
 
-/* These are documents, pictures, logs and signatures, and the notes of Gradmill and of desktops. */
+/* Files that no loader reads: documents, pictures, logs, signatures, and the bookkeeping of
+   Gradmill and of desktops. */
 static const char *const inert_patterns[] = {
     "*.md", "*.txt", "LICENSE*", "NOTICE", "*.png", "*.jpg", "*.jpeg", "loss.svg", "*.jsonl",
     "*.csv", "*.log", "events.out.tfevents.*", "*.sig", "*.cbor", "provenance.json",
@@ -39,11 +41,12 @@ static const char *const inert_patterns[] = {
 static const char *const installed_patterns[] = {"*requirements*", "CMakeLists.txt", NULL};
 /* clang-format on */
 
-/* On Windows and macOS, a loader that asks for config.json is also given Config.JSON. */
+/* Returns whether the name matches a pattern, ignoring case: on Windows and macOS, a loader that
+   asks for config.json also gets Config.JSON. */
 static bool matches(const char *const *patterns, const char *name)
 {
     char folded_name[GM_PATH_MAX], folded_pattern[GM_PATH_MAX];
-    assert(strlen(name) < GM_PATH_MAX); /* It comes from a folder's listing. */
+    assert(strlen(name) < GM_PATH_MAX); /* The name comes from a folder's listing. */
     gm_file_name_fold(name, folded_name);
     for (; *patterns != NULL; patterns++) {
         gm_file_name_fold(*patterns, folded_pattern);
@@ -102,7 +105,7 @@ bool gm_subject_is_valid(const json_t *list)
             gm_subject_digest(list, "adapter_model.safetensors") != NULL);
 }
 
-/* Reads how a regular file begins. Zeros follow, and any other file gives only zeros. */
+/* Reads the first bytes of a regular file, padded with zeros. Any other file gives only zeros. */
 static void head_read(const char *folder, const char *name, char head[static HEAD_BYTES + 1])
 {
     char *path = gm_path_join(folder, name);
@@ -117,8 +120,9 @@ static void head_read(const char *folder, const char *name, char head[static HEA
     gm_mem_free(path);
 }
 
-/* macOS keeps a file's attributes beside it, in archives and on foreign disks. No loader accepts
-   such a file: to safetensors, its first bytes announce a header of 2 TB. */
+/* Returns whether this is an AppleDouble file, in which macOS keeps another file's attributes in
+   archives and on foreign disks. No loader accepts it: to safetensors, its first bytes announce a
+   header of 2 TB. */
 static bool is_apple_double(const char *folder, const char *name)
 {
     char head[HEAD_BYTES + 1];
@@ -126,7 +130,8 @@ static bool is_apple_double(const char *folder, const char *name)
     return strncmp(name, "._", 2) == 0 && memcmp(head, "\0\5\26\7\0\2\0\0", 8) == 0;
 }
 
-/* llama.cpp and the system go by a file's first bytes, whatever its name is. */
+/* The file's first bytes are checked too, since llama.cpp and the operating system go by them
+   rather than by its name. */
 bool gm_file_is_inert(const char *folder, const char *name)
 {
     static const char *const beginnings[] = {"GGUF*", "#!*", "\177ELF*", NULL};
@@ -137,7 +142,7 @@ bool gm_file_is_inert(const char *folder, const char *name)
             !matches(foreign_patterns, name) && !matches(beginnings, head));
 }
 
-/* Returns the end of a message about a changed file, if Git may have changed it. */
+/* Returns a hint for the message about a changed file if Git may have changed it, or else "". */
 static const char *change_explain(const char *folder, const char *name)
 {
     char head[HEAD_BYTES + 1];

@@ -1,5 +1,5 @@
-/* The files of a model's folder that loaders read, as the subject of an in-toto Statement: a list
-   of
+/* Lists the files of a model's folder that loaders read, as the subject of an in-toto Statement.
+   Each element of the JSON list is
    {"name": NAME, "digest": {"sha256": HEX}}. */
 #ifndef GM_TRAIN_PROVENANCE_FILES_H
 #define GM_TRAIN_PROVENANCE_FILES_H
@@ -8,7 +8,8 @@
 
 #include "model/json.h"
 
-/* The names that such a list may have, and then NULL. The first is the Modelfile. */
+/* The file names that a subject list may contain, ending with NULL. The first is Ollama's
+   Modelfile. */
 extern const char *const gm_subject_names[];
 
 /* Appends the folder's files to `list`. `cancelled` may be NULL. */
@@ -16,14 +17,15 @@ enum gm_status gm_subject_list(const char *folder, const atomic_bool *cancelled,
                                struct gm_error *err) GM_MUST_USE;
 /* Returns the SHA-256 of a file in the list, in hex, or NULL. */
 const char *gm_subject_digest(const json_t *list, const char *name);
-/* Whether the list has only known names, each once and with a digest, and weights among them. */
+/* Returns whether the list has only known names, each once and with a digest, and includes
+   weights. */
 bool gm_subject_is_valid(const json_t *list);
-/* GM_UNTRUSTED names a file that has changed or is missing, or one that a loader may read although
-   the list lacks it. */
+/* Checks the folder against the list. Returns GM_UNTRUSTED, with the file's name, if a file has
+   changed or is missing, or if a loader may read one that is not listed. */
 enum gm_status gm_subject_check(const char *folder, const json_t *list,
                                 const atomic_bool *cancelled, struct gm_error *err) GM_MUST_USE;
-/* Whether a file is of a kind that is only read by people or by Gradmill, and neither loaded into a
-   model nor run. An unknown kind is not. */
+/* Returns whether a file is of a kind that only people or Gradmill read, and that is neither loaded
+   into a model nor run. Returns false for unknown kinds. */
 bool gm_file_is_inert(const char *folder, const char *name);
 
 #endif

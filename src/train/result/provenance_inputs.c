@@ -69,7 +69,7 @@ enum gm_status gm_input_add(json_t *list, const char *role, const char *path,
     return json_array_append_new(list, entry) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Frees `path`. An index of weights brings its shards. */
+/* Adds a file to the list, and frees `path`. For a safetensors index, it also adds the shards. */
 static enum gm_status file_add(json_t *list, const char *role, char *path,
                                const atomic_bool *cancelled, struct gm_error *err)
 {
@@ -103,7 +103,8 @@ enum gm_status gm_input_folder_add(json_t *list, const char *role, const char *f
         GM_TRY(member_add(list, role, folder, *name, cancelled, err));
     if (!gm_pretrained_has(folder, "model.safetensors"))
         GM_TRY(member_add(list, role, folder, "model.safetensors.index.json", cancelled, err));
-    if (!gm_pretrained_has(folder, "config.json")) /* A base from the Hub comes without it. */
+    /* Only an adapter's record is an input. A base from the Hub comes without one. */
+    if (!gm_pretrained_has(folder, "config.json"))
         GM_TRY(member_add(list, role, folder, gm_provenance_file, cancelled, err));
     return member_add(list, role, folder, "additional_chat_templates/tool_use.jinja", cancelled,
                       err);
@@ -135,7 +136,8 @@ static void paths_cut(json_t *value)
     const char *path = json_string_value(value);
     if (path != NULL &&
         (gm_path_is_absolute(path) || strncmp(path, "../", 3) == 0 || strstr(path, "/../") != NULL))
-        (void)json_string_set(value, gm_path_last_part(path)); /* It copies before it frees. */
+        /* Jansson copies the new text before it frees the old. */
+        (void)json_string_set(value, gm_path_last_part(path));
     for (size_t i = 0; i < json_array_size(value); i++)
         paths_cut(json_array_get(value, i));
 }
@@ -152,7 +154,8 @@ static enum gm_status roles_add(json_t *list, const struct gm_job *job, json_t *
     return GM_OK;
 }
 
-/* A GRPO job is repeated from the rewards that its run records. */
+/* Makes the job name the file of rewards that its run records, from which a GRPO job is replayed.
+   Returns false if memory runs out. */
 static bool record_name(json_t *job)
 {
     json_t *objective = json_object_get(job, "objective");
@@ -163,7 +166,8 @@ static bool record_name(json_t *job)
                                json_string(gm_rewards_file)) == 0;
 }
 
-/* The job's own document has gained defaults and inherited settings, so it is read once more. */
+/* The job file is parsed again, because the job's own copy has gained defaults and inherited
+   settings. */
 enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cancelled, json_t **out,
                               struct gm_error *err)
 {
@@ -202,7 +206,7 @@ static bool input_read(json_t *entry, struct input *out)
                        &out->size_bytes) == 0;
 }
 
-/* Finds the role's next entry from *at on, and moves *at behind it. */
+/* Finds the next entry with this role from index *at on, and moves *at past it. */
 static bool input_next(const json_t *list, const char *role, size_t *at, struct input *out)
 {
     while (*at < json_array_size(list)) {
@@ -222,7 +226,8 @@ static json_t *base_annotations(const json_t *list, size_t index)
                : NULL;
 }
 
-/* An origin keeps the commit apart, because the same files at another commit are the same job. */
+/* Adds the base's commit to its files. An origin stores the commit separately, because the same
+   files at another commit make the same job. */
 json_t *gm_origin_inputs(const json_t *origin)
 {
     const json_t *inputs = json_object_get(origin, "inputs");
@@ -263,7 +268,7 @@ static const char *contents_find(const json_t *list, const char *role, const cha
     char hex[GM_HASH_HEX_SIZE] = "";
     struct input input;
     const uint64_t size_bytes = gm_path_size_bytes(path);
-    if (size_bytes == 0) /* Empty files are equal by accident. */
+    if (size_bytes == 0) /* Two empty files are equal without being related. */
         return NULL;
     for (size_t at = 0; input_next(list, role, &at, &input);) {
         if ((uint64_t)input.size_bytes != size_bytes)
@@ -301,14 +306,15 @@ bool gm_inputs_are_valid(const json_t *list)
     return json_is_array(list) && count == json_array_size(list);
 }
 
-/* The ending of a name decides whether a file is read as a table, and as which. */
+/* Returns the table format, if any, that a file's extension selects. */
 static enum gm_text_format table_kind(const char *name)
 {
     const enum gm_text_format format = gm_text_format_named(name);
     return format == GM_FORMAT_JSON ? GM_FORMAT_PLAIN : format;
 }
 
-/* The record of a job that `init` wrote for a table has the digests of its conversion. */
+/* Returns a hint for a user who gave the original table, or else "". If `init` converted a table
+   for the job, the record has the digests of the converted files. */
 static const char *conversion_advice(const char *recorded, const char *given)
 {
     const bool converted = gm_text_format_named(recorded) == GM_FORMAT_JSON &&
@@ -318,7 +324,8 @@ static const char *conversion_advice(const char *recorded, const char *given)
                      : "";
 }
 
-/* Files that a job names may be called otherwise elsewhere, but those in a folder may not. */
+/* A file that the job names may have another name on this machine, but the files inside a model's
+   folder must keep theirs. */
 enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
                                  const struct gm_input_role *role, struct gm_error *err)
 {

@@ -22,9 +22,9 @@ enum { FILE_MAX = 64 << 20 };
 
 const char gm_result_tower_file[] = "missing_tower.json";
 
-/* The field that has the others; no config of a model has one of this name. */
+/* The field of a packed config that holds the other files. No model's config uses this name. */
 static const char inside[] = "gradmill_files";
-static const char template_field[] = "\"chat_template\""; /* in the text of a tokenizer's config */
+static const char template_field[] = "\"chat_template\""; /* as spelled in tokenizer_config.json */
 static const char *const names[] = {
     "tokenizer.json",
     "tokenizer_config.json",
@@ -36,12 +36,12 @@ static const char *const names[] = {
     "LICENSE.txt",
     "LICENSE.md",
     "NOTICE",
-    "chat_template.json", /* from here on, only of a model with a vision tower */
+    "chat_template.json", /* This and the next four are only for models with a vision tower. */
     "preprocessor_config.json",
     "processor_config.json",
     "video_preprocessor_config.json",
     gm_result_tower_file,
-    gm_model_overrides_file, /* from here on, never taken from a base */
+    gm_model_overrides_file, /* This and the rest are never copied from a base model. */
     gm_prompting_file,
     gm_prompting_original_file,
 };
@@ -66,7 +66,7 @@ static bool is_adapter(const json_t *config)
 
 /* ---- packing ---- */
 
-/* Frees `path`. */
+/* Reads a text file into the JSON object `files` under `name`, and frees `path`. */
 static enum gm_status file_add(json_t *files, const char *name, char *path, struct gm_error *err)
 {
     struct gm_buf text;
@@ -82,21 +82,21 @@ static enum gm_status file_add(json_t *files, const char *name, char *path, stru
     return status;
 }
 
-/* Those that the folder has take the place of those in `files`. */
+/* Adds the folder's files to `files`, replacing any entries of the same name. */
 static enum gm_status files_add(json_t *files, const struct gm_model *model, const char *folder,
                                 struct gm_error *err)
 {
     for (int i = 0; i < (gm_wrapper_is(model) ? OVERRIDES : PROCESSOR_TEMPLATE); i++) {
         const enum gm_status status =
             file_add(files, names[i], gm_path_join(folder, names[i]), err);
-        /* An old encoding is no reason not to train. */
+        /* A licence or other optional file that is not UTF-8 is skipped, and fails no job. */
         if (status != GM_NOT_FOUND && (status != GM_INVALID || i < LICENCES))
             GM_TRY(status);
     }
     return GM_OK;
 }
 
-/* An adapter's files go before its base's, and so does a template in its tokenizer's config. */
+/* Lets an adapter's files, and a template in its tokenizer's config, override the base's. */
 static enum gm_status own_files_add(json_t *files, const struct gm_model *model, const char *base,
                                     const char *adapter, struct gm_error *err)
 {
@@ -128,8 +128,8 @@ static enum gm_status json_append(const json_t *root, size_t flags, struct gm_bu
                                                 : gm_error_no_memory_for(err, "a model's files");
 }
 
-/* llama.cpp prefers a template in the tokenizer's config, so that one gets another name. The file
-   is not parsed: its "model_max_length" is often 10^30, which is beyond Jansson's integers. */
+/* Renames the template in the tokenizer's config, which llama.cpp would prefer to ours. The file is
+   not parsed: its "model_max_length" is often 10^30, which is beyond Jansson's integers. */
 static enum gm_status other_templates_hide(json_t *files, struct gm_error *err)
 {
     (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
@@ -143,7 +143,7 @@ static enum gm_status other_templates_hide(json_t *files, struct gm_error *err)
                : gm_error_no_memory_for(err, "a model's files");
 }
 
-/* 15 digits keep 0.6 from becoming 0.59999999999999998. */
+/* The generation config gets 15 digits, which keep 0.6 from becoming 0.59999999999999998. */
 static enum gm_status json_set(json_t *files, int name, const json_t *root, struct gm_error *err)
 {
     const int digits = name == GENERATION ? 15 : 17;
@@ -175,7 +175,7 @@ static enum gm_status prompting_add(json_t *files, const struct gm_job *job, str
     return status;
 }
 
-/* The ids of "eos_token_id", a number or a list, as a new list. */
+/* Returns the ids of "eos_token_id", which is a number or a list, as a new list. */
 static json_t *stops_list(const json_t *config)
 {
     json_t *ids = json_object_get(config, "eos_token_id");
@@ -184,7 +184,8 @@ static json_t *stops_list(const json_t *config)
     return json_is_integer(ids) ? json_pack("[O]", ids) : json_array();
 }
 
-/* Without a generation config, transformers takes these ids from the model's. */
+/* Adds a stop token to the generation config. If there is none, it starts from the token ids in the
+   model's config, as transformers does. */
 static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint32_t token,
                                struct gm_error *err)
 {
@@ -216,7 +217,7 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
     return status;
 }
 
-/* An adapter that goes on learning still stops where it did. */
+/* Keeps the stop tokens of an adapter whose training is continued. */
 static enum gm_status stops_inherit(json_t *files, const struct gm_model *model,
                                     const char *adapter, struct gm_error *err)
 {
@@ -247,7 +248,7 @@ static enum gm_status config_pack(const char *config_text, json_t *files, const 
     return status;
 }
 
-/* A base that lacks its tower has such a note already. */
+/* Records which base has the vision tower, unless the base itself came with such a note. */
 static enum gm_status tower_note_add(json_t *files, const char *base_name, struct gm_error *err)
 {
     if (json_object_get(files, names[TOWER_NOTE]) != NULL)
@@ -295,7 +296,7 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     return status;
 }
 
-/* An adapter is to find a folder wherever it is used from. */
+/* The base's path is made absolute, so that the adapter finds it from any working directory. */
 enum gm_status gm_result_files_pack_local(const struct gm_composed *composed, struct gm_buf *out,
                                           struct gm_error *err)
 {
@@ -319,7 +320,7 @@ static enum gm_status text_write(const char *folder, const char *name, struct gm
     return status;
 }
 
-/* A file that is missing is no failure, and so must leave `err` as it is. */
+/* Treats a missing file as success, and copies `why` to `err` only for other failures. */
 static enum gm_status missing_allow(enum gm_status status, const struct gm_error *why,
                                     struct gm_error *err)
 {
@@ -347,7 +348,7 @@ enum gm_status gm_result_file_remove(const char *folder, const char *name, struc
     return status;
 }
 
-/* Beside any other template, a file with the original's name is the user's. */
+/* The file with the original template is ours only if the folder's template has our defaults. */
 static bool template_has_defaults(const char *folder)
 {
     json_t *files = json_object();
@@ -358,8 +359,8 @@ static bool template_has_defaults(const char *folder)
     return found;
 }
 
-/* Only files that we know are written, whatever the text names. Those that describe an earlier
-   result are removed first. */
+/* Writes only files with known names, whatever else the packed text contains. Those that describe
+   an earlier result are removed first. */
 static enum gm_status files_write(const json_t *files, const char *folder, struct gm_error *err)
 {
     if (json_object_get(files, names[ORIGINAL_TEMPLATE]) == NULL && template_has_defaults(folder)) {
@@ -380,10 +381,10 @@ static enum gm_status files_write(const json_t *files, const char *folder, struc
     return GM_OK;
 }
 
-/* True: the config said another type than that of the weights. */
+/* Corrects the weights' type in a config, and returns whether it had named another type. */
 static bool type_mend(json_t *config, const char *right)
 {
-    static const char *const fields[] = {"dtype", "torch_dtype"}; /* the new name, the old one */
+    static const char *const fields[] = {"dtype", "torch_dtype"}; /* new and old field name */
     bool changed = false;
     if (json_object_get(config, "text_config") != NULL) {
         changed = type_mend(json_object_get(config, "text_config"), right);
@@ -399,7 +400,7 @@ static bool type_mend(json_t *config, const char *right)
 }
 
 /* Moves the field that says how an adapter's base was quantized to a file of its own. Without the
-   field that file goes, as it would be that of an earlier result. */
+   field, that file is removed, since it would be left from an earlier result. */
 static enum gm_status quant_write(json_t *config, const char *folder, struct gm_error *err)
 {
     char *path = gm_path_join(folder, gm_adapter_quant_file);
@@ -432,7 +433,7 @@ enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
     if (status == GM_OK && is_adapter(config))
         status = quant_write(config, folder, err);
     const bool opened = json_object_del(config, inside) == 0;
-    if (opened) /* a merged model has the decoded weights */
+    if (opened) /* A merged model's weights are no longer quantized. */
         (void)json_object_del(config, "quantization_config");
     const bool mended = type_mend(config, "float32");
     const char *name = is_adapter(config) ? gm_adapter_config_file : "config.json";
@@ -458,8 +459,6 @@ char *gm_result_files_weights(const char *folder)
     return gm_path_join(folder, "model.safetensors");
 }
 
-/* ---- half the size ---- */
-
 enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
 {
     struct gm_buf text, out;
@@ -470,7 +469,7 @@ enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
                                          : gm_file_read(path, &text, err);
     json_t *config =
         status == GM_OK ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL) : NULL;
-    if (config != NULL && !gm_exported_is_config(config)) { /* A graph names no type. */
+    if (config != NULL && !gm_exported_is_config(config)) { /* Exported graphs have no "dtype". */
         if (!type_mend(config, "bfloat16"))
             (void)json_object_set_new(config, "dtype", json_string("bfloat16"));
         status = json_append(config, JSON_INDENT(2), &out, err);
@@ -484,7 +483,7 @@ enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
     return status;
 }
 
-/* ---- an adapter and its base as one ---- */
+/* ---- merging an adapter into its base ---- */
 
 bool gm_result_files_lack_tower(const char *folder)
 {
@@ -492,7 +491,7 @@ bool gm_result_files_lack_tower(const char *folder)
            !gm_pretrained_has(folder, gm_adapter_config_file);
 }
 
-/* An adapter that other programs trained has no record, but may use the template of a result. */
+/* Adds the prompt defaults. An adapter from another program has none, but may use its base's. */
 static enum gm_status record_add(json_t *files, const char *base, const char *adapter,
                                  struct gm_error *err)
 {
@@ -562,7 +561,7 @@ static void kept_warn(const char *folder, const char *name, const char *base,
                 name);
 }
 
-/* Under its name it would pass for the new result's, and go into all that is made of that. */
+/* Renames the old tokenizer.model, which would pass for the new result's and be copied on. */
 static void sentencepiece_retire(const char *folder, struct gm_warnings *kept)
 {
     char *path = gm_path_join(folder, gm_sentencepiece_file),
@@ -575,7 +574,8 @@ static void sentencepiece_retire(const char *folder, struct gm_warnings *kept)
     gm_mem_free(path);
 }
 
-/* The weights go last, since they tell what else is the result's. */
+/* The order matters: the weights show which files are a result's, so they go last. Likewise the
+   original chat template goes before the one that shows it to be ours. */
 enum gm_status gm_result_files_remove(const char *folder, const char *base,
                                       struct gm_warnings *kept, struct gm_error *err)
 {
@@ -583,7 +583,7 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
         kept_warn(folder, "README.md", NULL, kept);
     if (base == NULL || !gm_pretrained_has(base, gm_sentencepiece_file))
         sentencepiece_retire(folder, kept);
-    if (gm_result_file_is_replaced(folder, names[ORIGINAL_TEMPLATE])) /* the template tells that */
+    if (gm_result_file_is_replaced(folder, names[ORIGINAL_TEMPLATE]))
         GM_TRY(gm_result_file_remove(folder, names[ORIGINAL_TEMPLATE], err));
     for (int i = 0; i < ORIGINAL_TEMPLATE; i++) {
         if (gm_result_file_is_replaced(folder, names[i]))

@@ -1,42 +1,46 @@
-/* What the folder of a result holds besides its weights: the model's config, or an adapter's, and
-   of a model that speaks text its tokenizer. It travels with the recipe as one text, the config
-   with the others inside, so that whoever fetches the result has them too. */
+/* The files that a result's folder holds besides its weights: the model's or the adapter's config,
+   and for a language model its tokenizer. They are packed into one text, the config with the other
+   files inside it. That text travels with the recipe, so whoever fetches the result gets them
+   too. */
 #ifndef GM_TRAIN_RESULT_FILES_H
 #define GM_TRAIN_RESULT_FILES_H
 
 #include "model/pretrained.h"
 #include "train/compose/compose.h"
 
-/* Of a job without a base the text is the config as it is. Otherwise it has the base's files, the
-   job's own chat template, how it prompts (result_prompting.h), and the token that ends a turn of
-   its conversations among those that stop generation. `base_name`: what an adapter is to call its
-   base; NULL: what its config says. */
+/* Packs the files of the job's result. Without a base model, that is just its config. Otherwise it
+   has the base's files, the job's own chat template, its prompt defaults (result_prompting.h), and
+   its end-of-turn token among the tokens that stop generation. `base_name` is the name that an
+   adapter records for its base, or NULL for the one in its config. */
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
-/* The same for a result on this machine, which names a local base by its absolute path. */
+/* Like gm_result_files_pack_job, for a result on this machine: a local base is named by its
+   absolute path. */
 enum gm_status gm_result_files_pack_local(const struct gm_composed *composed, struct gm_buf *out,
                                           struct gm_error *err) GM_MUST_USE;
 
-/* Writes them into the folder, the config with the type that the weights have: a loader would round
-   them to the one that it names. */
+/* Unpacks the files into the folder. The config gets the weights' real element type, since a loader
+   would round them to the type that it names. */
 enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* Writes the files of the model `whole`, which is merged from the folders `base` and `adapter`. */
+/* Writes the config and tokenizer files of the model `whole`, which is merged from the folders
+   `base` and `adapter`. */
 enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *base,
                                      const char *adapter, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 /* Makes the folder's config.json say that the weights are bfloat16. */
 enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err) GM_MUST_USE;
 
-/* Names the base whose vision tower the weights still lack. */
+/* The name of the file that says which base has the vision tower that the weights still lack. */
 extern const char gm_result_tower_file[];
-/* Whether the folder has a whole text model without the vision tower of its base, because that was
-   not at hand when the folder was finished. */
+/* Returns whether the folder has a whole text model that lacks its base's vision tower, because the
+   base was not available when the folder was finished. */
 bool gm_result_files_lack_tower(const char *folder);
 
-/* Each removes what is there of it: one file, an adapter's own files, or a whole result. Licences
-   stay, because they may be the user's. */
+/* Removes one file of a result, if it exists. The functions below that remove an adapter's own
+   files or a whole result also skip what is missing. They keep licences, which may be the
+   user's. */
 enum gm_status gm_result_file_remove(const char *folder, const char *name,
                                      struct gm_error *err) GM_MUST_USE;
 /* Renames a file or folder, and does nothing if it is missing. */
@@ -44,15 +48,15 @@ enum gm_status gm_result_file_move(const char *from, const char *to,
                                    struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_error *err) GM_MUST_USE;
 /* Removes a result. Files that only some results have, such as a licence, may be the user's and
-   stay, and so does an edited card; `kept` names those that a result of `base`, which may be NULL,
-   will not replace. */
+   stay, as does an edited model card. `kept` gets the names of those that a new result of `base`,
+   which may be NULL, will not replace. */
 enum gm_status gm_result_files_remove(const char *folder, const char *base,
                                       struct gm_warnings *kept, struct gm_error *err) GM_MUST_USE;
-/* Whether that removes this file of a model. */
+/* Returns whether gm_result_files_remove would remove this file from the folder. */
 bool gm_result_file_is_replaced(const char *folder, const char *name);
 
-/* The file of weights in the folder: a model's, or an adapter's. On the heap, NULL without memory.
- */
+/* Returns the path of the folder's weights file, a model's or an adapter's. The caller frees it.
+   Returns NULL if memory runs out. */
 char *gm_result_files_weights(const char *folder) GM_MUST_USE;
 
 #endif

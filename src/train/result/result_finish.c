@@ -28,7 +28,8 @@ static void rounding_note(const struct gm_rounding *rounding, struct gm_result_n
                 floor(100 * notes->update_kept));
 }
 
-/* The pairs of a new adapter start at zero or at random, and lose nothing but their last digits. */
+/* Measures how much of the training survives rounding to bfloat16. A new adapter's LoRA factors are
+   not measured: they start at zero or at random, and lose only their last digits. */
 static enum gm_status rounding_measure(const char *folder, const char *base,
                                        const struct gm_job *job, struct gm_result_notes *notes,
                                        struct gm_error *err)
@@ -57,10 +58,10 @@ static enum gm_status rounding_measure(const char *folder, const char *base,
     return status;
 }
 
-/* ---- the tower ---- */
+/* ---- the vision tower ---- */
 
-/* The weights of `base`, or if that is NULL, of the base that the folder's note names. They must
-   fit the result's `model`. */
+/* Opens the weights of `base` for their vision tower, or, if that is NULL, of the base named in the
+   folder's missing_tower.json. They must fit the result's `model`. */
 static enum gm_status tower_open(const char *folder, const struct gm_model *model, const char *base,
                                  struct gm_pretrained *out, struct gm_error *err)
 {
@@ -73,8 +74,8 @@ static enum gm_status tower_open(const char *folder, const struct gm_model *mode
     return status;
 }
 
-/* Adds the tower if the base is at hand. With `half`, rounds to bfloat16, as most models are
-   published, and a model's config says so. */
+/* Adds the vision tower if the base is available. With `half`, it rounds the weights to bfloat16,
+   as most models are published, and updates a whole model's config to say so. */
 static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_error *err)
 {
     struct gm_pretrained result = {0}, base = {0};
@@ -95,9 +96,10 @@ static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_er
                : status;
 }
 
-/* ---- an adapter and its base as one ---- */
+/* ---- merging an adapter into its base ---- */
 
-/* Where a config has LFM2's "tie_embedding", that overrules the usual field. False: no memory. */
+/* Makes a config say that the embedding and the head are not tied. That includes LFM2's
+   "tie_embedding", which overrules the usual field. Returns false if memory runs out. */
 static bool config_untie(json_t *config)
 {
     json_t *inner = json_object_get(config, "text_config");
@@ -108,7 +110,8 @@ static bool config_untie(json_t *config)
             json_object_set(inner, "tie_word_embeddings", json_false()) == 0);
 }
 
-/* The model that merging gives: its ends are not tied if the adapter made them differ. */
+/* Makes the model that merging gives. Its embedding and head are untied if the adapter made them
+   differ. */
 static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
                                  struct gm_error *err)
 {
@@ -124,8 +127,9 @@ static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_mo
     return status;
 }
 
-/* The weights come first, so that a merge that is interrupted leaves nothing in the way. `tower` is
-   `model`, or the base of a whole model that lacks its tower. */
+/* Writes the merged model. The weights are written first, so that an interrupted merge leaves no
+   files that block a retry. `tower` supplies the vision tower: it is `model`, or the base of a
+   whole model that lacks its own. */
 static enum gm_status merged_write(const struct gm_pretrained *model,
                                    const struct gm_pretrained *tower,
                                    const struct gm_merge_order *order,
@@ -147,7 +151,7 @@ static enum gm_status merged_write(const struct gm_pretrained *model,
         status = gm_result_files_halve(order->out, err);
     if (status == GM_OK && order->half && tower != model &&
         gm_model_element_count(tower->model) == gm_model_element_count(model->model)) {
-        /* They have the same parameters, so the base's are in the model's order. */
+        /* Both models have the same parameters, so the base's weights are in the same order. */
         const struct gm_weights start = {model->model, tower->weights->file,
                                          tower->weights->params};
         status = gm_rounding_measure(&rounding, &start, model->weights, err);
@@ -202,7 +206,8 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
     return status == GM_OK ? gm_result_file_remove(order->out, gm_result_tower_file, err) : status;
 }
 
-/* `base` is the folder of the adapter's base, or NULL if only a vision tower is added. */
+/* Reads the adapter's provenance record, and checks its files and its base against it. `base` is
+   the base's folder, or NULL if only a vision tower is added. */
 static enum gm_status record_check(const char *adapter, const char *base,
                                    struct gm_provenance *record, struct gm_error *err)
 {
@@ -280,7 +285,7 @@ static enum gm_status adapter_merge(const char *folder, const char *base, bool h
     return status;
 }
 
-/* ---- the last touches ---- */
+/* ---- finishing a result's folder ---- */
 
 static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
 {
@@ -296,7 +301,7 @@ static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
     return status == GM_OK ? gm_result_file_remove(folder, gm_fingerprint_file, err) : status;
 }
 
-/* Changes a field of a JSON file, which keeps the form that `flags` gave it. */
+/* Changes one field of a JSON file, if it exists, and rewrites it with the Jansson `flags`. */
 static enum gm_status field_replace(const char *folder, const char *file, const char *field,
                                     const char *value, size_t flags, struct gm_error *err)
 {
@@ -320,8 +325,9 @@ static enum gm_status field_replace(const char *folder, const char *file, const 
     return status;
 }
 
-/* A broker's files name a local base as the job file does, which leads nowhere from another folder.
-   A base that lacks its own tower has passed on its note, and that names another model. */
+/* Points the result's files to the base's folder on this machine. Files from a broker name a local
+   base as the job file does, by a path that is wrong from any other folder. If the base lacks its
+   own vision tower, the tower note came from it and names another model, so it stays. */
 static enum gm_status base_rename(const char *folder, const char *base, struct gm_error *err)
 {
     if (base == NULL || !gm_pretrained_has(base, "config.json"))
@@ -333,8 +339,8 @@ static enum gm_status base_rename(const char *folder, const char *base, struct g
                : field_replace(folder, gm_result_tower_file, "base", base, 0, err);
 }
 
-/* A `pull` during the run may have moved the base's name to another commit. Returns the one that
-   was trained on, or NULL if the adapter's own name for its base must do. */
+/* Returns the base that the adapter was trained on as NAME@COMMIT, or NULL to use the name in the
+   adapter's config. A `pull` during the run may have moved that name to another commit. */
 static const char *adapter_base(const char *folder, const json_t *origin,
                                 char out[static GM_RESULT_BASE_CHARS])
 {
@@ -348,7 +354,7 @@ static const char *adapter_base(const char *folder, const json_t *origin,
     return here ? out : NULL;
 }
 
-/* The files that come from the base on this machine, where it is at hand, and not from the job. */
+/* Adds the files that are not part of the job, but come from the base if it is on this machine. */
 static enum gm_status base_files_add(const char *folder, const char *base, const struct gm_job *job,
                                      struct gm_warnings *warnings, struct gm_error *err)
 {

@@ -36,7 +36,8 @@ bool gm_result_base_pin(char out[static GM_RESULT_BASE_CHARS], const char *name,
     return valid;
 }
 
-/* The first records had no commit, and then only the model card has it. */
+/* Sets `result->pinned`. The earliest provenance records lack the base's commit, which then comes
+   from the model card. */
 static void base_pin(struct gm_result_job *result, const char *folder)
 {
     char shown[GM_HUB_REVISION_SIZE];
@@ -56,12 +57,13 @@ static void prompting_add(json_t *job, const char *folder)
     json_decref(prompting);
 }
 
-/* Callers look for the job's inputs, and a stranger's record must not send them to a server. */
+/* Cuts paths on network servers down to their file names. Callers look for the job's inputs, and an
+   untrusted record must not make them contact a server. */
 static void servers_drop(json_t *paths)
 {
     const char *path = json_string_value(paths);
     if (path != NULL && gm_path_is_on_server(path))
-        (void)json_string_set(paths, gm_path_name(path)); /* It copies before it frees. */
+        (void)json_string_set(paths, gm_path_name(path)); /* Jansson copies before it frees. */
     for (size_t i = 0; i < json_array_size(paths); i++)
         servers_drop(json_array_get(paths, i));
 }
@@ -100,9 +102,10 @@ void gm_result_job_fini(struct gm_result_job *result)
     gm_provenance_fini(&result->record);
 }
 
-/* ---- its inputs ---- */
+/* ---- the job's inputs ---- */
 
-/* An input's own record changes with the release that wrote it, and affects no computation. */
+/* Removes provenance.json from a list of input files. It changes with the release that wrote it,
+   and affects no computation. */
 static void record_drop(json_t *list)
 {
     for (size_t i = json_array_size(list); i-- > 0;) {
@@ -139,8 +142,8 @@ char *gm_result_locate(const char *path)
                : gm_mem_copy_text(path);
 }
 
-/* Whether the adapter still names the pulled base of its job. A user who has edited its config, or
-   has a folder of that name, means another one. */
+/* Returns whether the adapter still names the pulled base of its job. A user who has edited its
+   config, or has a local folder of that name, means another base. */
 static bool names_pinned_base(const char *folder, const struct gm_result_job *result)
 {
     struct gm_hub_model named, recorded;

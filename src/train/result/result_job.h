@@ -1,6 +1,6 @@
-/* How a result was made, for the commands that use it afterwards. The answer comes from its
-   provenance.json, or else from its model card. Both are untrusted: take settings from the job,
-   and open one of its paths only to compare what is there with the recorded digests. */
+/* Finds the job that made a result, for the commands that use the result afterwards. It comes from
+   the result's provenance.json, or else from its model card. Both are untrusted: take settings from
+   the job, but open one of its paths only to compare what is there with the recorded digests. */
 #ifndef GM_TRAIN_RESULT_JOB_H
 #define GM_TRAIN_RESULT_JOB_H
 
@@ -12,7 +12,7 @@
 
 enum gm_result_source {
     GM_RESULT_UNKNOWN, /* Nothing records a job. */
-    GM_RESULT_CARD,    /* Only the model card shows it, and the caller should say so. */
+    GM_RESULT_CARD, /* Only the model card shows the job, and the caller should tell the user so. */
     GM_RESULT_RECORD,
 };
 
@@ -20,18 +20,21 @@ enum { GM_RESULT_BASE_CHARS = GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE };
 
 struct gm_result_job {
     enum gm_result_source source;
-    /* The job file as it was written, so without defaults. Its "data" also has the settings of
-       prompt_defaults.json that the job inherited; of an unknown job, it has only those. */
+    /* The job file as it was written, without defaults. Its "data" also has the settings from
+       prompt_defaults.json that the job inherited. If the job is unknown, it has only those. */
     json_t *job;
     /* The base as NAME@COMMIT, or "" if it was a folder or its commit is not known. */
     char pinned[GM_RESULT_BASE_CHARS];
-    struct gm_provenance record; /* Its root is NULL if the folder has no valid one. */
-    struct gm_warnings warnings; /* These tell of a damaged record, and of a job from the card. */
+    /* `record.root` is NULL if the folder has no valid provenance record. */
+    struct gm_provenance record;
+    /* warnings about a damaged record, or a job taken from the model card */
+    struct gm_warnings warnings;
 };
 
-/* This cannot fail: what cannot be read is unknown. The caller calls gm_result_job_fini. */
+/* Reads the job of the result in `folder`. It cannot fail: whatever cannot be read counts as
+   unknown. The caller calls gm_result_job_fini. */
 void gm_result_job_read(const char *folder, struct gm_result_job *out);
-void gm_result_job_fini(struct gm_result_job *result); /* A zeroed one is allowed. */
+void gm_result_job_fini(struct gm_result_job *result); /* accepts a zeroed struct */
 
 /* Returns a field of the job, or NULL. The section "objective" has "reward_weights" and "tools". */
 json_t *gm_result_job_field(const struct gm_result_job *result, const char *section,
@@ -43,19 +46,19 @@ const char *gm_result_job_base(const struct gm_result_job *result);
 bool gm_result_job_had_input(const struct gm_result_job *result, const char *role,
                              const char *folder, const atomic_bool *cancelled);
 
-/* Writes the name of a pulled base at this commit as NAME@COMMIT. False: either is not valid. */
+/* Writes a pulled base's name and commit as NAME@COMMIT. Returns false if either is invalid. */
 bool gm_result_base_pin(char out[static GM_RESULT_BASE_CHARS], const char *name,
                         const char *commit);
-/* Returns the base that gm_result_open gives the adapter in `folder`, if that is its recorded
-   commit, and otherwise NULL. */
+/* Returns the base of the adapter in `folder` as NAME@COMMIT if gm_result_open would use the
+   recorded commit, and otherwise NULL. */
 const char *gm_result_base_find(const char *folder, char out[static GM_RESULT_BASE_CHARS]);
 
-/* Returns the folder of a pulled model or adapter if `path` is its name and no file, and otherwise
-   a copy of `path`. The caller frees it; it is NULL without memory. */
+/* Returns the folder of a pulled model or adapter if `path` is its name and not a file, and
+   otherwise a copy of `path`. The caller frees it. Returns NULL if memory runs out. */
 char *gm_result_locate(const char *path) GM_MUST_USE;
-/* Is gm_pretrained_open for whatever a user names. `path` may also name a pulled adapter. Without
-   `base`, an adapter gets the recorded commit of its base. If only another commit is here, it gets
-   that with a warning. */
+/* Opens a model or adapter that a user names, like gm_pretrained_open, but `path` may also name a
+   pulled adapter. Without `base`, an adapter gets the recorded commit of its base. If only another
+   commit is on this machine, it gets that one with a warning. */
 enum gm_status gm_result_open(const char *path, const char *base, struct gm_pretrained *out,
                               struct gm_error *err) GM_MUST_USE;
 

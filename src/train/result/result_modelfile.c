@@ -33,10 +33,11 @@ static void put(struct gm_buf *out, const char *text)
     gm_buf_append(out, text, strlen(text));
 }
 
-/* ---- its text ---- */
+/* ---- the Modelfile's text ---- */
 
-/* Ollama silently cuts a prompt that exceeds its context, so that holds the longest sample twice.
-   Without a record of the samples, they are taken to be as long as the job allowed. */
+/* Writes a context length that holds the longest sample twice, since Ollama silently truncates
+   longer prompts. If the record does not describe the samples, they are taken to be as long as the
+   job allowed. */
 static void context_put(struct gm_buf *out, const struct gm_provenance *record)
 {
     char line[64];
@@ -51,7 +52,7 @@ static void context_put(struct gm_buf *out, const struct gm_provenance *record)
     put(out, line);
 }
 
-/* Gives the model's template the settings of the job that it does not have as its defaults. */
+/* Adds to the model's chat template those prompt settings of the job that it lacks as defaults. */
 static bool template_complete(struct gm_model_files *model, const char *folder, const json_t *job)
 {
     struct gm_buf text;
@@ -61,7 +62,8 @@ static bool template_complete(struct gm_model_files *model, const char *folder, 
     gm_buf_init(&text, FILE_MAX);
     if (!done && gm_chat_defaults_wrap(model, source, defaults, &text, NULL) == GM_OK) {
         model->chat = NULL;
-        (void)json_object_del(model->templates, "tool_use"); /* It has become a branch. */
+        /* The default template now includes it. */
+        (void)json_object_del(model->templates, "tool_use");
         done = json_object_set_new(model->templates, "default",
                                    gm_json_from_bytes(gm_buf_view(&text))) == 0;
     }
@@ -156,9 +158,9 @@ void gm_result_modelfile_gguf_check(const char *folder, struct gm_warnings *warn
                 "llama.cpp reads the one in the GGUF file with --jinja");
 }
 
-/* ---- the file and the record ---- */
+/* ---- the Modelfile's entry in the provenance record ---- */
 
-/* The digest is empty if the folder has no Modelfile. */
+/* Computes the Modelfile's SHA-256 in hex, or an empty string if the folder has none. */
 static enum gm_status digest_find(const char *folder, char hex[static GM_HASH_HEX_SIZE],
                                   struct gm_error *err)
 {
@@ -174,7 +176,8 @@ static enum gm_status digest_find(const char *folder, char hex[static GM_HASH_HE
     return status;
 }
 
-/* The other digests stay, since listing the folder anew would vouch for a changed file. */
+/* Updates only the Modelfile's digest in the record. Listing the whole folder again would vouch for
+   any other file that has changed. */
 static enum gm_status record_amend(struct gm_provenance *record, const char *folder,
                                    struct gm_error *err)
 {

@@ -1,6 +1,6 @@
-/* The Modelfile with which Ollama imports a whole model. It is no part of the job, but follows from
-   the result's other files and from its record, which lists it. One that the user has written is
-   left alone. */
+/* Maintains the Modelfile with which Ollama imports a whole model. It is not part of the job, but
+   is derived from the result's other files and from its provenance record, which lists it. A
+   Modelfile that the user has written is left alone. */
 #ifndef GM_TRAIN_RESULT_MODELFILE_H
 #define GM_TRAIN_RESULT_MODELFILE_H
 
@@ -9,29 +9,32 @@
 
 extern const char gm_modelfile_name[], gm_gguf_name[];
 
-/* A verifier accepts each of these, so a form that was released must never change. */
+/* The forms of a Modelfile. A verifier accepts each of them, so a form that was released must never
+   change. */
 enum gm_modelfile_form {
-    GM_MODELFILE_FIRST,  /* Earlier releases wrote this one, which knows nothing of the record. */
-    GM_MODELFILE_FOLDER, /* It offers Ollama the folder, and says how to get a GGUF file. */
-    GM_MODELFILE_GGUF,   /* It names the GGUF file. */
+    GM_MODELFILE_FIRST,  /* written by earlier releases; does not use the provenance record */
+    GM_MODELFILE_FOLDER, /* points Ollama to the folder, and says how to get a GGUF file */
+    GM_MODELFILE_GGUF,   /* points Ollama to the GGUF file */
     GM_MODELFILE_FORM_COUNT
 };
 
-/* Is for a folder whose weights are new. It writes the Modelfile if that has a whole model in a
-   chat format that text/modelfile.h can translate, and otherwise removes that of an earlier
-   result. A GGUF file that the earlier one named is removed too. */
+/* Call this after a folder's weights have changed. It writes the Modelfile if the folder has a
+   whole model in a chat format that text/modelfile.h can translate, and otherwise removes an
+   earlier result's Modelfile. A GGUF file that the earlier one named is removed too. */
 enum gm_status gm_result_modelfile_update(const char *folder, const struct gm_provenance *record,
                                           enum gm_modelfile_form form,
                                           struct gm_error *err) GM_MUST_USE;
-/* Is for a folder whose weights are gone. It warns of a GGUF file that may be the user's. */
+/* Removes the Modelfile of a folder whose weights are gone. It warns about a GGUF file that stays
+   because it may be the user's. */
 enum gm_status gm_result_modelfile_remove(const char *folder, struct gm_warnings *kept,
                                           struct gm_error *err) GM_MUST_USE;
-/* Makes the Modelfile of a finished folder name the GGUF file, and notes that in its record. */
+/* Makes a finished folder's Modelfile name the GGUF file, and updates the provenance record. */
 enum gm_status gm_result_modelfile_redirect(const char *folder, struct gm_error *err) GM_MUST_USE;
-/* Warns unless the folder has a Modelfile of ours that names the GGUF file. */
+/* Warns unless the folder has a Modelfile that Gradmill wrote and that names the GGUF file. */
 void gm_result_modelfile_gguf_check(const char *folder, struct gm_warnings *warnings);
 
-/* Gives a verifier's folder the form of the Modelfile that `record` lists, if any form is that. */
+/* Rewrites the Modelfile in a verifier's folder in the form whose digest `record` lists, if any
+   form has that digest. */
 enum gm_status gm_result_modelfile_repeat(const char *folder, const struct gm_provenance *record,
                                           struct gm_error *err) GM_MUST_USE;
 

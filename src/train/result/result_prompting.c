@@ -61,7 +61,8 @@ static json_t *record_make(const struct gm_job *job)
                      json_deep_copy(data->chat_template_kwargs));
 }
 
-/* If `source` begins with the defaults of `earlier`, they move from there into the record. */
+/* If the chat template `source` begins with the defaults of an `earlier` result, strips them from
+   it and merges them into `record`. */
 static enum gm_status defaults_inherit(json_t *record, struct gm_bytes *source,
                                        const json_t *earlier, struct gm_error *err)
 {
@@ -79,7 +80,8 @@ static enum gm_status defaults_inherit(json_t *record, struct gm_bytes *source,
     return done ? GM_OK : gm_error_no_memory_for(err, "a model's files");
 }
 
-/* An older job that inherits defaults adds its own too, or its result would have wrong ones. */
+/* Makes the result's chat template with the prompt defaults. A job before version 3 does so only if
+   it inherits defaults, and then adds its own too, or its result would have wrong ones. */
 static enum gm_status template_make(const struct gm_job *job, const struct gm_model_files *model,
                                     json_t *const earlier[2], struct gm_prompting *out,
                                     struct gm_error *err)

@@ -12,29 +12,33 @@
 extern const char gm_prompting_file[];
 extern const char gm_prompting_original_file[]; /* the chat template without its defaults */
 
-/* Returns the folder's record, or NULL. */
+/* Returns the contents of the folder's prompt_defaults.json, or NULL. */
 json_t *gm_prompting_read(const char *folder) GM_MUST_USE;
-/* Returns the version of the job that made the folder, or 0 if it has no record. */
+/* Returns the job file version in the folder's prompt_defaults.json, or 0 if there is none. */
 uint64_t gm_prompting_job_version(const char *folder);
-/* Whether `given` has the template of the result in `folder` without its defaults. */
+/* Returns whether `given` has the chat template of the result in `folder` as it was before the
+   prompt defaults were added. */
 bool gm_prompting_is_original(const char *folder, const struct gm_model_files *given,
                               const struct gm_model_files *result);
 
-/* Returns the "system" and "chat_template_kwargs" with which the recorded `job` prompted the result
-   in `folder`, as far as its chat template does not have them as defaults. GRPO's tools are among
-   the variables. `job` is untrusted, and may be NULL. The object is NULL only without memory. */
+/* Returns an object with the "system" and "chat_template_kwargs" that `job` used to prompt the
+   result in `folder`, except for those that its chat template has as defaults. GRPO's tools count
+   among the variables. `job` is untrusted, and may be NULL. Returns NULL only if memory runs
+   out. */
 json_t *gm_prompting_beyond_template(const char *folder, const json_t *job) GM_MUST_USE;
 
 struct gm_prompting {
-    json_t *record;              /* NULL: the result has none */
-    json_t *template, *original; /* with and without defaults; NULL: the template stays as it is */
+    json_t *record; /* the contents of prompt_defaults.json; NULL if the result has none */
+    /* The chat template with and without the prompt defaults. They are NULL if it stays
+       unchanged. */
+    json_t *template, *original;
 };
-/* The job's settings go before those in the template that it starts from. The caller calls
-   gm_prompting_fini even after a failure. */
+/* Makes the prompt defaults of the job's result. The job's settings override those in the template
+   that it starts from. The caller calls gm_prompting_fini even after a failure. */
 enum gm_status gm_prompting_make(const struct gm_job *job, struct gm_prompting *out,
                                  struct gm_error *err) GM_MUST_USE;
 void gm_prompting_fini(struct gm_prompting *prompting);
-/* Whether the job's result will have a record. */
+/* Returns whether the job's result will have a prompt_defaults.json. */
 bool gm_prompting_is_recorded(const struct gm_job *job);
 
 #endif

@@ -20,8 +20,8 @@ static double rounded(float value)
     return value;
 }
 
-/* The start is rounded too, so that its own rounding error does not count as a part of the update.
- */
+/* The initial weights are rounded too, so that their own rounding error does not count as part of
+   the update. */
 void gm_rounding_add(struct gm_rounding *rounding, const float *start, const float *trained,
                      uint64_t count)
 {

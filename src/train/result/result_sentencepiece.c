@@ -40,7 +40,8 @@ static bool cache_search(struct gm_bytes tokenizer, struct gm_buf *out)
     return found;
 }
 
-/* Of the tokenizers that we read, those from SentencePiece have tokens for single bytes. */
+/* Looks for the result's tokenizer.model among the pulled models. Only SentencePiece tokenizers
+   need one, and among those that we read, only they have tokens for single bytes. */
 static bool pulled_find(const char *folder, struct gm_buf *out, struct gm_warnings *warnings)
 {
     static const char byte_token[] = "\"<0x0A>\"";

@@ -1,6 +1,6 @@
-/* tokenizer.model, SentencePiece's own file. Gradmill does not read it, but llama.cpp's converter
-   needs it for Phi-3 and Gemma 3. It is no part of a job, whose hash does not depend on it, so a
-   result takes it from this machine. */
+/* Adds tokenizer.model, SentencePiece's own file, to a result. Gradmill does not read it, but
+   llama.cpp's converter needs it for Phi-3 and Gemma 3. It is not part of a job and does not affect
+   its hash, so it is copied from this machine. */
 #ifndef GM_TRAIN_RESULT_SENTENCEPIECE_H
 #define GM_TRAIN_RESULT_SENTENCEPIECE_H
 
@@ -8,8 +8,8 @@
 
 extern const char gm_sentencepiece_file[];
 
-/* Copies the file into a result's folder, from `adapter` or else from `base`. Either may be NULL;
-   without `base`, it is that of a pulled model with the result's tokenizer.json. */
+/* Copies tokenizer.model into a result's folder, from `adapter` or else from `base`. Either may be
+   NULL. Without `base`, it looks for a pulled model with the same tokenizer.json as the result. */
 enum gm_status gm_sentencepiece_copy(const char *folder, const char *adapter, const char *base,
                                      struct gm_warnings *warnings,
                                      struct gm_error *err) GM_MUST_USE;

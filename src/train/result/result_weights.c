@@ -9,18 +9,20 @@
 #include "model/safetensors/safetensors_types.h"
 #include "model/wrapper.h"
 
-/* A tensor of the new file. */
+/* One tensor of the weights file that is being written. */
 struct piece {
     char name[GM_SAFETENSORS_NAME_MAX + 1];
     struct gm_tensor_desc desc;
-    struct gm_weight source; /* without an entry, it is this target of the merged model */
+    /* The tensor to copy. If its `entry` is NULL, the values are those of parameter `target` of the
+       merged model. */
+    struct gm_weight source;
     uint32_t target;
 };
 
 struct plan {
     const struct gm_pretrained *merged;
     const struct gm_weights *tower;
-    struct gm_rounding *rounding; /* of the merged model, if it is rounded */
+    struct gm_rounding *rounding; /* measures what rounding loses of a merge, or is NULL */
     enum gm_dtype dtype;
     uint32_t count;
     struct piece *pieces;
@@ -46,7 +48,7 @@ static enum gm_status halves_write(const float *values, uint64_t count,
     return GM_OK;
 }
 
-/* Values of 16 bits that keep their type are copied as bytes. */
+/* Copies a tensor from its source file. 16-bit values keep their type, and are copied as bytes. */
 static enum gm_status source_write(const struct piece *piece, struct gm_safetensors_writer *writer,
                                    struct gm_error *err)
 {
@@ -109,7 +111,7 @@ static enum gm_status target_write(const struct plan *plan, const struct piece *
 
 /* ---- the file ---- */
 
-/* With room for `count` tensors besides the tower's. */
+/* Starts a plan with room for `count` tensors in addition to those of the vision tower. */
 static enum gm_status plan_init(struct plan *plan, uint32_t count, const struct gm_weights *tower,
                                 bool half, struct gm_error *err)
 {
@@ -141,8 +143,9 @@ static void source_add(struct plan *plan, const struct gm_weight *source)
             source->entry->type == GM_SAFETENSORS_F16 ? GM_DTYPE_F16 : GM_DTYPE_BF16;
 }
 
-/* Experts and routers are written as the base has them, under its names, for every program that
-   reads the base. Quantized values are exact in bf16. */
+/* Adds the weights of an expert or a router. They keep the base's layout and names, so that every
+   program that reads the base can read them. Quantized values are written as bf16, which is
+   exact. */
 static enum gm_status routed_add(struct plan *plan, const struct gm_weight *weight,
                                  struct gm_error *err)
 {
@@ -160,8 +163,8 @@ static enum gm_status routed_add(struct plan *plan, const struct gm_weight *weig
     return GM_OK;
 }
 
-/* Quantized matrices are decoded, so their scales ("x.weight.absmax") are left out. So are buffers
-   of integers, which transformers computes itself. */
+/* Adds the vision tower's tensors. Quantized matrices are decoded, so their scales
+   ("x.weight.absmax") are left out. So are integer buffers, which transformers computes itself. */
 static enum gm_status tower_add(struct plan *plan, struct gm_error *err)
 {
     for (uint32_t i = 0; plan->tower != NULL && i < plan->tower->file->count; i++) {
@@ -203,7 +206,7 @@ static enum gm_status writer_new(const struct plan *plan, const char *path,
     return status;
 }
 
-/* Adds the tower, writes the file, and frees the plan. */
+/* Adds the vision tower, writes the file, and frees the plan. */
 static enum gm_status plan_finish(struct plan *plan, const char *path, struct gm_error *err)
 {
     struct gm_safetensors_writer *writer = NULL;

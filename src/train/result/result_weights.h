@@ -1,20 +1,21 @@
-/* The weights file of a result where it is more than the trained parameters as they are: merged,
-   rounded to bfloat16 (`half`), or with the vision tower of its base (model/wrapper.h).
+/* Writes a result's weights file where it differs from the trained parameters: merged, rounded to
+   bfloat16 (`half`), or with the vision tower of its base (model/wrapper.h).
 
-   `tower`: the checkpoint whose tower is copied and whose spelling of names is followed. It may be
-   NULL, and it is ignored unless its model is a wrapper. */
+   `tower` is the checkpoint whose vision tower is copied and whose tensor names are followed. It
+   may be NULL, and is ignored unless its model is a multimodal wrapper. */
 #ifndef GM_TRAIN_RESULT_WEIGHTS_H
 #define GM_TRAIN_RESULT_WEIGHTS_H
 
 #include "model/pretrained.h"
 #include "train/result/result_rounding.h"
 
-/* Replaces the file. */
+/* Rewrites the weights file at `path`, with the vision tower or in bfloat16. */
 enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weights *tower,
                                          bool half, struct gm_error *err) GM_MUST_USE;
 
-/* `whole`: the base of `model`, or that base with a head of its own. Unless `half` is NULL, the
-   weights are rounded, and the adapter's update is added to it. */
+/* Writes the merged weights to `path`. `whole` is the base of `model`, or that base with an untied
+   head. Unless `half` is NULL, the weights are rounded to bfloat16, and `half` accumulates how much
+   of the adapter's update survives. */
 enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                                        const struct gm_model *whole, const char *path,
                                        const struct gm_weights *tower, struct gm_rounding *half,

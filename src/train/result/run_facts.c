@@ -41,7 +41,8 @@ static bool reward_decline(const struct gm_run_facts *run, char text[static GM_R
     return fell;
 }
 
-/* Without validation there are only the losses of two different batches, so it takes more. */
+/* Without validation, only the losses of two different batches can be compared, so the loss must
+   rise by half to count as worse. */
 bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
 {
     if (gm_run_is_rewarded(run))

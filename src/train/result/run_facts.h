@@ -1,5 +1,5 @@
-/* What is known of the run that made a result. Its provenance is made of this, and its model card
-   of that. */
+/* What is known about the training run that made a result. The result's provenance record is made
+   from these facts, and its model card from the record. */
 #ifndef GM_TRAIN_RUN_FACTS_H
 #define GM_TRAIN_RUN_FACTS_H
 
@@ -9,23 +9,24 @@
 #include "trust/blake3/blake3.h"
 
 struct gm_run_facts {
-    const struct gm_job *job; /* NULL: the job file is not at hand, as in `fetch` */
+    const struct gm_job *job; /* NULL if the job file is not available, as in `fetch` */
     const char *name;
     enum gm_profile profile;
-    bool rewarded; /* of a broker's job: it is one of GRPO */
+    bool rewarded; /* set if a job that ran at a broker used GRPO */
     struct gm_hash job_hash, params;
-    uint64_t step, step_count;                    /* the weights are those after `step` */
-    struct gm_diloco diloco;                      /* with replicas, those two count rounds */
-    float loss_first, loss_last, loss_validation; /* NAN: not known */
-    float loss_start;    /* the validation loss before the first step, or NAN */
-    struct gm_best best; /* of GRPO, its loss is the negated validation reward */
-    const struct gm_reward_history *rewards; /* of GRPO; NULL: not known */
-    const char *rewards_folder;              /* that has their record, or NULL */
+    uint64_t step, step_count; /* The weights are those after `step` of `step_count` steps. */
+    struct gm_diloco diloco;   /* Under DiLoCo, `step` and `step_count` count rounds. */
+    float loss_first, loss_last, loss_validation; /* NAN if unknown */
+    float loss_start; /* the validation loss before the first step, or NAN */
+    /* the best evaluation; for GRPO, its loss is the negated validation reward */
+    struct gm_best best;
+    const struct gm_reward_history *rewards; /* GRPO's rewards; NULL if unknown */
+    const char *rewards_folder;              /* the folder with rollouts.jsonl, or NULL */
     const struct gm_recipe *federated;       /* This is NULL unless sites trained it. */
-    bool merge, half;                        /* what is done to the weights */
+    bool merge, half; /* whether to merge the adapter, and to round to bf16 */
 
-    const char *release; /* of the program that writes the result */
-    json_t *origin;      /* as from gm_origin_make; NULL: not known */
+    const char *release; /* the version of Gradmill that writes the result */
+    json_t *origin;      /* from gm_origin_make; NULL if unknown */
     json_t *states;      /* a list of {"step": N, "root": HEX}, or NULL */
     /* NULL, or the broker's report: the id of its "job", the "date", its "assurance" with a
        sentence on each line, and the flags "doubtful", "disputed" and "unconfirmed". */
@@ -33,7 +34,7 @@ struct gm_run_facts {
 };
 
 bool gm_run_is_rewarded(const struct gm_run_facts *run);
-/* The best of the evaluations in a history, which may be NULL. */
+/* Returns the evaluation with the best reward in a history, which may be NULL. */
 struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards);
 
 enum { GM_RUN_DECLINE_CHARS = 256 };

@@ -7,7 +7,8 @@ enum { MARGIN_MAX_MS = 30000, POLL_MS = 50 };
 
 /* ---- decisions ---- */
 
-/* Steps vary a little, and a file system that many jobs share varies much. */
+/* Returns the time to reserve for some work and for saving afterwards. Step times vary a little,
+   while a file system that many jobs share varies much. */
 static uint64_t needed_ms(const struct gm_deadline_state *state, uint64_t work_ms)
 {
     return work_ms + work_ms / 4 + 2 * state->save_ms;
@@ -25,13 +26,14 @@ bool gm_deadline_allows(const struct gm_deadline_state *state, uint64_t work_ms,
 
 bool gm_deadline_outlasts_grace(const struct gm_deadline_state *state, uint64_t work_ms)
 {
-    /* Where the writing alone is too slow for the grace, saving before short steps would only
+    /* If saving alone is too slow for the grace period, saving before each short step would only
        replace training with writing. */
     return state->limit.grace_ms != 0 && needed_ms(state, work_ms) > state->limit.grace_ms &&
            work_ms >= state->save_ms;
 }
 
-/* A scheduler's warning comes some time before the limit, so the last quarter counts as its end. */
+/* A batch scheduler sends its warning signal some time before the limit, so the whole last quarter
+   counts as the limit's end. */
 bool gm_deadline_is_too_short(const struct gm_deadline_state *state, uint64_t now_ms)
 {
     const struct gm_time_limit *limit = &state->limit;
@@ -46,7 +48,7 @@ static uint64_t clock_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-/* The caller holds the lock. */
+/* Warns once if the time limit is too short for a step. The caller holds the lock. */
 static void shortness_warn(struct gm_deadline *deadline)
 {
     if (deadline->warned || !gm_deadline_is_too_short(&deadline->state, clock_ms()))
@@ -85,7 +87,8 @@ static void locks_fini(struct gm_deadline *deadline)
     (void)pthread_mutex_destroy(&deadline->lock);
 }
 
-/* A script that passes the time which is left may pass none. To a worker, that means no limit. */
+/* Reads the time limit. "--for 0" means that no time is left, since a script may pass what remains
+   of its own. To a worker, the same option means no limit. */
 static enum gm_status limit_read(const struct gm_args *args, struct gm_time_limit *out,
                                  struct gm_error *err)
 {
@@ -137,7 +140,7 @@ enum gm_status gm_deadline_end(struct gm_deadline *deadline, enum gm_status stat
             "the time limit is too short for one step, so the job needs a longer one");
     if (atomic_load(deadline->call->cancelled))
         return state->limit.grace_ms != 0 ? (err->status = GM_PREEMPTED) : status;
-    /* A function for rewards or tools may cancel a run as well. */
+    /* A reward or tool callback may also cancel a run, so check that the time is really up. */
     return atomic_load(&deadline->alarm) ? gm_error_at(err, GM_PREEMPTED, "the time is up")
                                          : status;
 }

@@ -1,9 +1,9 @@
-/* How training keeps to --for, --until and --grace.
+/* Keeps training within the time limits of --for, --until and --grace.
 
    A step or an evaluation cannot be interrupted, so it begins only if it should end in time for the
-   state to be written. A DiLoCo round and GRPO's sampling can be, and a thread interrupts them when
-   they take longer than expected. The limit never stops a run before its first step, because such
-   a run would be requeued for ever. */
+   state to be saved. A DiLoCo round and GRPO's sampling can be, and a thread interrupts them when
+   they take longer than expected. The limit never stops a run before its first step, because such a
+   run would be requeued for ever. */
 #ifndef GM_TRAIN_RUN_DEADLINE_H
 #define GM_TRAIN_RUN_DEADLINE_H
 
@@ -12,27 +12,29 @@
 #include "call/context.h"
 #include "call/time_limit.h"
 
-/* ---- the decisions, which are pure ---- */
+/* ---- decisions, as pure functions of the time ---- */
 
 struct gm_deadline_state {
     struct gm_time_limit limit;
-    bool advanced;    /* The call has finished a step, or a job. */
-    uint64_t save_ms; /* Writing the state is expected to take this long. */
+    bool advanced;    /* This call has finished at least one step or job. */
+    uint64_t save_ms; /* how long saving the training state is expected to take */
 };
 
-/* Whether work of this expected length may begin. */
+/* Returns whether work that should take `work_ms` may still begin before the time limit. */
 bool gm_deadline_allows(const struct gm_deadline_state *state, uint64_t work_ms, uint64_t now_ms);
-/* Whether the state must be saved before such work, since the grace period would not cover both. */
+/* Returns whether the state must be saved before work of `work_ms` begins, because the grace period
+   after SIGTERM would not cover both the work and the saving. */
 bool gm_deadline_outlasts_grace(const struct gm_deadline_state *state, uint64_t work_ms);
-/* Whether most of the time has passed without any progress, as it would after every requeue. */
+/* Returns whether most of the time limit has passed without a finished step, which would happen
+   again after every requeue. */
 bool gm_deadline_is_too_short(const struct gm_deadline_state *state, uint64_t now_ms);
 
-/* ---- a call's deadline ---- */
+/* ---- the deadline of a library call ---- */
 
 struct gm_deadline {
     struct gm_call *call;
     struct gm_deadline_state
-        state; /* The call's thread reads it freely, and writes under `lock`. */
+        state; /* The call's thread reads this without locking, and writes it under `lock`. */
     const atomic_bool *interrupted; /* This is set once the call is cancelled or its time is up. */
 
     atomic_bool alarm;
@@ -42,19 +44,20 @@ struct gm_deadline {
     pthread_cond_t changed;
 };
 
-/* Reads the call's options, which are those of gradmill_train. */
+/* Starts watching the time limit in the call's options, which are those of gradmill_train. */
 enum gm_status gm_deadline_start(struct gm_deadline *deadline, struct gm_call *call,
                                  struct gm_error *err) GM_MUST_USE;
-/* Takes the status of the call's work, in which GM_CANCELLED stands for any orderly stop, and
-   returns that of the call. GM_PREEMPTED: the time was up, or the call was cancelled under --grace.
-   GM_LIMIT: it was cancelled, and its limit is too short. */
+/* Stops watching, and returns the call's status, given that of its work, in which GM_CANCELLED
+   stands for any orderly stop. Returns GM_PREEMPTED if the time was up, or if the call was
+   cancelled under --grace. Returns GM_LIMIT if it was cancelled and its limit is too short for one
+   step. */
 enum gm_status gm_deadline_end(struct gm_deadline *deadline, enum gm_status status,
                                struct gm_error *err) GM_MUST_USE;
 
 void gm_deadline_advance(struct gm_deadline *deadline);
 void gm_deadline_save_expect(struct gm_deadline *deadline, uint64_t save_ms);
-/* Whether the call must stop in place of such work. Once it must, that stays so. Without the
-   options it never must. */
+/* Returns whether the call must stop instead of starting work of `work_ms`. Once true, it stays
+   true. Without a time limit option it is always false. */
 bool gm_deadline_stops(struct gm_deadline *deadline, uint64_t work_ms);
 
 #endif

@@ -21,11 +21,11 @@
 
 enum { LINE_SIZE = 1024, SAMPLES = 3, PAIRS = 2 };
 
-/* ---- sentences ---- */
+/* ---- log events ---- */
 
 struct telling {
     struct gm_call *call;
-    json_t *warnings; /* its keys are the lines that warn */
+    json_t *warnings; /* a JSON object used as the set of lines that are warnings */
 };
 
 static void warning_note(void *ctx, const char *line)
@@ -69,7 +69,8 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
     const struct gm_recipe *recipe = &composed->recipe;
     char total[GM_TEXT_SIZE_CHARS], tensors[GM_TEXT_SIZE_CHARS], arenas[GM_TEXT_SIZE_CHARS];
     char overhead[GM_TEXT_SIZE_CHARS], host[GM_TEXT_SIZE_CHARS];
-    const struct gm_device_notes notes = gm_call_device_notices(call); /* also beside JSON */
+    /* Notices are shown even with JSON output. */
+    const struct gm_device_notes notes = gm_call_device_notices(call);
     struct gm_device_info info;
     device->ops->info(device, &info);
     gm_composed_warn(composed, warning_note, &to);
@@ -115,7 +116,8 @@ static json_t *whole(uint64_t number)
     return json_integer((json_int_t)number);
 }
 
-/* A span may end inside a character; "bytes" then has it exactly. */
+/* Returns a span of a sample's text as JSON. If it ends inside a UTF-8 character, "bytes" has its
+   exact contents in hex. */
 static json_t *span_json(const struct gm_text_spans *spans, const struct gm_text_span *span)
 {
     const struct gm_bytes text = {span->size_bytes > 0 ? spans->text.data + span->from : NULL,
@@ -126,7 +128,7 @@ static json_t *span_json(const struct gm_text_spans *spans, const struct gm_text
                      gm_utf8_valid(text) ? NULL : gm_json_hex(text.data, text.size_bytes));
 }
 
-/* The first samples of the training; a pair gives two. */
+/* Adds the first training samples to a JSON list. A DPO pair gives two entries. */
 static enum gm_status samples_add(json_t *samples, const struct gm_composed *composed,
                                   const struct gm_tokenizer *tokenizer, struct gm_error *err)
 {
@@ -164,7 +166,7 @@ static enum gm_status samples_add(json_t *samples, const struct gm_composed *com
     return GM_OK;
 }
 
-/* From the first bin that is not empty to the last. */
+/* Returns the histogram of document lengths, from the first nonempty bin to the last. */
 static json_t *lengths_json(const struct gm_text_facts *facts)
 {
     json_t *bins = json_array();
@@ -213,7 +215,7 @@ static enum gm_status text_add(json_t *report, const struct gm_composed *compose
 
 /* ---- prompts ---- */
 
-/* With the special tokens, which are what shows a chat template. */
+/* Returns a prompt's text as JSON, including the special tokens, which show its chat template. */
 static json_t *prompt_json(const struct gm_token_io *speech, const struct gm_decode_request *prompt)
 {
     struct gm_text_spans spans = {.count = 0};
@@ -265,7 +267,7 @@ static enum gm_status prompts_add(json_t *report, const struct gm_composed *comp
 
 /* ---- the job ---- */
 
-/* NULL unless the job's steps are packed. */
+/* Returns the shape of the job's packed steps as JSON, or NULL if its steps are not packed. */
 static json_t *packed_json(const struct gm_composed *composed)
 {
     const struct gm_batching *plan = &composed->batches.training;

@@ -1,28 +1,30 @@
-/* What training says of a job before it runs, and the dry run, which stops there. */
+/* Describes a job before it is trained. A dry run stops after that description. */
 #ifndef GM_TRAIN_RUN_DRY_RUN_H
 #define GM_TRAIN_RUN_DRY_RUN_H
 
 #include "call/context.h"
 #include "train/local/placement.h"
 
-/* "log" events about the data, the model, the device and the memory. Their field "line" is the
+/* Sends "log" events about the job's data, model, device and memory. Their field "line" is the
    sentence as the command line shows it. */
 void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
                      const struct gm_placed *placed);
 
-/* Tells of the job and makes the dry run's result, which the caller frees in every case. GM_LIMIT:
-   the job does not fit. */
+/* Sends the events that describe the job, and makes the dry run's result, which the caller frees
+   even on failure. Returns GM_LIMIT if the job does not fit the device. */
 enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
                                  const struct gm_composed *composed, const struct gm_placed *placed,
                                  json_t **out, struct gm_error *err) GM_MUST_USE;
 
-/* Composes the job's outline, which needs no weights, and lends it to `use`. */
+/* gm_outline_use composes the job without reading its weights, and passes that outline to this
+   callback. The outline is valid only during the call. */
 typedef enum gm_status gm_outline_fn(void *ctx, const struct gm_composed *composed,
                                      struct gm_error *err);
 enum gm_status gm_outline_use(struct gm_call *call, const struct gm_job_source *job,
                               gm_outline_fn *use, void *ctx, struct gm_error *err) GM_MUST_USE;
 
-/* The options are those of training. GM_LIMIT, with a result: the job does not fit. */
+/* Runs a dry run with the options of training. If the job does not fit the device, it returns
+   GM_LIMIT, and still sets the call's result. */
 enum gm_status gm_dry_run(struct gm_call *call, const struct gm_job_source *job,
                           struct gm_error *err) GM_MUST_USE;
 

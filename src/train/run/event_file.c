@@ -21,7 +21,7 @@ enum {
     SESSION_STATUS = 1 * 8 + 0,
 };
 enum { SESSION_START = 1 };
-enum { MESSAGE_BYTES_MAX = 127 }; /* so that a length takes one byte */
+enum { MESSAGE_BYTES_MAX = 127 }; /* A protobuf length below 128 takes one byte. */
 
 static const char ending[] = ".gradmill";
 
@@ -56,7 +56,7 @@ static void bytes_add(struct message *message, uint8_t key, const void *data, si
     memcpy(at + 1, data, size_bytes);
 }
 
-/* CRC-32C, rotated and offset as TFRecords have it. */
+/* Returns the masked CRC-32C that TFRecords use: rotated, and offset by a constant. */
 static uint32_t checksum(const uint8_t *data, size_t size_bytes)
 {
     uint32_t crc = UINT32_MAX;
@@ -125,7 +125,7 @@ struct gm_file *gm_event_file_open(const char *folder, uint32_t step)
     char *runs = gm_path_join(folder, "runs");
     if (runs != NULL && step == 0)
         earlier_remove(runs);
-    /* Files are read in the order of their names. */
+    /* The name has the time, since TensorBoard reads the files in the order of their names. */
     (void)snprintf(name, sizeof name, "events.out.tfevents.%.6f%s", now_unix_s(), ending);
     char *path =
         runs != NULL && gm_dir_make(runs, 0755, NULL) == GM_OK ? gm_path_join(runs, name) : NULL;

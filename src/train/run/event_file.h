@@ -1,5 +1,5 @@
-/* Scalars for TensorBoard, in FOLDER/runs/events.out.tfevents.*: TFRecords of Event messages. Each
-   run writes a file of its own, as a reader does not expect one to change. */
+/* Writes scalars for TensorBoard to FOLDER/runs/events.out.tfevents.*, as TFRecords of Event
+   messages. Each run writes a file of its own, since readers do not expect a file to change. */
 #ifndef GM_TRAIN_RUN_EVENT_FILE_H
 #define GM_TRAIN_RUN_EVENT_FILE_H
 
@@ -7,10 +7,10 @@
 
 #include "base/os/file.h"
 
-/* For a run that goes on after `step` steps: readers forget what earlier runs said of later ones.
-   NULL: it cannot be written. */
+/* Opens a new event file for a run that starts after `step` steps. TensorBoard then discards what
+   earlier runs logged for later steps. Returns NULL if the file cannot be written. */
 struct gm_file *gm_event_file_open(const char *folder, uint32_t step);
-/* Writes nothing without a file, or of a value that is not finite. */
+/* Logs one scalar. It does nothing if `file` is NULL or the value is not finite. */
 void gm_event_file_add(struct gm_file *file, uint32_t step, const char *tag, float value);
 
 #endif

@@ -21,7 +21,7 @@ struct finished {
     struct gm_best best;
 };
 
-/* The provenance is the last file of a result. */
+/* provenance.json is the last file of a result to be written. */
 bool gm_finished_is_in(const char *folder)
 {
     return gm_pretrained_has(folder, gm_provenance_file);
@@ -62,7 +62,8 @@ static enum gm_status sameness_check(struct gm_call *call, struct finished *run,
     return gm_subject_check(run->folder, record->files, call->cancelled, err);
 }
 
-/* It has the fields of a run's own result, except for what only the run could measure. */
+/* Rebuilds the finished run's JSON result, except for the fields that only the run itself could
+   measure. */
 static json_t *result_json(const struct finished *run)
 {
     static const char *const figures[] = {"params",    "profile",         "loss_first",

@@ -15,14 +15,15 @@ enum { GRADIENTS, WEIGHTS, BATCH, FILES };
 
 struct grad {
     struct gm_call *call;
-    const char *paths[FILES]; /* A file that is not asked for has NULL. */
+    const char *paths[FILES]; /* the output files; NULL for one that was not asked for */
     struct gm_blob_store *store;
     struct gm_composed composed;
     struct gm_device *device;
     struct gm_local *local;
 };
 
-/* Nothing is overwritten, and that is better said before the work than after it. */
+/* Reads the output paths. No file is overwritten, so an existing one is refused before the work
+   begins. */
 static enum gm_status paths_read(struct grad *grad, struct gm_error *err)
 {
     GM_TRY(gm_args_required(&grad->call->args, "--out", &grad->paths[GRADIENTS], err));

@@ -7,7 +7,8 @@
 
 _Static_assert((int)GM_JOB_SETTINGS_MAX >= (int)GM_ARGS_VALUES_MAX, "no setting is left out");
 
-/* A malformed --threads is refused when the device is opened. */
+/* Returns the --threads option, or else the CPU's thread count. A malformed value is ignored here,
+   and refused when the device is opened. */
 static uint32_t threads_count(const struct gm_args *args)
 {
     struct gm_device_list host = {0};

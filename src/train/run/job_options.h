@@ -1,4 +1,4 @@
-/* The options with which several verbs change a job file's settings. */
+/* The options with which several commands change a job file's settings. */
 #ifndef GM_TRAIN_RUN_JOB_OPTIONS_H
 #define GM_TRAIN_RUN_JOB_OPTIONS_H
 
@@ -20,7 +20,7 @@
      NULL}
 /* clang-format on */
 
-/* The job file at `path` with every --set. */
+/* Returns the source of a job: the job file at `path`, changed by every --set option. */
 struct gm_job_source gm_args_job(const struct gm_args *args, const char *path);
 
 #endif

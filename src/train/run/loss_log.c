@@ -16,13 +16,13 @@
 enum { LINE_SIZE = 4096, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
 enum { TICKS = 5, POINTS_MAX = 2000, LEGEND_ROW = 18 };
 
-/* ---- lines ---- */
+/* ---- reading and writing log.jsonl ---- */
 
 struct entry {
     uint32_t step;
     bool validation, rewarded;
     double loss;
-    uint32_t function; /* of the rewards, from 1; 0: their sum */
+    uint32_t function; /* the number of a reward function, from 1, or 0 for the total reward */
 };
 
 static bool entry_read(const char *line, struct entry *out)
@@ -42,7 +42,8 @@ static bool entry_read(const char *line, struct entry *out)
     return found;
 }
 
-/* The part of the old file that stays. GRPO repeats an evaluation at the step that it resumes. */
+/* Collects the lines of the old log that a run resumed at `step` keeps. GRPO's evaluation at that
+   step is dropped, since it will be repeated. */
 static void old_read(struct gm_loss_log *log, uint32_t step, struct gm_buf *out)
 {
     char line[LINE_SIZE];
@@ -90,7 +91,8 @@ void gm_loss_log_points(const char *folder, struct gm_buf *out)
     while (opened && fgets(line, sizeof line, gm_file_stdio(file)) != NULL) {
         if (!entry_read(line, &entry))
             continue;
-        const uint32_t point = entry.step - !entry.validation; /* Steps count from 1. */
+        /* Training steps count from 1, but evaluations from 0. */
+        const uint32_t point = entry.step - !entry.validation;
         if (point > GM_JOB_STEPS_MAX)
             continue;
         const size_t at = (size_t)point * sizeof unknown;
@@ -130,7 +132,7 @@ static struct gm_log_figure reward_figure(const char *field, const char *tag, bo
     return figure;
 }
 
-/* As in TRL, no call at all counts as no failure. */
+/* Returns the frequency of a kind of tool event. As in TRL, it is 0 if no tool was called. */
 static struct gm_log_figure tool_figure(const char *name, bool validation, struct gm_mean mean)
 {
     mean.count += mean.count == 0;
@@ -165,7 +167,8 @@ size_t gm_log_reward_figures(const struct gm_reward_history *history,
     return count;
 }
 
-/* The first metric is a loss or a reward, without which there is no line. */
+/* Logs a step's metrics. The first is the loss or the reward, and nothing is logged unless it is
+   finite. */
 static void line_write(const struct gm_loss_log *log, uint32_t step,
                        const struct gm_log_figure *figures, size_t count)
 {
@@ -220,7 +223,7 @@ void gm_loss_log_evaluation(const struct gm_loss_log *log, uint32_t step, float 
     line_write(log, step, all, sizeof all / sizeof *all);
 }
 
-/* ---- the drawing ---- */
+/* ---- plotting loss.svg ---- */
 
 struct curve {
     struct entry *entries;
@@ -229,7 +232,7 @@ struct curve {
     uint32_t steps;
     bool rounds;
     const struct gm_reward_history *rewards;
-    uint32_t function_count; /* that have lines of their own */
+    uint32_t function_count; /* how many reward functions get a curve of their own */
 };
 
 static void entry_add(struct curve *curve, struct entry entry)
@@ -281,7 +284,7 @@ static double y_of(const struct curve *curve, double loss)
     return TOP + (HEIGHT - TOP - BOTTOM) * (curve->high - loss) / (curve->high - curve->low);
 }
 
-/* 1, 2 or 5 times a power of ten, so that few of them cover the span. */
+/* Returns a tick spacing of 1, 2 or 5 times a power of ten, so that a few ticks cover the span. */
 static double tick_choose(double span)
 {
     static const double parts[] = {1, 2, 5, 10};
@@ -334,7 +337,7 @@ static void line_put(struct gm_buf *out, const struct curve *curve, uint32_t fun
     gm_plot_put(out, "\"/>\n");
 }
 
-/* Their names stand below the axis. */
+/* Draws the curve of each reward function, with its name below the axis. */
 static void functions_put(struct gm_buf *out, const struct curve *curve)
 {
     static const char *const colours[] = {"#2e7d32", "#8e24aa", "#00838f",

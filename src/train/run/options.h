@@ -1,4 +1,5 @@
-/* The options of training, which the library, the verb and the replay of a result share. */
+/* The options of training, which the library, the `train` command and the replay of a result
+   share. */
 #ifndef GM_TRAIN_RUN_OPTIONS_H
 #define GM_TRAIN_RUN_OPTIONS_H
 

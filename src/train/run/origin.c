@@ -21,8 +21,8 @@ static const char *cached_folder(char out[static GM_PATH_MAX], const struct gm_h
     return gm_cache_path(out, "submitted", gm_hash_hex(hex, recipe));
 }
 
-/* A record that is too long could not be read again. It indents its origin further and adds the
-   run, for which a quarter of the limit is left. */
+/* Refuses an origin that would make the provenance record too long to be read again. A quarter of
+   the limit is left for the record's deeper indentation and its description of the run. */
 static enum gm_status size_check(const json_t *origin, struct gm_error *err)
 {
     char *text = gm_provenance_dump(origin);
@@ -134,7 +134,8 @@ void gm_origin_mark_own(const struct gm_hash *recipe, const uint8_t job[static G
     json_decref(origin);
 }
 
-/* Sets *fed if the job could be read. */
+/* Composes the job from `source`, and checks that it gives `recipe`. If the job could be read, *fed
+   gets the recipe's `fed` flag. */
 static enum gm_status source_match(struct gm_call *call, const struct gm_job_source *source,
                                    const struct gm_hash *recipe, json_t **origin, bool *fed,
                                    struct gm_error *err)
@@ -166,7 +167,8 @@ enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recip
     source.has_rewards = source.feeds = true;
     bool fed = false;
     const enum gm_status status = source_match(call, &source, recipe, origin, &fed, err);
-    /* The releases that have GRPO misread only its prompts and answers. */
+    /* If the recipe differs, retry the way earlier releases read the files. For a GRPO or
+       generation job, they differed only in its prompts and answers. */
     source.uncorrected_prompts = fed;
     source.as_released = !fed;
     if (status == GM_OK || source_match(call, &source, recipe, origin, &fed, NULL) != GM_OK)

@@ -56,7 +56,8 @@ enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir
     return gm_result_file_remove(dir->state, gm_path_name(dir->checkpoint), err);
 }
 
-/* The options have Python's names, because the package takes them from here. */
+/* Writes run.json. The options are spelled as in the Python package, which reads them from
+   there. */
 static enum gm_status run_write(const struct gm_outdir *dir, const struct gm_saver *saver,
                                 struct gm_error *err)
 {
@@ -76,7 +77,7 @@ static enum gm_status run_write(const struct gm_outdir *dir, const struct gm_sav
     return status;
 }
 
-/* ---- what has changed ---- */
+/* ---- explaining how the job has changed ---- */
 
 static void value_append(struct gm_buf *out, const char *before, const json_t *value)
 {
@@ -109,8 +110,8 @@ static void changes_list(const char *path, json_t *was, json_t *is, struct gm_bu
     }
 }
 
-/* A job with other tensors cannot even read the checkpoint, so any failure may be due to a change.
- */
+/* Rewrites the error of a failed resumption to list the job's changed fields. A job with other
+   tensors cannot even read the checkpoint, so any failure may be due to a change. */
 static enum gm_status failure_explain(const struct gm_outdir *dir, const struct gm_json *run,
                                       const struct gm_job *job, struct gm_error *err)
 {
@@ -147,7 +148,7 @@ static void options_compare(struct gm_call *call, const struct gm_json *run,
                     saver->keep);
 }
 
-/* ---- the start ---- */
+/* ---- starting or resuming ---- */
 
 static void start_over_tell(struct gm_call *call, const struct gm_outdir *dir,
                             const struct gm_saver *saver, const struct gm_error *why)

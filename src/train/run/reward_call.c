@@ -29,7 +29,8 @@ static double weight_at(const json_t *weights, size_t index)
     return weights != NULL ? json_number_value(json_array_get(weights, index)) : 1;
 }
 
-/* The recorded parts are rounded to 32 bits, so their sum is only close to the recorded one. */
+/* Each function's recorded reward is rounded to 32 bits, so their sum is compared with a
+   tolerance. */
 enum gm_status gm_reward_line_check(const struct gm_call *call, const struct gm_job *job,
                                     const json_t *line, struct gm_error *err)
 {
@@ -59,7 +60,8 @@ enum gm_status gm_reward_line_check(const struct gm_call *call, const struct gm_
                         recorded, sum);
 }
 
-/* Every row has all columns of the data, whichever prompts the batch has. */
+/* Builds the JSON batch that the reward functions get. Each answer's "row" has all columns of the
+   dataset, even those that its own record lacks. */
 static json_t *batch_make(const struct gm_composed *composed, const struct gm_rollouts *rollouts,
                           const json_t *lines)
 {
@@ -96,7 +98,8 @@ static enum gm_status reward_check(const json_t *line, double reward, struct gm_
                         json_integer_value(json_object_get(line, "index")), reward);
 }
 
-/* The sum is compensated, so rewards that cancel leave no rounding error to learn from. */
+/* Stores an answer's rewards and their weighted sum in its line. The sum is compensated, so rewards
+   that cancel leave no rounding error for GRPO to learn from. */
 static enum gm_status line_reward(const struct gm_call *call, const json_t *weights,
                                   const double *rewards, size_t stride, json_t *line,
                                   struct gm_error *err)

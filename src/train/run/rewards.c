@@ -16,10 +16,10 @@
 enum { OWN, GIVEN };
 enum { FLAT_STEPS = 10 };
 
-/* A batch of a job with tools. */
+/* The state of one batch in a job with tool calls. */
 struct tool_batch {
     struct gm_episodes *episodes;
-    const struct gm_json_lines *record; /* This file has just given the lines, or it is NULL. */
+    const struct gm_json_lines *record; /* the file that `lines` were just read from, or NULL */
     json_t *lines;
 };
 
@@ -57,7 +57,8 @@ static enum gm_status line_check(const struct gm_reward_source *source, const ch
                            : gm_error_at(err, status, "%s:%llu", path, (unsigned long long)number);
 }
 
-/* This check comes before anything is trained or paid. It leaves damaged lines to the run. */
+/* Checks the rewards in this run's existing record before anything is trained or paid for. Damaged
+   lines are reported later, when the run reaches them. */
 static enum gm_status own_check(const struct gm_reward_source *source, struct gm_error *err)
 {
     struct gm_json_lines lines = {.file = NULL};
@@ -159,7 +160,7 @@ bool gm_reward_folder_is_uncorrected(const char *folder)
     return uncorrected;
 }
 
-/* `episodes` is NULL for a job without tools. */
+/* Makes an answer's line for rollouts.jsonl. `episodes` is NULL for a job without tools. */
 static json_t *line_make(const struct gm_reward_source *source, struct gm_rollout_batch batch,
                          const struct gm_rollout *rollout, struct gm_episodes *episodes)
 {
@@ -189,22 +190,22 @@ static float reward_of(const json_t *line)
     return json_is_number(number) ? (float)json_number_value(number) : NAN;
 }
 
-/* ---- from a record ---- */
+/* ---- reading recorded rewards ---- */
 
-/* Places ascend in a record. */
+/* Returns a batch's place: a sort key that ascends through rollouts.jsonl. */
 static uint64_t batch_place(struct gm_rollout_batch batch)
 {
     return (uint64_t)gm_rollout_batch_step(batch) << 32 | batch.validation;
 }
 
-/* 0: the line is of no batch. */
+/* Returns the place (sort key) of a recorded line's batch, or 0 if it belongs to none. */
 static uint64_t line_place(const json_t *line)
 {
     return (uint64_t)json_integer_value(json_object_get(line, "step")) << 32 |
            (uint32_t)json_integer_value(json_object_get(line, "validation"));
 }
 
-/* Reads the lines before the place, into `history` unless that is NULL. */
+/* Skips the lines of the batches before `place`, adding them to `history` unless that is NULL. */
 static enum gm_status lines_skip(struct gm_json_lines *lines, uint64_t place,
                                  struct gm_reward_history *history, struct gm_error *err)
 {
@@ -236,7 +237,7 @@ enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_histor
     return status;
 }
 
-/* Copies the rewards of a recorded line to that of the same answer. */
+/* Checks that a recorded line has the same answer as `sampled`, and copies its rewards there. */
 static enum gm_status line_take(const struct gm_reward_source *source, const char *path,
                                 uint64_t line_number, const json_t *line, json_t *sampled,
                                 struct gm_error *err)
@@ -268,7 +269,8 @@ static enum gm_status line_take(const struct gm_reward_source *source, const cha
     return GM_OK;
 }
 
-/* If the file ends within this batch, its lines do not count. */
+/* Reads the recorded rewards of a batch. If the file ends within the batch, those lines are
+   discarded and *found is false. */
 static enum gm_status batch_read(const struct gm_reward_source *source, struct gm_json_lines *lines,
                                  json_t *sampled, bool *found, struct gm_error *err)
 {
@@ -313,14 +315,15 @@ enum gm_status gm_reward_source_resume(struct gm_reward_source *source, uint32_t
     return gm_reward_source_seek(source, (struct gm_rollout_batch){step, 1}, err);
 }
 
-/* ---- a batch ---- */
+/* ---- rewarding a batch ---- */
 
 static enum gm_status record_ended(const struct gm_reward_source *source, struct gm_error *err)
 {
     return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
 }
 
-/* *record becomes the file that has given the rewards, or stays NULL. */
+/* Looks for the batch's rewards in this run's record, and then in the one that the job names.
+ *record gets the file that has them, or NULL. */
 static enum gm_status records_search(struct gm_reward_source *source, json_t *sampled,
                                      const struct gm_json_lines **record, struct gm_error *err)
 {
@@ -337,7 +340,8 @@ static enum gm_status records_search(struct gm_reward_source *source, json_t *sa
     return GM_OK;
 }
 
-/* A call's arguments must be read back exactly, so lines with tools get more digits. */
+/* Gets a batch's rewards from a record or from the reward functions, and records them. Lines with
+   tool calls get more digits, since the calls' arguments must be read back exactly. */
 static enum gm_status rewards_find(struct gm_reward_source *source, const struct tool_batch *tools,
                                    json_t *sampled, const struct gm_rollouts *rollouts,
                                    struct gm_error *err)
@@ -430,7 +434,8 @@ enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_r
     return batch_reward(source, batch, &(struct tool_batch){.episodes = NULL}, rollouts, err);
 }
 
-/* If the file ends within the batch, its lines do not count, and all tools are called again. */
+/* Reads the recorded lines of a batch with tools. If the file ends within the batch, they are
+   discarded, and all tools are called again. */
 static enum gm_status lines_recall(struct gm_json_lines *lines, uint32_t count,
                                    struct tool_batch *tools, struct gm_error *err)
 {
@@ -511,7 +516,7 @@ enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t st
     return gm_json_lines_sync(&source->own, err);
 }
 
-/* ---- figures ---- */
+/* ---- metrics ---- */
 
 uint32_t gm_reward_last_step(const struct gm_reward_source *source, struct gm_best best)
 {

@@ -32,7 +32,8 @@ const json_t *gm_states_find(const json_t *states, uint32_t step)
     return NULL;
 }
 
-/* A local job names its tensors without hashing them. */
+/* Computes the Merkle root of a state tensor. A local job identifies its tensors without hashing
+   them, so the root is not known yet. */
 static enum gm_status tensor_hash(struct gm_local *local, uint32_t index, uint8_t *room,
                                   struct gm_hash *out, struct gm_error *err)
 {

@@ -1,4 +1,4 @@
-/* gradmill_train: a whole job in this process. */
+/* Implements gradmill_train, which trains a whole job in this process. */
 #include "train/run/train.h"
 
 #include <math.h>
@@ -43,8 +43,9 @@ static uint64_t since_ms(uint64_t begin_ns)
     return (gm_clock_monotonic_ns() - begin_ns) / 1000000 + 1;
 }
 
-/* By time, not by steps: what a crash may cost is a person's time. It changes no result. Under a
-   time limit the first step is saved too, which measures how long that takes. */
+/* Checkpoints are due by elapsed time, not by steps, since time is what a crash costs the user.
+   They change no result. Under a time limit the first step is saved too, to measure how long saving
+   takes. */
 static bool checkpoint_due(const struct gm_training *train)
 {
     return (since_ms(train->saved_ns) > (uint64_t)CHECKPOINT_S * 1000 ||
@@ -66,7 +67,8 @@ static enum gm_status checkpoint_save(struct gm_training *train, struct gm_error
     return GM_OK;
 }
 
-/* Comes before work that cannot be interrupted. GM_CANCELLED: the run must stop in its place. */
+/* Call this before work that cannot be interrupted. It saves the state if the grace period requires
+   that, and returns GM_CANCELLED if the run must stop instead of starting the work. */
 static enum gm_status work_admit(struct gm_training *train, uint64_t work_ms, struct gm_error *err)
 {
     if (train->unsaved && gm_deadline_outlasts_grace(&train->deadline->state, work_ms))
@@ -88,7 +90,8 @@ static enum gm_status folder_save(struct gm_training *train, struct gm_error *er
     return GM_OK;
 }
 
-/* Until an evaluation has been measured, each of its tasks counts as much as a shard of a step. */
+/* Estimates an evaluation's duration. Until one has been measured, each of its tasks is assumed to
+   take as long as a shard of a step. */
 static uint64_t evaluation_expect_ms(const struct gm_training *train)
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
@@ -103,7 +106,8 @@ static enum gm_status evaluate(struct gm_training *train, struct gm_error *err)
     struct gm_local *local = train->local;
     if (!gm_graph_evaluates(&train->composed.recipe, local->step))
         return GM_OK;
-    local->loss_validation = NAN; /* A run that resumes such a state evaluates it first. */
+    /* If the run stops now, NaN makes a resumed run evaluate first. */
+    local->loss_validation = NAN;
     GM_TRY(work_admit(train, evaluation_expect_ms(train), err));
     const uint64_t begin_ns = gm_clock_monotonic_ns();
     GM_TRY(gm_local_evaluate(local, err));
@@ -124,7 +128,8 @@ static enum gm_status evaluate(struct gm_training *train, struct gm_error *err)
     return GM_OK;
 }
 
-/* Samples a batch and gets its rewards, and trains on it unless it is one of an evaluation. */
+/* Generates a GRPO batch and gets its rewards, and trains on it unless it belongs to an
+   evaluation. */
 static enum gm_status batch_run(struct gm_training *train, uint32_t validation,
                                 struct gm_error *err)
 {
@@ -177,8 +182,9 @@ static bool folder_due(const struct gm_training *train)
     return save_every != 0 && train->local->step % save_every == 0;
 }
 
-/* The state comes first, as who has cancelled may not wait for long. Under a time limit no model is
-   written after it, because its time has not been allowed for. */
+/* Stops the run in an orderly way. The state is saved first, since whoever cancelled may not wait
+   for long. Under a time limit no model folder is written after it, because no time was reserved
+   for that. */
 static enum gm_status steps_stop(struct gm_training *train, struct gm_error *err)
 {
     const uint32_t step = train->local->step;
@@ -200,7 +206,8 @@ static enum gm_status steps_stop(struct gm_training *train, struct gm_error *err
                         train->continues ? "the same command" : "--resume", model);
 }
 
-/* Sampling or the rewards have failed, and the state is still that before the step. */
+/* Handles a failure of GRPO's sampling or rewards. The state is still the one before the step, so
+   it is saved for --resume. */
 static enum gm_status steps_fail(struct gm_training *train, bool evaluates, struct gm_error *err)
 {
     const struct gm_error why = *err;
@@ -212,7 +219,8 @@ static enum gm_status steps_fail(struct gm_training *train, bool evaluates, stru
                                                                  : "");
 }
 
-/* A run can stop in the middle of this, so it is repeated for the step that a run resumes. */
+/* Runs GRPO's evaluation if one is due. A run can stop in the middle of it, so a resumed run
+   repeats it for the step that it starts from. */
 static enum gm_status rewards_evaluate(struct gm_training *train, struct gm_error *err)
 {
     const struct gm_reward_history *history = &train->rewards.history;
@@ -233,8 +241,9 @@ static enum gm_status rewards_evaluate(struct gm_training *train, struct gm_erro
     return GM_OK;
 }
 
-/* A step's state is saved after its folders, or else as not evaluated, so a run that was killed in
-   between writes them again. */
+/* Evaluates after a step, and writes its model folders. The state is saved only after those
+   folders, or else marked as not evaluated, so a run that was killed in between writes them
+   again. */
 static enum gm_status step_conclude(struct gm_training *train, struct gm_error *err)
 {
     const enum gm_status status = evaluate(train, err);
@@ -270,8 +279,9 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
     }
     if (!train->continues)
         return GM_OK;
-    /* Merging reads and writes the whole base, as the preparation has. A run that is killed while
-       it writes its result is known by a state of the last step. */
+    /* Stop if no time is left to write the result. Merging takes about as long as the preparation,
+       since both go through the whole base. Otherwise save the last step's state, by which a run
+       that is killed while it writes its result is recognized later. */
     if (gm_deadline_stops(train->deadline, train->deadline->state.save_ms +
                                                (train->saver.merge ? train->prepare_ms : 0)))
         return steps_stop(train, err);
@@ -323,7 +333,7 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
         return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
     train->evaluations = gm_composed_evaluations(&train->composed);
-    gm_blob_store_cancel_on(train->store, NULL); /* a cancelled run writes its checkpoint */
+    gm_blob_store_cancel_on(train->store, NULL); /* A cancelled run must still be able to save. */
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
     train->local->watch =
         (struct gm_round_watch){train->deadline->interrupted, gm_training_inner_step_tell, train};
@@ -342,7 +352,7 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
 }
 
-/* An interrupted run has a profile as well. */
+/* Runs the steps under the profiler. The profile is reported even if the run is interrupted. */
 static enum gm_status steps_profiled(struct gm_training *train, struct gm_error *err)
 {
     const struct gm_placement *placement = &train->devices.placement;
@@ -371,7 +381,8 @@ static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
         train->part.composed(train->part.ctx, &train->composed);
     if (train->finds_result)
         return gm_finished_take(train->call, train->dir.path, &train->composed, err);
-    if (train->replaces) /* only now, so that a job which cannot start leaves the result alone */
+    /* The old result is cleared this late, so that a job which cannot start leaves it alone. */
+    if (train->replaces)
         GM_TRY(gm_resume_clear(train->call, &train->dir, &train->saver, err));
     GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
     if (gm_training_has_rollouts(train))
@@ -381,7 +392,7 @@ static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
         GM_TRY(gm_resume_result_discard(&train->dir, train->composed.job,
                                         gm_training_is_done(train), err));
     gm_blob_store_sweep(train->store);
-    /* Until the state has been written, reading it and the weights stands for that. */
+    /* Until a save has been timed, its duration is estimated from that of loading the job. */
     train->prepare_ms = since_ms(begin_ns);
     gm_deadline_save_expect(train->deadline, train->prepare_ms / 2);
     train->start_ns = gm_clock_monotonic_ns();
@@ -424,7 +435,7 @@ static enum gm_status train_with(struct gm_call *call, const struct gm_train_par
                                  bool continues, struct gm_replay *replay, struct gm_error *err)
 {
     struct gm_training *train =
-        gm_mem_new(1, sizeof *train); /* the host's thread may have a small stack */
+        gm_mem_new(1, sizeof *train); /* on the heap, as the caller's stack may be small */
     if (train == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     train->call = call;

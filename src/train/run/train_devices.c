@@ -98,8 +98,8 @@ static const struct gm_placed *placed_find(const struct gm_placement *placement,
     return placed;
 }
 
-/* The CPU's memory also serves everything else on the machine, so a job takes more than half of it
-   only if it cannot run otherwise. */
+/* Limits the CPU device to half of the machine's memory, which everything else needs too. A job
+   takes more only if it cannot run otherwise. */
 static enum gm_status cpu_halve(const struct placing *placing, struct gm_devices *opened,
                                 struct gm_error *err)
 {
@@ -166,7 +166,8 @@ enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct g
         if (i > 0 && i >= placement->used_count)
             device_close(opened, &placement->devices[i]);
     }
-    /* The refusal that follows names limits for one device. */
+    /* The error that follows names the memory limits of one device, so explain that they are
+       divided. */
     if (placement->count > 1 && placement->used_count == 0)
         gm_call_log(call, GM_LOG_INFO,
                     "the job must fit one device, and --memory and "

@@ -1,4 +1,5 @@
-/* `train --profile`: a profiler for each device of the placement, in its order. */
+/* Implements `train --profile`, with one profiler for each device, in the order of the
+   placement. */
 #ifndef GM_TRAIN_RUN_TRAIN_PROFILE_H
 #define GM_TRAIN_RUN_TRAIN_PROFILE_H
 
@@ -6,7 +7,8 @@
 #include "train/local/placement.h"
 #include "train/run/profile.h"
 
-/* Both do nothing unless the call's options ask for a profile. */
+/* Starts profiling. This and gm_train_profile_end do nothing unless the call's options ask for a
+   profile. */
 enum gm_status gm_train_profile_begin(struct gm_call *call, const struct gm_placement *placement,
                                       struct gm_profiler *profilers,
                                       struct gm_error *err) GM_MUST_USE;

@@ -9,7 +9,7 @@
 #include "model/adapter.h"
 #include "train/run/value.h"
 
-/* What the job trains an adapter for; NULL: it trains the whole model. */
+/* Returns the base model of the job's adapter, or NULL if the job trains the whole model. */
 static const struct gm_model *base_of(const struct gm_training *train)
 {
     return train->composed.model->base;
@@ -79,7 +79,8 @@ json_t *gm_training_folder_json(const struct gm_training *train, const char *nam
     return value;
 }
 
-/* Who computed how many shards; NULL: there is one device. */
+/* Returns how many shards each device has computed, by name, or NULL if there is only one
+   device. */
 static json_t *shards_json(const struct gm_training *train)
 {
     const struct gm_placement *placement = &train->devices.placement;
@@ -112,7 +113,7 @@ double gm_tokens_per_s(double tokens, uint64_t since_ns)
     return seconds > 0 ? tokens / seconds : NAN;
 }
 
-/* The other rates of an event count padding too. */
+/* Adds the tokens per second without padding to an event, whose other rates include padding. */
 static json_t *with_real_rate(const struct gm_training *train, double mean, json_t *event)
 {
     (void)json_object_set_new(event, "real_tokens_per_s",

@@ -1,4 +1,4 @@
-/* Values for json_pack's "o". */
+/* Helpers that make JSON values for the "o" format of Jansson's json_pack. */
 #ifndef GM_TRAIN_RUN_VALUE_H
 #define GM_TRAIN_RUN_VALUE_H
 

@@ -88,7 +88,8 @@ const struct gm_schema_type gm_schema_bool = {bool_put, bool_read};
 
 /* ---- bytes and text ---- */
 
-/* Checks the number of elements that `found` items or bytes make, and stores it. */
+/* Checks that `found` items or bytes make a valid number of elements of `each`, and stores that
+   number in the field's `count`. */
 static enum gm_status count_take(const struct gm_schema_field *field, void *record, uint64_t found,
                                  uint64_t each, uint64_t max, struct gm_error *err)
 {
@@ -201,7 +202,8 @@ static enum gm_status hashes_read(const struct gm_schema_field *field, void *rec
     return GM_OK;
 }
 
-/* A list of numbers has no table: the field itself bounds each of them. */
+/* Returns the size of a list's element. A list without a table of `items` holds uint64_t, each
+   within the field's own bounds. */
 static size_t element_bytes(const struct gm_schema_field *field)
 {
     return field->items != NULL ? field->element_bytes : sizeof(uint64_t);
@@ -316,7 +318,8 @@ const struct gm_schema_type gm_schema_array = {array_put, array_read};
 
 /* ---- maps ---- */
 
-/* Of an array only the items count, since its struct may have other members and padding. */
+/* Returns whether a field is zero. For a struct stored as an array only its items count, since it
+   may have other members and padding. */
 static bool is_zero(const struct gm_schema_field *field, const void *record)
 {
     const uint8_t *bytes = gm_schema_source(field, record);

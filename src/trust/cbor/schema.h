@@ -22,7 +22,8 @@
 
 struct gm_schema_field;
 
-/* Both functions get the whole record, as a type may need more of it than the field's member. */
+/* How a type is encoded and decoded. Both functions get the whole record, since a type may need
+   more of it than the field's own member. */
 struct gm_schema_type {
     void (*put)(const struct gm_schema_field *field, const void *record, struct gm_buf *out);
     enum gm_status (*read)(const struct gm_schema_field *field, void *record,
@@ -35,24 +36,29 @@ struct gm_schema_member {
 
 struct gm_schema_field {
     int64_t key;
-    const char *name; /* for messages */
+    const char *name; /* the field's name in error messages */
     const struct gm_schema_type *type;
     struct gm_schema_member value;
-    uint64_t min, max; /* of a number; a max of 0 allows whatever the member holds */
+    uint64_t min, max; /* a number's range; a max of 0 allows whatever the member holds */
 
-    const struct gm_schema_field *items; /* of a map, an array, or each element of a list */
-    size_t element_bytes;                /* of a list */
-    struct gm_schema_member count;       /* of a list's elements; without it, all are stored */
+    /* the nested fields of a map, an array, or a list's element */
+    const struct gm_schema_field *items;
+    size_t element_bytes; /* the size of a list's element */
+    /* the member with a list's length; without it, all elements are stored */
+    struct gm_schema_member count;
     uint64_t count_min;
-    bool spliced; /* a list without a count, whose items belong to the enclosing array */
+    /* The list's items are stored directly in the enclosing array. It has no `count`. */
+    bool spliced;
 
-    bool nullable; /* null stands for it where its `flag` or `count` is zero */
+    bool nullable; /* The field is stored as null when its `flag` or `count` is zero. */
 
-    /* These decide whether a map has the field. */
-    bool (*exists)(const void *record); /* as the earlier fields decide; NULL: always */
-    bool optional;                      /* it is left out when it is zero... */
-    bool (*kept)(const void *record);   /* ...or else when this is false */
-    struct gm_schema_member flag;       /* a bool that says whether it is stored */
+    /* The remaining members decide whether the field is present in a map. `exists` decides it from
+       the earlier fields; if it is NULL, the field always exists. */
+    bool (*exists)(const void *record);
+    bool optional; /* The field is omitted when it is zero, unless `kept` is set. */
+    /* If set, an optional field is omitted when this returns false. */
+    bool (*kept)(const void *record);
+    struct gm_schema_member flag; /* a bool member that says whether the field is stored */
 };
 
 /* NOLINTBEGIN(bugprone-sizeof-expression): a member may be a pointer */
@@ -61,18 +67,20 @@ struct gm_schema_field {
         offsetof(record, member), sizeof(((record *)0)->member)                                    \
     }
 /* NOLINTEND(bugprone-sizeof-expression) */
-/* The variable arguments are the type, and then any other members of the field. */
+/* Describes a field. The variable arguments are its type, and then any other members of struct
+   gm_schema_field. */
 #define GM_SCHEMA_FIELD(record, number, member, ...)                                               \
     {                                                                                              \
         .key = (number), .name = #member, .value = GM_SCHEMA_MEMBER(record, member),               \
         .type = __VA_ARGS__                                                                        \
     }
-/* An array of members of the same record. The variable arguments begin with their table. */
+/* Describes a nested array that groups members of the same record. The variable arguments begin
+   with the table of those fields. */
 #define GM_SCHEMA_GROUP(number, text, ...)                                                         \
     {                                                                                              \
         .key = (number), .name = (text), .type = &gm_schema_array, .items = __VA_ARGS__            \
     }
-/* Further members of a field whose type is a list. */
+/* The additional initializers of a list field, whose length is in the member `counter`. */
 #define GM_SCHEMA_LIST(record, member, counter)                                                    \
     .element_bytes = sizeof *((record *)0)->member, .count = GM_SCHEMA_MEMBER(record, counter)
 #define GM_SCHEMA_END                                                                              \
@@ -81,31 +89,33 @@ struct gm_schema_field {
     }
 
 extern const struct gm_schema_type
-    gm_schema_uint,   /* an unsigned integer or an enum; of a float or a double, its bits */
+    gm_schema_uint,   /* an unsigned integer or an enum, or the bits of a float or double */
     gm_schema_int,    /* an int64_t */
     gm_schema_bit,    /* a bool, as 0 or 1 */
     gm_schema_bool,   /* a bool, as false or true */
     gm_schema_bytes,  /* all bytes of the member, or `count` of them */
     gm_schema_view,   /* a struct gm_bytes; once read, it points into the input */
-    gm_schema_string, /* a terminated string, as bytes: it need not be UTF-8 */
-    gm_schema_text,   /* a terminated string of UTF-8 */
+    gm_schema_string, /* a C string, stored as bytes, so it need not be UTF-8 */
+    gm_schema_text,   /* a C string in UTF-8, stored as text */
     gm_schema_hashes, /* a pointer to `count` hashes, as bytes; reading allocates them */
-    gm_schema_map,    /* a struct with these `items` */
-    gm_schema_array,  /* the same */
-    gm_schema_list,   /* an array of structs: one array has the `items` of all of them in turn */
+    gm_schema_map,    /* a struct with these `items`, stored as a CBOR map */
+    gm_schema_array,  /* a struct with these `items`, stored as a CBOR array */
+    gm_schema_list,   /* an array of structs, whose `items` are stored in one flat CBOR array */
     gm_schema_uints;  /* an array of uint64_t, with any number of dimensions */
 
-/* For `kept`: an optional field that only older releases left out. */
+/* A `kept` callback for an optional field that is always written, but that older releases left
+   out. */
 bool gm_schema_always(const void *record);
 bool gm_schema_is_zero(const struct gm_schema_field *fields, const void *record);
 
-/* A whole map. The buffer's status tells how it went. */
+/* Encodes the record as a CBOR map. Errors are reported in the buffer's status. */
 void gm_schema_put(const struct gm_schema_field *fields, const void *record, struct gm_buf *out);
-/* Fields that are absent keep the values that the record has. */
+/* Decodes a CBOR map into the record. Fields that are absent keep their current values. */
 enum gm_status gm_schema_read(const struct gm_schema_field *fields, const char *name, void *record,
                               struct gm_cbor_reader *reader) GM_MUST_USE;
 
-/* The pairs of a map, or the items of an array, that the caller begins and ends. */
+/* These functions handle only the pairs of a map or the items of an array. The caller begins and
+   ends the container. */
 size_t gm_schema_pairs_count(const struct gm_schema_field *fields, const void *record);
 void gm_schema_pairs_put(const struct gm_schema_field *fields, const void *record,
                          struct gm_buf *out);
@@ -117,7 +127,7 @@ void gm_schema_items_put(const struct gm_schema_field *fields, const void *recor
 enum gm_status gm_schema_items_read(const struct gm_schema_field *fields, void *record,
                                     struct gm_cbor_reader *reader) GM_MUST_USE;
 
-/* For types of other modules: the field's member. */
+/* Returns the address of the field's member in the record, for types that other modules define. */
 static inline const void *gm_schema_source(const struct gm_schema_field *field, const void *record)
 {
     return (const uint8_t *)record + field->value.offset_bytes;

@@ -19,7 +19,7 @@ static bool ends_with(const char *name, const char *suffix)
     return length > suffix_length && strcmp(name + length - suffix_length, suffix) == 0;
 }
 
-/* The item that the bytes begin with; empty: there is none, or it goes on behind them. */
+/* Returns the first CBOR item in the bytes, or an empty view if it is malformed or incomplete. */
 static struct gm_bytes first_item(const uint8_t *bytes, size_t size_bytes)
 {
     struct gm_cbor_reader reader;
@@ -28,8 +28,8 @@ static struct gm_bytes first_item(const uint8_t *bytes, size_t size_bytes)
     return gm_cbor_skip(&reader, "token", &item) == GM_OK ? item : (struct gm_bytes){NULL, 0};
 }
 
-/* Takes what is whole of the bytes; *used says how many that were. Unless they are the last there
-   is always room for one more token behind these. */
+/* Passes the complete tokens in the bytes to `take`, and sets *used to their total size. Unless
+   `last` is set, it stops once the remaining bytes may be too few for a whole token. */
 static enum gm_status items_take(const char *path, const uint8_t *bytes, size_t size_bytes,
                                  bool last, size_t *used, gm_token_take *take, void *ctx,
                                  struct gm_error *err)
@@ -38,7 +38,7 @@ static enum gm_status items_take(const char *path, const uint8_t *bytes, size_t 
     while (size_bytes - *used >= GM_TOKEN_BYTES_MAX || (last && *used < size_bytes)) {
         struct gm_bytes item = first_item(bytes + *used, size_bytes - *used);
         if (item.size_bytes == 0 && size_bytes - *used < GM_TOKEN_BYTES_MAX)
-            break; /* torn */
+            break; /* The last token is truncated. */
         if (item.size_bytes == 0)
             return gm_error_set(err, GM_INVALID, "%s: what follows a token is none", path);
         GM_TRY(take(ctx, path, item, err));
@@ -129,8 +129,8 @@ static bool file_is_there(const struct gm_token_writer *writer)
            gm_file_id_equal(opened.id, named.id);
 }
 
-/* The owner may move the file or the folder away. The next file has another name, so that it can
-   follow to the same place. */
+/* Makes sure that the writer has an open file. The machine's owner may have moved the file or the
+   folder away. The next file then gets another name, so that it can be moved to the same place. */
 static enum gm_status file_make(struct gm_token_writer *writer, struct gm_error *err)
 {
     if (writer->path != NULL && !file_is_there(writer)) {
@@ -189,7 +189,8 @@ void gm_token_writer_close(struct gm_token_writer *writer)
 {
     if (writer->path == NULL)
         return;
-    (void)!gm_file_resize(writer->file, writer->size_bytes, NULL); /* what was reserved */
+    /* Gives back the preallocated space. */
+    (void)!gm_file_resize(writer->file, writer->size_bytes, NULL);
     if (writer->size_bytes == 0 && file_is_there(writer))
         gm_path_discard(writer->path);
     gm_file_close(&writer->file);

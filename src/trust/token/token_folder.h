@@ -1,39 +1,43 @@
-/* A folder of tokens, as a worker keeps them: "NUMBER.cborseq", files of many, one after the other
-   (a CBOR sequence, RFC 8742), and "NAME.cose", files of one. */
+/* Reads and writes a folder of signed tokens, as a worker keeps them. A file "NUMBER.cborseq" has
+   many tokens as a CBOR sequence (RFC 8742), and a file "NAME.cose" has one. */
 #ifndef GM_TRUST_TOKEN_FOLDER_H
 #define GM_TRUST_TOKEN_FOLDER_H
 
 #include "base/os/file.h"
 #include "trust/token/token.h"
 
-/* One token of `file`; what it returns but GM_OK ends the reading. */
+/* The callback for each token, which was read from `file`. Any status but GM_OK ends the
+   reading. */
 typedef enum gm_status gm_token_take(void *ctx, const char *file, struct gm_bytes token,
                                      struct gm_error *err);
 
-/* Every token, in the order in which they were written, as far as files of many go. One that a
-   power cut has torn ends its file. GM_INVALID: something else stands where a token should. */
+/* Calls `take` for every token in the folder; those of .cborseq files come in the order in which
+   they were written. A token that a power cut has truncated ends its file. Returns GM_INVALID if a
+   file has something other than a token. */
 enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, void *ctx,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* The same of tokens that came one after the other; `file` says where from. None may be torn. */
+/* Calls `take` for every token of a CBOR sequence in memory, none of which may be truncated. `file`
+   names their source. */
 enum gm_status gm_token_sequence_read(const char *file, struct gm_bytes tokens, gm_token_take *take,
                                       void *ctx, struct gm_error *err) GM_MUST_USE;
 
-/* Writes one file, which begins with the first token. A restarted writer takes a new file, and so
-   never appends to a torn one; so does a writer whose file has left the folder. One thread at a
-   time. */
+/* Appends tokens to a .cborseq file, which is created when it is first needed. A restarted writer
+   starts a new file, so it never appends to a truncated one. So does a writer whose file was moved
+   out of the folder. Only one thread may use it at a time. */
 struct gm_token_writer {
     const char *folder; /* not owned */
-    uint64_t number;    /* of the file; it grows until there is none of that number */
-    char *path;         /* NULL: there is no file yet */
+    uint64_t number;    /* the number in the file's name, raised until that name is unused */
+    char *path;         /* NULL until the file is created */
     struct gm_file *file;
     uint64_t size_bytes;
 };
 
-/* Takes room on the disk for so many more bytes, where the file system can promise it. */
+/* Preallocates `size_bytes` more on the disk, if the file system supports that. */
 enum gm_status gm_token_writer_reserve(struct gm_token_writer *writer, uint64_t size_bytes,
                                        struct gm_error *err) GM_MUST_USE;
-/* It survives a power cut when this returns, or nothing of it is there. */
+/* Appends a token and syncs it to disk, so that it survives a power cut. On failure, nothing of it
+   stays in the file. */
 enum gm_status gm_token_writer_add(struct gm_token_writer *writer, struct gm_bytes token,
                                    struct gm_error *err) GM_MUST_USE;
 void gm_token_writer_close(struct gm_token_writer *writer);
