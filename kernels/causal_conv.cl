@@ -1,19 +1,22 @@
-/* A causal convolution of each channel with its own few taps. Of w (C, K), tap K - 1 - lag weighs
-   the token `lag` places back. Tokens of another sample have no term. */
+/* A causal depthwise convolution: each of C channels has its own K taps. In the weights w (C, K),
+   tap K - 1 - lag multiplies the token `lag` places back. Tokens of another packed sample are
+   skipped. */
 #ifndef GM_KERNELS_CAUSAL_CONV_CL
 #define GM_KERNELS_CAUSAL_CONV_CL
 
 #include "kernels/num/bits.h"
 #include "kernels/num/dot.h"
 
-/* How many earlier tokens a token sees, if `stored` of them exist. */
+/* Returns how many earlier tokens a token's convolution reads. `stored` of them are in memory, and
+   `offset` of them belong to its own sample. */
 GM_FN gm_u64 gm_causal_lags(gm_u64 taps, gm_u64 stored, gm_u32 offset)
 {
     gm_u64 lags = stored < offset ? stored : offset;
     return lags < taps - 1 ? lags : taps - 1;
 }
 
-/* Item: (channel, row) of y (B, T, n). `kept` is the rows of `past` per sequence: K - 1, or 0. */
+/* The forward pass, with one thread per (channel, row) of y (B, T, n). `kept` is the number of rows
+   per sequence in `past`: K - 1, or 0. */
 GM_KERNEL void gm_k_causal_conv(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *w,
                                 GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL const float *past,
                                 GM_GLOBAL float *y, gm_u64 t_count, gm_u64 n, gm_u64 taps,
@@ -33,7 +36,8 @@ GM_KERNEL void gm_k_causal_conv(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBA
     y[row * n + c] = gm_f32_canonical(sum);
 }
 
-/* Item: (channel, row) of next (B, K - 1, n): the last rows of past and x, +0 where none is. */
+/* Writes `next` (B, K - 1, n), the `past` for the following call: the last rows of `past` and x,
+   padded with +0. There is one thread per (channel, row). */
 GM_KERNEL void gm_k_causal_conv_next(gm_u64 count, GM_GLOBAL const float *x,
                                      GM_GLOBAL const float *past, GM_GLOBAL float *next,
                                      gm_u64 t_count, gm_u64 n, gm_u64 taps,
@@ -52,7 +56,7 @@ GM_KERNEL void gm_k_causal_conv_next(gm_u64 count, GM_GLOBAL const float *x,
     next[row * n + c] = gm_f32_canonical(value);
 }
 
-/* Item: (channel, row) of dx. */
+/* Computes the input's gradient dx, with one thread per (channel, row). */
 GM_KERNEL void gm_k_causal_conv_grad_x(gm_u64 count, GM_GLOBAL const float *dy,
                                        GM_GLOBAL const float *w, GM_GLOBAL const gm_u32 *offsets,
                                        GM_GLOBAL float *dx, gm_u64 t_count, gm_u64 n,
@@ -71,7 +75,8 @@ GM_KERNEL void gm_k_causal_conv_grad_x(gm_u64 count, GM_GLOBAL const float *dy,
     dx[row * n + c] = gm_f32_canonical(sum);
 }
 
-/* Item: (element of dw, segment of the rows): a chain of the dot rule. */
+/* Computes partial sums of the weights' gradient dw. Each thread adds up one element over
+   GM_DOT_SEGMENT rows, in the fixed order of numerics.md, section 2. */
 GM_KERNEL void gm_k_causal_conv_grad_w_segments(gm_u64 count, GM_GLOBAL const float *x,
                                                 GM_GLOBAL const float *dy,
                                                 GM_GLOBAL const gm_u32 *offsets,

@@ -1,6 +1,6 @@
-/* Decoding many sequences at once. Every row is one token of some sequence, and its keys and values
-   go to a cache. Terms and their order are those of attention.cl, so a token gets the bits that it
-   has in a training row which begins with its sequence. */
+/* Kernels for decoding a batch of sequences. Each row is one token of some sequence, and its key
+   and value go to a KV cache. Sums run in the same order as in attention.cl, so a token gets
+   exactly the bits that it would in a training row that begins with its sequence. */
 #ifndef GM_KERNELS_DECODE_CL
 #define GM_KERNELS_DECODE_CL
 
@@ -11,15 +11,17 @@
 #include "kernels/num/span.h"
 #include "kernels/num/sum.h"
 
-/* A row of the cache has `cols` keys and then as many values. Tensor cores round both to bf16
-   anyway, so under their profiles the cache holds them that way. */
+/* Reads one element of the KV cache, whose rows hold `cols` keys followed by as many values. Under
+   the tensor-core profiles (`tc` != 0) the cache is bf16, since tensor cores round to that
+   anyway. */
 GM_FN float gm_cache_at(GM_GLOBAL const void *cache, gm_u64 at, const gm_u32 tc)
 {
     return tc != 0 ? gm_bits_f32((gm_u32)((GM_GLOBAL const unsigned short *)cache)[at] << 16)
                    : ((GM_GLOBAL const float *)cache)[at];
 }
 
-/* The other rows of the cache stay as they are. Item: (column of the cache, token). */
+/* Writes each token's key and value to its row of the KV cache, and leaves other rows unchanged.
+   There is one thread per (cache column, token). */
 GM_KERNEL void gm_k_cache_write(gm_u64 count, GM_GLOBAL const float *k, GM_GLOBAL const float *v,
                                 GM_GLOBAL const gm_u32 *spans, GM_GLOBAL float *cache, gm_u64 cols,
                                 gm_u32 halves GM_ITEM_PARAMS)
@@ -37,11 +39,13 @@ GM_KERNEL void gm_k_cache_write(gm_u64 count, GM_GLOBAL const float *k, GM_GLOBA
         cache[at] = x;
 }
 
-/* The GPUs' own kernels (groups/cached.h) take so many heads, and so many keys or dimensions. */
+/* One thread block of the GPU kernels in groups/cached.h handles up to this many heads, and this
+   many keys or dimensions. */
 #define GM_CACHED_GROUP_HEADS 8u
 #define GM_CACHED_TILE        64u
 
-/* `scores` is (tokens * heads, keys). */
+/* The parameters that the cached attention kernels share. Their scores have the shape (tokens *
+   heads, keys). */
 #define GM_CACHED_SHAPE                                                                            \
     GM_GLOBAL const float *cache, GM_GLOBAL const gm_u32 *spans, gm_u64 keys, gm_u32 heads,        \
         gm_u32 kv_heads, gm_u32 head_dim, gm_u32 window
@@ -64,7 +68,7 @@ GM_FN void gm_cached_score_item(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBA
     scores[query * keys + key] = gm_products_end(&sum, tc) * scale;
 }
 
-/* Item: (key, token * heads + head). */
+/* Computes the scaled attention scores, with one thread per (key, token * heads + head). */
 GM_KERNEL void gm_k_cached_scores(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL float *scores,
                                   GM_CACHED_SHAPE, float scale GM_ITEM_PARAMS)
 {
@@ -78,7 +82,8 @@ GM_KERNEL void gm_k_cached_scores_tc(gm_u64 count, GM_GLOBAL const float *q,
     gm_cached_score_item(count, q, scores, GM_CACHED_GIVEN, scale, tc, GM_ID(0), GM_ID(1));
 }
 
-/* exp(s - m) in place of the scores, and their sums. Item: token * heads + head. */
+/* Replaces each score s by exp(s - max), and stores the softmax denominators in `sums`. There is
+   one thread per token and head. */
 GM_KERNEL void gm_k_cached_weights(gm_u64 count, GM_GLOBAL const gm_u32 *spans,
                                    GM_GLOBAL float *scores, GM_GLOBAL float *sums, gm_u64 keys,
                                    gm_u32 heads, gm_u32 window GM_ITEM_PARAMS)
@@ -94,7 +99,8 @@ GM_KERNEL void gm_k_cached_weights(gm_u64 count, GM_GLOBAL const gm_u32 *spans,
     for (gm_u32 j = span.first + 1; j < span.end; j++)
         best = gm_f32_max(best, s[j]);
     best = gm_f32_max_end(best);
-    for (gm_u32 j = 0; j < span.end; j++) /* hidden keys keep their places in the sum */
+    /* Masked keys become zeros, so that the others keep their order in the sum. */
+    for (gm_u32 j = 0; j < span.end; j++)
         s[j] = j < span.first ? 0.0f : gm_f32_exp(s[j] - best);
     sums[query] = gm_sum_f32(s, span.end);
 }
@@ -117,7 +123,8 @@ GM_FN void gm_cached_value_item(gm_u64 count, GM_GLOBAL const float *weights,
         span.end == 0 ? 0.0f : gm_f32_canonical(GM_DIV(gm_products_end(&sum, tc), sums[query]));
 }
 
-/* Item: (dimension, token * heads + head). */
+/* Computes the attention output from the cached values, with one thread per (dimension, token *
+   heads + head). */
 GM_KERNEL void gm_k_cached_values(gm_u64 count, GM_GLOBAL const float *weights,
                                   GM_GLOBAL const float *sums, GM_GLOBAL float *o,
                                   GM_CACHED_SHAPE GM_ITEM_PARAMS)
@@ -134,10 +141,10 @@ GM_KERNEL void gm_k_cached_values_tc(gm_u64 count, GM_GLOBAL const float *weight
 
 /* ---- sampling ---- */
 
-#define GM_SAMPLE_CHUNK 512u /* logits of one item */
+#define GM_SAMPLE_CHUNK 512u /* the number of logits that one thread scans */
 
-/* The best token of each chunk of a row, and its score. `draws` has the position and the answer's
-   number of each row. Item: (chunk, row). */
+/* Finds the best-scoring token in each chunk of a row of logits, with one thread per (chunk, row).
+   `draws` holds each row's position and completion number, which select its random noise. */
 GM_KERNEL void gm_k_sample_chunks(gm_u64 count, GM_GLOBAL const float *x,
                                   GM_GLOBAL const gm_u32 *draws, GM_GLOBAL float *scores,
                                   GM_GLOBAL gm_u32 *tokens, gm_u32 vocab, gm_u64 seed,
@@ -156,7 +163,9 @@ GM_KERNEL void gm_k_sample_chunks(gm_u64 count, GM_GLOBAL const float *x,
     tokens[at] = best.token;
 }
 
-#define GM_SAMPLE_COPIES 16u /* of each token */
+/* Each sampled token is stored this many times, so that an audited tile covers few rows of
+   logits. */
+#define GM_SAMPLE_COPIES 16u
 
 GM_FN void gm_sample_store(GM_GLOBAL gm_u32 *copies, gm_u64 row, gm_u32 token)
 {
@@ -164,7 +173,7 @@ GM_FN void gm_sample_store(GM_GLOBAL gm_u32 *copies, gm_u64 row, gm_u32 token)
         copies[row * GM_SAMPLE_COPIES + i] = token;
 }
 
-/* Item: row. */
+/* Picks each row's token from the winners of its chunks, with one thread per row. */
 GM_KERNEL void gm_k_sample_rows(gm_u64 count, GM_GLOBAL const gm_u32 *draws,
                                 GM_GLOBAL const float *scores, GM_GLOBAL const gm_u32 *tokens,
                                 GM_GLOBAL gm_u32 *copies, gm_u64 chunks GM_ITEM_PARAMS)
@@ -189,7 +198,7 @@ GM_KERNEL void gm_k_sample_rows(gm_u64 count, GM_GLOBAL const gm_u32 *draws,
     gm_sample_store(copies, row, best.token);
 }
 
-/* Item: row. */
+/* Extracts one copy of each sampled token, with one thread per row. */
 GM_KERNEL void gm_k_sample_tokens(gm_u64 count, GM_GLOBAL const gm_u32 *copies,
                                   GM_GLOBAL gm_u32 *tokens GM_ITEM_PARAMS)
 {
@@ -197,9 +206,10 @@ GM_KERNEL void gm_k_sample_tokens(gm_u64 count, GM_GLOBAL const gm_u32 *copies,
         tokens[GM_ID(0)] = copies[GM_ID(0) * GM_SAMPLE_COPIES];
 }
 
-/* answers[t] is the token that was sampled after position t. Any words are allowed there, so that
-   false answers can be checked, too. Idle positions repeat the prompt's first token, since token 0
-   may have an embedding of zeros, which audits take for idle work. Item: (position, row). */
+/* Joins prompts and generated answers into model inputs and targets, with one thread per (position,
+   row). answers[t] is the token sampled after position t, and may be any 32-bit value, so that
+   forged answers can be checked too. Unused positions repeat the prompt's first token, since token
+   0 may have an all-zero embedding, which audits take for skipped work. */
 GM_KERNEL void gm_k_answer_rows(gm_u64 count, GM_GLOBAL const gm_u32 *prompts,
                                 GM_GLOBAL const gm_u32 *answers, GM_GLOBAL gm_u32 *x,
                                 GM_GLOBAL gm_u32 *targets, GM_GLOBAL gm_u32 *draws, gm_u64 seq,

@@ -1,17 +1,17 @@
-/* The gated delta rule and its gradients (docs/internals/numerics.md). Each head has a state S of
-   key_dim rows and value_dim columns, and each token does
+/* The gated delta rule, a form of linear attention, and its gradients (docs/internals/numerics.md).
+   Each head has a state S of key_dim rows and value_dim columns, and each token computes
 
        S = decay S;  e = v - k S;  S = S + k (beta e);  o = q S.
 
-   The columns of S, and of its gradient D, do not depend on each other. Once e and dv are known the
-   rows do not either. So a work-item owns one line, a column or a row, and no state is ever stored
-   for a single token. */
+   The columns of S, and of its gradient D, are independent of each other. Once e and dv are known,
+   so are the rows. Each thread therefore owns one "line", a column or a row, and the state is
+   stored only once per chunk of tokens, never per token. */
 #ifndef GM_KERNELS_DELTA_CL
 #define GM_KERNELS_DELTA_CL
 
 #include "kernels/num/delta.h"
 
-/* ---- a line of n numbers ---- */
+/* ---- operations on one row or column of the state, n floats long ---- */
 
 GM_FN void gm_line_load(float *line, gm_u64 n, GM_GLOBAL const float *from, gm_u64 stride)
 {
@@ -37,7 +37,8 @@ GM_FN void gm_line_add(float *line, gm_u64 n, GM_GLOBAL const float *x, float fa
         line[i] = GM_FMA(x[i], factor, line[i]);
 }
 
-/* Term i goes to chain i % 4, so that no CPU waits for its own last multiply-add. */
+/* Defines a dot product with four accumulators. Term i goes to accumulator i % 4, so that a CPU
+   need not wait for its previous multiply-add. */
 #define GM_DELTA_DOT(name, space)                                                                  \
     GM_FN float name(space const float *a, gm_u64 n, GM_GLOBAL const float *b)                     \
     {                                                                                              \
@@ -54,9 +55,10 @@ GM_FN void gm_line_add(float *line, gm_u64 n, GM_GLOBAL const float *x, float fa
 GM_DELTA_DOT(gm_line_dot, )
 GM_DELTA_DOT(gm_delta_dot, GM_GLOBAL)
 
-/* ---- one chunk of one head; audits call these too ---- */
+/* ---- one chunk of tokens of one head; audits call these functions too ---- */
 
-/* Takes `s`, column j of the state, through the chunk. */
+/* Runs the forward pass over a chunk for `s`, column j of the state, and writes that column of o
+   and e. */
 GM_FN void gm_delta_column(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *s,
                            GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                            GM_GLOBAL const float *v, GM_GLOBAL const float *gates,
@@ -74,7 +76,8 @@ GM_FN void gm_delta_column(struct gm_delta z, struct gm_delta_span span, gm_u64 
     }
 }
 
-/* Takes `d`, column j of the state's gradient, back through the chunk. */
+/* Runs the backward pass over a chunk for `d`, column j of the state's gradient, and writes that
+   column of dv. */
 GM_FN void gm_delta_column_back(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *d,
                                 GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                                 GM_GLOBAL const float *d_o, GM_GLOBAL const float *factors,
@@ -92,8 +95,9 @@ GM_FN void gm_delta_column_back(struct gm_delta z, struct gm_delta_span span, gm
     }
 }
 
-/* Adds the head's share to element i of dq and dk; the first head of a key head starts them at +0.
-   `state` and `dstate` are the head's checkpoints before and after the chunk. */
+/* Adds one value head's contribution to element i of dq and dk. The first of the value heads that
+   share a key head starts them at +0. `state` is the head's saved state before the chunk, and
+   `dstate` the state's gradient after it. */
 GM_FN void gm_delta_row(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
                         GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                         GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
@@ -127,7 +131,7 @@ GM_FN void gm_delta_row(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
     }
 }
 
-/* x M y over `width` columns of M. */
+/* Returns the bilinear form x M y, restricted to `width` columns of the matrix M. */
 GM_FN float gm_delta_form_block(struct gm_delta z, gm_u64 width, GM_GLOBAL const float *x,
                                 GM_GLOBAL const float *m, GM_GLOBAL const float *y)
 {
@@ -137,7 +141,8 @@ GM_FN float gm_delta_form_block(struct gm_delta z, gm_u64 width, GM_GLOBAL const
     return gm_line_dot(line, width, y);
 }
 
-/* x M y for a checkpoint M. Full blocks have a constant width, so that they stay in registers. */
+/* Returns the bilinear form x M y, where M is a saved state or its gradient. Full blocks of columns
+   use a constant width, so that they stay in registers. */
 GM_FN float gm_delta_form(struct gm_delta z, GM_GLOBAL const float *x, GM_GLOBAL const float *m,
                           GM_GLOBAL const float *y)
 {
@@ -149,11 +154,12 @@ GM_FN float gm_delta_form(struct gm_delta z, GM_GLOBAL const float *x, GM_GLOBAL
 }
 
 /* The gradient of a token's log decay is a sum over all pairs of a write to the state before the
-   token and a read from the token on. A running sum of differences would be cheaper, but its
-   rounding errors would not decay, and would drown the gradient of a head that forgets quickly.
+   token and a read from that token on. A running sum of differences would be cheaper, but its
+   rounding errors would not decay, and would swamp the gradient of a head that forgets quickly.
 
-   These are one token's GM_DELTA_TERMS pairs, without their decays: it reads the checkpoint, it
-   reads what each earlier token wrote, and (last) what it writes is read after the chunk. */
+   This computes one token's GM_DELTA_TERMS pairs, without their decays: its read of the state saved
+   before the chunk, its read of each earlier token's write, and last, the reads of its own write
+   after the chunk. */
 GM_FN void gm_delta_terms(struct gm_delta z, struct gm_delta_span span, gm_u64 row,
                           GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                           GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
@@ -178,8 +184,9 @@ GM_FN void gm_delta_terms(struct gm_delta z, struct gm_delta_span span, gm_u64 r
                             gm_delta_form(z, k + key, dstate, e + at);
 }
 
-/* Sums the terms of the chunk's tokens. read[0] is what is read of the checkpoint from token t on,
-   and read[1 + s] what is read of the write of token s. */
+/* Sums the chunk's terms from gm_delta_terms into the gradients of the log decays. While the loop
+   is at token t, read[0] totals the reads of the saved state by tokens from t on, and read[1 + s]
+   their reads of what token s wrote. */
 GM_FN void gm_delta_decays(struct gm_delta z, struct gm_delta_span span,
                            GM_GLOBAL const float *factors, GM_GLOBAL const float *state,
                            GM_GLOBAL const float *dstate, GM_GLOBAL const float *terms,
@@ -190,8 +197,8 @@ GM_FN void gm_delta_decays(struct gm_delta z, struct gm_delta_span span,
     for (gm_u64 i = 0; i < z.key_dim; i++)
         read[0] += gm_delta_dot(state + i * z.value_dim, z.value_dim, dstate + i * z.value_dim);
     gm_line_load(read + 1, span.end - span.first, terms + GM_DELTA_CHUNK, GM_DELTA_TERMS);
-    /* All work-items count from the same number: Intel's compiler for CPUs vectorizes the loop
-       wrongly if each begins at the length of its own chunk. */
+    /* All threads start the loop at the same number, because Intel's compiler for CPUs vectorizes
+       it wrongly if each starts at the length of its own chunk. */
     for (gm_u64 t = GM_DELTA_CHUNK; t-- > 0;) {
         if (span.first + t >= span.end)
             continue;
@@ -218,7 +225,7 @@ GM_FN void gm_delta_betas(struct gm_delta z, struct gm_delta_span span, GM_GLOBA
 
 /* ---- kernels ---- */
 
-/* Item: (column of v, sequence). */
+/* The forward pass, with one thread per (column of v, sequence). */
 GM_KERNEL void gm_k_delta_rule(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                                GM_GLOBAL const float *v, GM_GLOBAL const float *gates,
                                GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL const float *initial,
@@ -241,7 +248,7 @@ GM_KERNEL void gm_k_delta_rule(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL
     gm_line_store(s, key_dim, last + own, value_dim);
 }
 
-/* Item: (column of dv, sequence). */
+/* Computes the gradient dv, with one thread per (column of dv, sequence). */
 GM_KERNEL void gm_k_delta_rule_grad_v(gm_u64 count, GM_GLOBAL const float *q,
                                       GM_GLOBAL const float *k, GM_GLOBAL const float *d_o,
                                       GM_GLOBAL const float *factors, GM_GLOBAL float *dv,
@@ -261,7 +268,7 @@ GM_KERNEL void gm_k_delta_rule_grad_v(gm_u64 count, GM_GLOBAL const float *q,
     }
 }
 
-/* Item: (column of dq and dk, chunk). */
+/* Computes the gradients dq and dk, with one thread per (column, chunk of tokens). */
 GM_KERNEL void gm_k_delta_rule_grad_qk(gm_u64 count, GM_GLOBAL const float *q,
                                        GM_GLOBAL const float *k, GM_GLOBAL const float *e,
                                        GM_GLOBAL const float *factors, GM_GLOBAL const float *d_o,
@@ -279,7 +286,7 @@ GM_KERNEL void gm_k_delta_rule_grad_qk(gm_u64 count, GM_GLOBAL const float *q,
                      dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head), dq, dk);
 }
 
-/* Item: (token of the chunk in a head, chunk). */
+/* Computes the terms of the decays' gradient, with one thread per head and token of each chunk. */
 GM_KERNEL void gm_k_delta_rule_grad_terms(
     gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *e,
     GM_GLOBAL const float *factors, GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
@@ -298,7 +305,7 @@ GM_KERNEL void gm_k_delta_rule_grad_terms(
                        terms + gm_delta_terms_at(z, span) + t * GM_DELTA_TERMS);
 }
 
-/* Item: a head of a chunk. */
+/* Computes the gradients of the decays and betas, with one thread per head and chunk of tokens. */
 GM_KERNEL void gm_k_delta_rule_grad_gates(gm_u64 count, GM_GLOBAL const float *e,
                                           GM_GLOBAL const float *factors, GM_GLOBAL const float *dv,
                                           GM_GLOBAL const float *states,

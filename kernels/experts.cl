@@ -1,5 +1,6 @@
-/* Mixtures of experts: which ones a row takes, its products with them, and their weighted sum.
-   Indices are in range: the device refuses others before it runs (backend/lower/lower.h). */
+/* Kernels for mixtures of experts: routing each row to its experts, the matmuls with them, and the
+   weighted sum of the results. Expert indices are in range, because the device checks them before a
+   launch (backend/lower/lower.h). */
 #ifndef GM_KERNELS_EXPERTS_CL
 #define GM_KERNELS_EXPERTS_CL
 
@@ -9,17 +10,17 @@
 
 /* ---- routing ---- */
 
-/* Orders logits: NaN is the greatest, both zeros are equal, and among equals the lower index is
-   the greater. The low half is the index's complement. */
+/* Returns a sort key for an expert's logit. NaN is the greatest, both zeros are equal, and the
+   lower index wins a tie. The key's low 32 bits are the index's complement. */
 GM_FN gm_u64 gm_route_key(float logit, gm_u32 index)
 {
     const gm_u32 bits = gm_f32_bits(gm_f32_canonical(logit + 0.0f));
     return (gm_u64)(bits >> 31 ? ~bits : bits | 0x80000000u) << 32 | ~index;
 }
 
-#define GM_ROUTE_FIRST (~(gm_u64)0) /* above every key */
+#define GM_ROUTE_FIRST (~(gm_u64)0) /* greater than every sort key */
 
-/* The greatest key below `last`. */
+/* Returns the greatest sort key below `last`, which identifies the next best expert. */
 GM_FN gm_u64 gm_route_next(GM_GLOBAL const float *x, gm_u32 experts, gm_u64 last)
 {
     gm_u64 best = 0;
@@ -38,7 +39,8 @@ GM_FN float gm_route_total(GM_GLOBAL const float *x, gm_u32 experts, float top)
     return sum;
 }
 
-/* The k greatest logits, falling, and a softmax over them, or over `all`. Work-item: a row. */
+/* Picks each row's k greatest logits in descending order. Their weights are a softmax over those k,
+   or over all experts if `all` is set. There is one thread per row. */
 GM_KERNEL void gm_k_route(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL float *weights,
                           GM_GLOBAL gm_u32 *index, gm_u32 experts, gm_u32 k,
                           gm_u32 all GM_ITEM_PARAMS)
@@ -61,7 +63,8 @@ GM_KERNEL void gm_k_route(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL floa
         weights[j] = gm_f32_canonical(GM_DIV(weights[j], sum));
 }
 
-/* It chooses again, so that it depends on no index from outside. Work-item: a row. */
+/* The gradient of routing, with one thread per row. It repeats the choice of experts, so that it
+   need not trust indices from outside. */
 GM_KERNEL void gm_k_route_grad(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *dw,
                                GM_GLOBAL float *dx, gm_u32 experts, gm_u32 k,
                                gm_u32 all GM_ITEM_PARAMS)
@@ -92,10 +95,11 @@ GM_KERNEL void gm_k_route_grad(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL
     }
 }
 
-/* ---- products ---- */
+/* ---- matmuls with the experts' weights ---- */
 
-/* y (m, n): row i is row i / share of a, of `terms`, times expert index[i]. The experts' matrices
-   follow each other in w, each (n, terms), or (terms, n) if `turned`. Work-item: (column, row). */
+/* The parameters of an expert matmul. Row i of y (m, n) is row i / share of a, which has `terms`
+   elements, times the matrix of expert index[i]. The experts' matrices are consecutive in w, each
+   (n, terms), or (terms, n) if `turned`. There is one thread per (column, row). */
 #define GM_EXPERT_PARAMS                                                                           \
     GM_GLOBAL const unsigned short *w, GM_GLOBAL const gm_u32 *index, GM_GLOBAL float *y,          \
         gm_u32 m, gm_u32 n, gm_u32 terms, gm_u32 share, gm_u32 turned, gm_u32 format
@@ -133,7 +137,8 @@ GM_KERNEL void gm_k_expert_matmul_tc(gm_u64 count, GM_GLOBAL const float *a, GM_
         gm_expert_element(a, GM_EXPERT_GIVEN, GM_ID(1), GM_ID(0), tc);
 }
 
-/* Under int8/1, with a as codes. Weights are quantized here, as a copy of all would be large. */
+/* The expert matmul for the int8/1 profile, where `a` is already quantized. The weights are
+   quantized on the fly, because a quantized copy of all experts would be large. */
 GM_KERNEL void gm_k_expert_matmul_int8(gm_u64 count, GM_GLOBAL const gm_u32 *a,
                                        GM_EXPERT_PARAMS GM_ITEM_PARAMS)
 {
@@ -163,9 +168,10 @@ GM_KERNEL void gm_k_expert_matmul_int8(gm_u64 count, GM_GLOBAL const gm_u32 *a,
     y[row * n + col] = gm_f32_canonical(gm_dot_end(&dot));
 }
 
-/* ---- the sum ---- */
+/* ---- the weighted sum of the experts' outputs ---- */
 
-/* x (rows, k, n), w (rows, k). Work-item: (column, row). */
+/* Sums each row's k expert outputs x (rows, k, n) with the weights w (rows, k). There is one thread
+   per (column, row). */
 GM_KERNEL void gm_k_weighted_sum(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *w,
                                  GM_GLOBAL float *y, gm_u64 n, gm_u64 k GM_ITEM_PARAMS)
 {
@@ -174,7 +180,7 @@ GM_KERNEL void gm_k_weighted_sum(gm_u64 count, GM_GLOBAL const float *x, GM_GLOB
         y[row * n + i] = gm_f32_canonical(gm_dot_f32(w + row * k, 1, x + row * k * n + i, n, k));
 }
 
-/* Work-item: (column, row of dx). */
+/* Computes the gradient of the experts' outputs, with one thread per (column, row) of dx. */
 GM_KERNEL void gm_k_weighted_sum_grad_x(gm_u64 count, GM_GLOBAL const float *w,
                                         GM_GLOBAL const float *dy, GM_GLOBAL float *dx, gm_u64 n,
                                         gm_u64 k GM_ITEM_PARAMS)
@@ -184,7 +190,7 @@ GM_KERNEL void gm_k_weighted_sum_grad_x(gm_u64 count, GM_GLOBAL const float *w,
         dx[row * n + i] = gm_f32_canonical(w[row] * dy[row / k * n + i]);
 }
 
-/* Work-item: an element of dw. */
+/* Computes the gradient of the routing weights, with one thread per element of dw. */
 GM_KERNEL void gm_k_weighted_sum_grad_w(gm_u64 count, GM_GLOBAL const float *x,
                                         GM_GLOBAL const float *dy, GM_GLOBAL float *dw, gm_u64 n,
                                         gm_u64 k GM_ITEM_PARAMS)

@@ -1,4 +1,5 @@
-/* The functions that gates are made of. Work-item: one element; the output may be an input. */
+/* Elementwise activations for gates: sigmoid, softplus, exp and tanh. Each thread computes one
+   element, and the output may overwrite an input. */
 #ifndef GM_KERNELS_GATE_CL
 #define GM_KERNELS_GATE_CL
 
@@ -14,7 +15,8 @@ GM_KERNEL void gm_k_sigmoid(gm_u64 count, GM_GLOBAL const float *x,
         y[i] = gm_f32_canonical(gm_f32_sigmoid(x[i]));
 }
 
-/* The derivative is even: e / (1 + e)^2 with e = exp(-|x|) neither cancels nor overflows. */
+/* The sigmoid's derivative is an even function, so it is computed as e / (1 + e)^2 with e =
+   exp(-|x|), which neither cancels nor overflows. */
 GM_KERNEL void gm_k_sigmoid_grad(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *dy,
                                  GM_GLOBAL float *dx GM_ITEM_PARAMS)
 {
@@ -47,7 +49,8 @@ GM_KERNEL void gm_k_tanh(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL float
         y[i] = gm_f32_canonical(gm_f32_tanh(x[i]));
 }
 
-/* As the sigmoid's: 1 - tanh^2 would cancel. */
+/* The derivative is computed as 4e / (1 + e)^2, because 1 - tanh^2 would lose precision to
+   cancellation. */
 GM_KERNEL void gm_k_tanh_grad(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *dy,
                               GM_GLOBAL float *dx GM_ITEM_PARAMS)
 {

@@ -1,17 +1,20 @@
-/* Matmuls of int8/1 (num/int8.h): both operands are quantized, and their codes are multiplied. */
+/* Matmul kernels for the int8/1 profile (num/int8.h), which quantizes both operands to 8 bits and
+   multiplies the integers. */
 #ifndef GM_KERNELS_INT8_CL
 #define GM_KERNELS_INT8_CL
 
 #include "kernels/num/int8.h"
 #include "kernels/num/quant.h"
 
-/* y = the lines of a matrix from `first` on. The matrix has `cols` columns and is stored in
-   `format` (num/quant.h). Its rows are the lines, or its columns if it is `turned`. */
+/* The parameters for quantizing `lines` rows of the matrix x into y, from row `first` on. With
+   `turned`, columns are quantized instead of rows. x has `cols` columns and is stored in `format`
+   (num/quant.h). */
 #define GM_INT8_CODES_PARAMS                                                                       \
     GM_GLOBAL const unsigned short *x, GM_GLOBAL gm_u32 *y, gm_u64 lines, gm_u64 terms,            \
         gm_u64 first, gm_u64 cols, gm_u32 turned, gm_u32 format
 
-/* Columns `first`, ... of y (m, n) = a . b + bias, where b has `columns` lines. */
+/* The parameters for computing `columns` columns of y (m, n) = a . b + bias, from column `first`
+   on. The quantized operand b holds only those columns. */
 #define GM_INT8_MATMUL_PARAMS                                                                      \
     GM_GLOBAL const gm_u32 *a, GM_GLOBAL const gm_u32 *b, GM_GLOBAL const float *bias,             \
         GM_GLOBAL float *y, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 has_bias, gm_u32 columns,     \
@@ -22,7 +25,7 @@ GM_FN float gm_int8_element(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 
     return format == GM_WEIGHTS_F32 ? ((GM_GLOBAL const float *)x)[i] : gm_weight_at(x, i, format);
 }
 
-/* Work-item: (line, block). */
+/* Quantizes a matrix, with one thread per block of 128 values in a row or column. */
 GM_KERNEL void gm_k_int8_codes(gm_u64 count, GM_INT8_CODES_PARAMS GM_ITEM_PARAMS)
 {
     const gm_u64 line = GM_ID(0), block = GM_ID(1);
@@ -39,7 +42,7 @@ GM_KERNEL void gm_k_int8_codes(gm_u64 count, GM_INT8_CODES_PARAMS GM_ITEM_PARAMS
     y[gm_int8_scales_at(lines, blocks, block) + line] = gm_f32_bits(scale);
 }
 
-/* Work-item: (column of b, row). */
+/* Multiplies two quantized matrices, with one thread per (column of b, row of a). */
 GM_KERNEL void gm_k_int8_matmul(gm_u64 count, GM_INT8_MATMUL_PARAMS GM_ITEM_PARAMS)
 {
     const gm_u64 j = GM_ID(0), i = GM_ID(1), blocks = words / GM_INT8_WORDS;

@@ -1,5 +1,5 @@
-/* A matrix of 16 bits with a LoRA adapter merged into it, to the bit as gm_pretrained_read merges
-   it. That is in binary64, which no other kernel uses. */
+/* Merges a LoRA adapter into a 16-bit weight matrix, with exactly the bits that gm_pretrained_read
+   gives. The arithmetic is binary64, which no other kernel uses. */
 #ifndef GM_KERNELS_MERGE_CL
 #define GM_KERNELS_MERGE_CL
 
@@ -7,7 +7,8 @@
 #include "kernels/num/merge.h"
 #include "kernels/num/quant.h"
 
-/* y (rows, cols) from x, which num/merge.h describes. Work-item: (column, 8 rows). */
+/* Writes the merged matrix y (rows, cols). x packs the adapter's factors and the base weights, as
+   num/merge.h describes. Each thread computes 8 rows of one column. */
 GM_KERNEL void gm_k_merge_lora(gm_u64 count, GM_GLOBAL const gm_f64 *x, GM_GLOBAL float *y,
                                gm_u64 rows, gm_u64 cols, gm_u64 rank, float scale,
                                gm_u32 format GM_ITEM_PARAMS)

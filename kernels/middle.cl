@@ -1,10 +1,11 @@
-/* Means of rows that no single number can move far. */
+/* Trimmed means of rows, which no single outlier can move far. */
 #ifndef GM_KERNELS_MIDDLE_CL
 #define GM_KERNELS_MIDDLE_CL
 
 #include "kernels/num/bits.h"
 
-/* Greater for the greater number: -infinity ... -0, +0 ... infinity, and any NaN behind them. */
+/* Returns an integer that sorts like the float: -infinity ... -0, +0 ... infinity, and any NaN
+   last. */
 GM_FN gm_u32 gm_f32_place(float x)
 {
     gm_u32 bits = gm_f32_bits(x);
@@ -12,13 +13,14 @@ GM_FN gm_u32 gm_f32_place(float x)
     return gm_u32_select(gm_f32_is_nan(x), 0xffffffffu, key);
 }
 
-/* Neither zero. */
+/* Returns 1 unless the weight is +0 or -0. */
 GM_FN gm_u32 gm_f32_counts(float w)
 {
     return (gm_u32)((gm_f32_bits(w) & ~GM_F32_SIGN) != 0u);
 }
 
-/* Of row x (n), where w counts: how many stand before element i. */
+/* Returns how many of the row's n elements sort before x[i], counting only those whose weight in w
+   is not zero. */
 GM_FN gm_u64 gm_middle_before(GM_GLOBAL const float *x, GM_GLOBAL const float *w, gm_u64 n,
                               gm_u64 i)
 {
@@ -32,7 +34,7 @@ GM_FN gm_u64 gm_middle_before(GM_GLOBAL const float *x, GM_GLOBAL const float *w
     return before;
 }
 
-/* Item: a row of x (R, n). */
+/* Computes the trimmed mean of each row of x (R, n), with one thread per row. */
 GM_KERNEL void gm_k_middle(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *w,
                            GM_GLOBAL float *y, gm_u64 n, gm_u64 percent GM_ITEM_PARAMS)
 {
@@ -43,7 +45,8 @@ GM_KERNEL void gm_k_middle(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL con
     for (gm_u64 i = 0; i < n; i++)
         there += gm_f32_counts(w[i]);
     gm_u64 cut = there * percent / 100;
-    if (2 * cut >= there && there > 0) /* one is left, or two */
+    /* Keep at least the middle one or two elements, which gives the median. */
+    if (2 * cut >= there && there > 0)
         cut = (there - 1) / 2;
     float sum = 0.0f;
     for (gm_u64 i = 0; i < n; i++) {

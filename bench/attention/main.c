@@ -1,5 +1,5 @@
-/* bench_attention: processor time of attention and of its gradient on one CPU thread, with masks
-   and beside the same samples as sequences of their own. */
+/* bench_attention measures the CPU time of attention and its gradient on one thread. It compares
+   packed samples under a mask with the same samples as separate sequences. */
 #include <stdio.h>
 #include <time.h>
 
@@ -11,7 +11,8 @@ enum { HEADS = 4, KV_HEADS = 2, HEAD_DIM = 128, ROUNDS = 5 };
 static const struct row {
     const char *name;
     uint64_t batch, t_count;
-    uint32_t sample, window; /* tokens; 0: none */
+    /* the length of a packed sample and of the sliding window in tokens, or 0 for none */
+    uint32_t sample, window;
 } ROWS[] = {
     {"1,024 tokens, causal", 1, 1024, 0, 0},
     {"1,024 tokens, samples of 171", 1, 1024, 171, 0},
@@ -34,7 +35,7 @@ static void first_add(struct gm_case *c, const struct row *row)
     }
 }
 
-/* The seed is the number of the row. */
+/* Builds the test case's inputs. Its seed is used as the index into ROWS. */
 static void make(struct gm_case *c)
 {
     const struct row *row = &ROWS[c->seed];

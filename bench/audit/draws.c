@@ -1,9 +1,11 @@
-/* bench_draws CONFIG RANK BATCH SEQ [DRAWS [SAMPLES [PROFILE]]]: what each draw of an audit costs
-   and sees, for the gradient task of a model of any size. RANK is that of a LoRA adapter on every
-   linear layer of a bf16 base, or 0 for the whole model. Sizes follow from the shapes. Tiles are
-   recomputed on made-up numbers, as in bench_cones, so the time leaves out reading weights and
-   hashing; it is the mean of the first three draws. Further tables say what the bytes of an answer
-   are, and list the values whose tiles are too expensive to be drawn. */
+/* bench_draws CONFIG RANK BATCH SEQ [DRAWS [SAMPLES [PROFILE]]] measures the cost and coverage of
+   each way to draw an audit's random tiles, for the gradient task of a model of any size. RANK is
+   the rank of a LoRA adapter on every linear layer of a bf16 base, or 0 to train the whole model.
+
+   Sizes are computed from the shapes. Tiles are recomputed on made-up numbers, as in bench_cones,
+   so the time excludes reading weights and hashing; it is the mean of the first three draws.
+   Further tables break down the bytes of a worker's answer, and list the tensors whose tiles are
+   too expensive to audit. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,12 +28,12 @@ struct bench {
     uint64_t draws, samples;
 };
 
-/* Sums over the draws. */
+/* Measurements summed over all simulated audits. */
 struct figures {
     double tiles, bytes, draw_s, check_s, forward, backward;
     double bytes_max;
-    uint64_t checks;    /* draws whose tiles were recomputed */
-    uint64_t too_large; /* answers that exceed the limit; they count for nothing else */
+    uint64_t checks;    /* the number of audits whose tiles were recomputed */
+    uint64_t too_large; /* Answers over the size limit, which are left out of the other sums. */
 };
 
 static double cpu_s(void)
@@ -49,7 +51,7 @@ struct leaves {
     const struct gm_cone *cone;
 };
 
-/* Floats are about 0.01 in every format, and indices are 0. */
+/* Supplies made-up inputs for a tile: floats of about 0.01 in every format, and indices of 0. */
 static enum gm_status give_leaf(void *ctx, uint32_t leaf, const struct gm_region *region, void *out,
                                 struct gm_error *err)
 {
@@ -63,7 +65,7 @@ static enum gm_status give_leaf(void *ctx, uint32_t leaf, const struct gm_region
     return GM_OK;
 }
 
-/* Stage by stage where there are stages, as a check does. */
+/* Recomputes a tile as a real audit does, stage by stage if it is split into stages. */
 static enum gm_status recompute(const struct gm_program *program, const struct gm_audit_tile *tile,
                                 struct gm_error *err)
 {
@@ -86,8 +88,8 @@ static enum gm_status recompute(const struct gm_program *program, const struct g
     return status;
 }
 
-/* The share of the committed values before the loss, or after it, that have a tile. Noise in any
-   one of the first spoils every gradient. */
+/* Returns the share of committed tensors that have an audited tile, in the forward or the backward
+   pass. An error in any one forward tensor spoils every gradient. */
 static double seen_share(const struct gm_answer_shape *shape, bool backward)
 {
     const struct gm_program *program = shape->view.program;
@@ -157,14 +159,15 @@ static void row_print(const struct bench *b, const char *name, enum gm_challenge
                  (double)f.too_large / (double)b->draws);
 }
 
-/* Why a tile was drawn. */
+/* Why the audit picked a tile. */
 enum purpose { WORK, OUTPUTS, OUTPUTS_TRAIL, PURPOSES };
 
-/* Bytes of answers, summed over the draws. A chunk counts for the first tile that needs it. */
+/* A breakdown of the audit answers' bytes, summed over all draws. A chunk of data is attributed to
+   the first tile that needs it. */
 struct split {
-    double chunks[PURPOSES][UINT8_MAX + 1]; /* by the tile's operation */
+    double chunks[PURPOSES][UINT8_MAX + 1]; /* indexed by the tile's purpose and operation */
     double siblings, states, roots, all;
-    double of_result; /* chunks that the broker also receives as part of the result */
+    double of_result; /* the bytes of chunks that the broker also receives in the task's result */
 };
 
 static bool is_output(const struct gm_program *program, gm_value value)
@@ -250,7 +253,8 @@ static void split_print(const struct bench *b)
                  split.of_result / unit);
 }
 
-/* Of tiles evenly spread over the value. */
+/* Returns the share of a tensor's tiles that are too expensive to audit, from an evenly spaced
+   sample. */
 static double expensive_share(const struct gm_program *program, struct gm_audit_tile tile,
                               enum gm_challenge_draw draw)
 {

@@ -1,6 +1,7 @@
 #!/bin/bash
-# uploads.sh GRADMILL [BROKER OPTIONS]: what a new worker uploads for a small job, by purpose.
-# Run it from the project's root. It needs curl and ss, and the ports PORT, PORT + 1 and PORT + 5.
+# uploads.sh GRADMILL [BROKER OPTIONS] measures what a new worker uploads for a small job, broken
+# down by purpose. Run it from the project's root. It needs curl and ss, and the ports PORT, PORT +
+# 1 and PORT + 5.
 set -euo pipefail
 gradmill=$(readlink -f "$1")
 shift

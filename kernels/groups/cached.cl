@@ -1,13 +1,14 @@
-/* Attention over a KV cache in f32 (cached.h). Each sum is one chain of fused multiply-adds, so a
-   work-item owns one key or one dimension, with an accumulator for each head. */
+/* GPU kernels for attention over a KV cache in f32 (see cached.h). Each sum must be one sequence of
+   fused multiply-adds, so a thread owns one key or one dimension, with an accumulator for each
+   head. */
 #ifndef GM_KERNELS_GROUPS_CACHED_CL
 #define GM_KERNELS_GROUPS_CACHED_CL
 
 #include "kernels/groups/cached.h"
 #include "kernels/groups/lanes.h"
 
-#define GM_CACHED_DIMS  32u /* of a tile of keys */
-#define GM_CACHED_AHEAD 8u  /* values that an item loads before it uses the first */
+#define GM_CACHED_DIMS  32u /* the number of head dimensions in one tile of keys */
+#define GM_CACHED_AHEAD 8u /* how many values a thread loads before it uses the first */
 
 GM_FN void gm_cached_accumulate(float *chains, GM_LOCAL_MEM const float *factors, float x)
 {
@@ -16,8 +17,9 @@ GM_FN void gm_cached_accumulate(float *chains, GM_LOCAL_MEM const float *factors
         chains[head] = GM_FMA(factors[head], x, chains[head]);
 }
 
-/* Tiles of 64 keys by 32 dimensions are transposed through local memory, so that their loads are
-   coalesced. A head is at most one segment of the dot rule. Group: (64 keys, gm_cached_group). */
+/* Computes attention scores, with one thread block per (64 keys, gm_cached_group). Tiles of 64 keys
+   by 32 dimensions are transposed through shared memory, so that their loads are coalesced.
+   head_dim must be at most GM_DOT_SEGMENT, so that one accumulator is enough. */
 GM_GROUP_KERNEL(64) void gm_k_cached_tile_scores(GM_GLOBAL const float *q, GM_GLOBAL float *scores,
                                                  GM_CACHED_SHAPE, float scale GM_GROUP_PARAMS)
 {
@@ -50,8 +52,9 @@ GM_GROUP_KERNEL(64) void gm_k_cached_tile_scores(GM_GLOBAL const float *q, GM_GL
     }
 }
 
-/* Replaces the scores with exp(score - maximum), and sums these by the 32 lanes of the Sum rule, in
-   at most two levels. It serves tensor cores too. Group: token * heads + head. */
+/* Replaces the scores with exp(score - maximum), and sums them over 32 lanes and at most two
+   levels, in the fixed order of numerics.md, section 3. The tensor-core path uses this kernel too.
+   There is one thread block per token and head. */
 GM_GROUP_KERNEL(32) void gm_k_cached_weights_lanes(GM_GLOBAL const gm_u32 *spans,
                                                    GM_GLOBAL float *scores, GM_GLOBAL float *sums,
                                                    gm_u64 keys, gm_u32 heads,
@@ -61,7 +64,8 @@ GM_GROUP_KERNEL(32) void gm_k_cached_weights_lanes(GM_GLOBAL const gm_u32 *spans
     const gm_u32 lane = GM_LOCAL_ID;
     const struct gm_span span = gm_span_of(spans, (gm_u32)GM_GROUP(0) / heads, window);
     GM_GLOBAL float *s = scores + GM_GROUP(0) * keys;
-    gm_u32 key = span.first + (lane - span.first) % GM_SUM_LANES; /* the lane's first */
+    /* this lane's first visible key */
+    gm_u32 key = span.first + (lane - span.first) % GM_SUM_LANES;
     float best = gm_bits_f32(GM_F32_INF_BITS | GM_F32_SIGN), blocks = 0.0f;
     for (gm_u32 j = key; j < span.end; j += GM_SUM_LANES)
         best = gm_f32_max(best, s[j]);
@@ -83,8 +87,9 @@ GM_GROUP_KERNEL(32) void gm_k_cached_weights_lanes(GM_GLOBAL const gm_u32 *spans
         sums[GM_GROUP(0)] = blocks;
 }
 
-/* The weights of 64 keys at a time lie in local memory, and values come straight from the cache. A
-   hidden key is two zeros, which change no total. Group: (64 dimensions, gm_cached_group). */
+/* Computes the weighted sum of the values, with one thread block per (64 dimensions,
+   gm_cached_group). The weights of 64 keys at a time are in shared memory, and values come straight
+   from the cache. A masked key adds 0 * 0, which changes no sum. */
 GM_GROUP_KERNEL(64) void gm_k_cached_tile_values(GM_GLOBAL const float *weights,
                                                  GM_GLOBAL const float *sums, GM_GLOBAL float *o,
                                                  GM_CACHED_SHAPE GM_GROUP_PARAMS)

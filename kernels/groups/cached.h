@@ -1,12 +1,13 @@
-/* What the GPU kernels of attention over a KV cache have in common.
+/* Shared code of the GPU kernels for attention over a KV cache.
 
-   Decoding is bound by reading the cache. So a group takes one token and up to eight query heads
-   that share their keys and values (grouped-query attention), and reads those once for all of them.
+   Decoding is bound by reading the cache. So a thread block takes one token and up to eight query
+   heads that share their keys and values (grouped-query attention), and reads those only once.
 
-   The result must have the bits of training, whose softmax subtracts the true maximum, and whose
-   sums run in a fixed order. That rules out an online softmax and splitting the keys among groups,
-   as FlashDecoding does. Instead three kernels compute the scores, their weights, and the weighted
-   values, like the plain ones of decode.cl. The scores lie in between as (tokens * heads, keys). */
+   The result must match training bit for bit, whose softmax subtracts the true maximum, and whose
+   sums run in a fixed order. That rules out an online softmax, and splitting the keys among blocks
+   as FlashDecoding does. Instead three kernels compute the scores, their softmax weights, and the
+   weighted values, like the portable ones in decode.cl. They pass the scores on in a buffer of
+   shape (tokens * heads, keys). */
 #ifndef GM_KERNELS_GROUPS_CACHED_H
 #define GM_KERNELS_GROUPS_CACHED_H
 
@@ -14,13 +15,14 @@
 
 struct gm_cached_group {
     struct gm_span span;
-    gm_u64 query;      /* token * heads + its first head */
+    gm_u64 query;      /* the index of the block's first query: token * heads + head */
     gm_u32 head_count; /* at most GM_CACHED_GROUP_HEADS */
-    gm_u32 column;     /* of its keys in a row of the cache */
-    gm_u32 cols;       /* of all keys in such a row, which the values follow */
+    gm_u32 column;     /* where the block's KV head starts in a row of the cache */
+    gm_u32 cols;       /* the width of all keys in a cache row; the values follow them */
 };
 
-/* Groups are numbered by token, then by KV head, then by their query heads. */
+/* Returns what thread block `number` works on. Blocks are numbered by token, then by KV head, then
+   by their set of query heads. */
 GM_FN struct gm_cached_group gm_cached_group_of(gm_u64 number, GM_GLOBAL const gm_u32 *spans,
                                                 gm_u32 heads, gm_u32 kv_heads, gm_u32 head_dim,
                                                 gm_u32 window)
@@ -40,19 +42,19 @@ GM_FN struct gm_cached_group gm_cached_group_of(gm_u64 number, GM_GLOBAL const g
     return group;
 }
 
-/* Whether the token sees any of `count` keys from this one on. */
+/* Returns whether the token attends to any of the `count` keys from `key` on. */
 GM_FN bool gm_cached_sees(const struct gm_cached_group *group, gm_u32 key, gm_u32 count)
 {
     return key + count > group->span.first && key < group->span.end;
 }
 
-/* Returns the element of the cache at which the group's head of a key begins. */
+/* Returns the index in the KV cache at which this block's head of key number `key` starts. */
 GM_FN gm_u64 gm_cached_key_at(const struct gm_cached_group *group, gm_u32 key)
 {
     return gm_span_row(&group->span, key) * 2 * group->cols + group->column;
 }
 
-/* An idle row of the batch has no weights, and gives zeros. */
+/* Divides by the softmax denominator. An unused row of the batch has no weights, and gives zero. */
 GM_FN float gm_cached_result(const struct gm_cached_group *group, float total, float weights_sum)
 {
     return group->span.end == 0 ? 0.0f : gm_f32_canonical(GM_DIV(total, weights_sum));

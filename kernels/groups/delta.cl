@@ -1,13 +1,13 @@
-/* The delta rule of kernels/delta.cl for heads of 128 by 128. A group has one head. Each work-item
-   keeps its line of the state in registers, and what all of them read of a few tokens is staged in
-   local memory. */
+/* Faster GPU kernels for the delta rule of kernels/delta.cl, for heads of 128 by 128. A thread
+   block handles one head. Each thread keeps its row or column of the state in registers, and the
+   inputs that all threads read are staged in shared memory, a few tokens at a time. */
 #ifndef GM_KERNELS_GROUPS_DELTA_CL
 #define GM_KERNELS_GROUPS_DELTA_CL
 
 #include "kernels/num/delta.h"
 
 #define GM_HEAD_DIM    128u
-#define GM_HEAD_TOKENS 16u /* staged at once */
+#define GM_HEAD_TOKENS 16u /* the number of tokens staged in shared memory at once */
 #define GM_HEAD_FOURS  (GM_HEAD_DIM / 4)
 
 GM_FN void gm_head_load(float *line, GM_GLOBAL const float *from, gm_u32 stride)
@@ -68,14 +68,14 @@ GM_FN float gm_head_dot(const float *line, GM_LOCAL_MEM const float *x)
     return (c0 + c1) + (c2 + c3);
 }
 
-/* How many of `left` tokens are staged next. */
+/* Returns how many of the `left` remaining tokens are staged next. */
 GM_FN gm_u32 gm_head_tokens(gm_u64 left)
 {
     return left < GM_HEAD_TOKENS ? (gm_u32)left : GM_HEAD_TOKENS;
 }
 
-/* One head of `count` tokens, which lie `heads` heads apart. The last token fills the other places,
-   so that all loads are under way at once. */
+/* Copies one head of `count` tokens to shared memory; the source has `heads` heads per token.
+   Unused slots repeat the last token, so that all loads can be in flight at once. */
 GM_FN void gm_head_stage(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from, gm_u64 heads,
                          gm_u32 count)
 {
@@ -85,7 +85,7 @@ GM_FN void gm_head_stage(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from, gm
             from[(t < count ? t : count - 1) * heads * GM_HEAD_DIM + GM_LOCAL_ID];
 }
 
-/* The decay and the beta of each token, side by side. */
+/* Copies each token's decay and beta to shared memory, side by side. */
 GM_FN void gm_head_stage_factors(GM_LOCAL_MEM float *to, GM_GLOBAL const float *from, gm_u64 heads,
                                  gm_u32 count)
 {
@@ -93,7 +93,8 @@ GM_FN void gm_head_stage_factors(GM_LOCAL_MEM float *to, GM_GLOBAL const float *
         to[GM_LOCAL_ID] = from[GM_LOCAL_ID * heads];
 }
 
-/* Group: (head, sequence). Item: a column. */
+/* The forward pass, with one thread block per (head, sequence) and one thread per column of the
+   state. */
 GM_GROUP_KERNEL(128) void gm_k_delta_rule_128(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *v,
     GM_GLOBAL const float *gates, GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL const float *initial,
@@ -130,7 +131,9 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_128(
             gm_u64 at = gm_delta_value_at(z, row + t, head) + j;
             gm_head_decay(s, fs[2 * t]);
             float error = vs[t * GM_HEAD_DIM + j] - gm_head_dot(s, ks + t * GM_HEAD_DIM);
-            GM_BARRIER(); /* so that k is read again, and not kept in 128 more registers */
+            /* This barrier makes the compiler reload k instead of keeping it in 128 more
+               registers. */
+            GM_BARRIER();
             gm_head_add(s, ks + t * GM_HEAD_DIM, fs[2 * t + 1] * error);
             e[at] = gm_f32_canonical(error);
             o[at] = gm_f32_canonical(gm_head_dot(s, qs + t * GM_HEAD_DIM));
@@ -140,7 +143,8 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_128(
     gm_head_store(s, last + gm_delta_state_at(z, batch, head) + j);
 }
 
-/* Group: (head, sequence). Item: a column. */
+/* Computes dv, with one thread block per (head, sequence) and one thread per column of the
+   state. */
 GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_v_128(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *d_o,
     GM_GLOBAL const float *factors, GM_GLOBAL float *dv, GM_GLOBAL float *dstates,
@@ -170,7 +174,7 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_v_128(
         for (gm_u32 t = count; t-- > 0;) {
             gm_head_add(d, qs + t * GM_HEAD_DIM, dos[t * GM_HEAD_DIM + j]);
             float gradient = fs[2 * t + 1] * gm_head_dot(d, ks + t * GM_HEAD_DIM);
-            GM_BARRIER(); /* as in gm_k_delta_rule_128 */
+            GM_BARRIER(); /* This barrier makes the compiler reload k, which saves 128 registers. */
             gm_head_add(d, ks + t * GM_HEAD_DIM, -gradient);
             gm_head_decay(d, fs[2 * t]);
             dv[gm_delta_value_at(z, row + t, head) + j] = gm_f32_canonical(gradient);
@@ -179,8 +183,9 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_v_128(
     }
 }
 
-/* Group: (key head, chunk). Item: a row. Each value head goes through the chunk in `parts` steps,
-   and then back in as many. */
+/* Computes dq and dk, with one thread block per (key head, chunk) and one thread per row of the
+   state. Each value head goes forward through the chunk in `parts` steps, and then backward in as
+   many. */
 GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_qk_128(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *e,
     GM_GLOBAL const float *factors, GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,

@@ -1,11 +1,11 @@
-/* gm_k_expert_matmul on a GPU, in f32 (experts.h). */
+/* A tiled GPU version of gm_k_expert_matmul, in f32 (see experts.h). */
 #ifndef GM_KERNELS_GROUPS_EXPERTS_CL
 #define GM_KERNELS_GROUPS_EXPERTS_CL
 
 #include "kernels/groups/experts.h"
 
-/* Each item counts its share of the rows, and then lists those of the group's expert behind the
-   earlier items'. Group: (expert). */
+/* Sorts the rows by expert, with one thread block per expert. Each thread counts its share of the
+   rows, and then lists those of the block's expert after the earlier threads' rows. */
 GM_GROUP_KERNEL(256)
 void gm_k_expert_sort(GM_GLOBAL const gm_u32 *index, GM_GLOBAL gm_u32 *sorted, gm_u32 m,
                       gm_u32 experts GM_GROUP_PARAMS)
@@ -34,7 +34,7 @@ void gm_k_expert_sort(GM_GLOBAL const gm_u32 *index, GM_GLOBAL gm_u32 *sorted, g
         sorted[m + experts] = m;
 }
 
-#define GM_EX_PITCH 68u /* from term to term in local memory */
+#define GM_EX_PITCH 68u /* the stride in shared memory between consecutive indices along K */
 
 GM_FN void gm_ex_piece_put(GM_LOCAL_MEM float *step, const float v[8], gm_u32 which, gm_u32 turned)
 {
@@ -44,7 +44,8 @@ GM_FN void gm_ex_piece_put(GM_LOCAL_MEM float *step, const float v[8], gm_u32 wh
         step[p.term * GM_EX_PITCH + p.line + j * (turned ? 1 : GM_EX_PITCH)] = v[j];
 }
 
-/* The item has eight rows from `row` on, and four columns from `col` on. */
+/* Accumulates one step of 32 along K, for this thread's eight rows from `row` on and four columns
+   from `col` on. */
 GM_FN void gm_ex_compute(float chain[8][4], GM_LOCAL_MEM const float *left,
                          GM_LOCAL_MEM const float *right, gm_u32 row, gm_u32 col)
 {

@@ -1,6 +1,7 @@
-/* What the tiled products with experts share. The rows are sorted by expert first, and one launch
-   then serves all experts: a group makes up to 64 rows of one of them, and decodes its weights on
-   their way into local memory. Which rows meet in a tile changes no bit. */
+/* Shared code of the tiled GPU matmuls for mixtures of experts. The rows are first sorted by
+   expert, so that one launch serves all experts. A thread block computes up to 64 rows of one
+   expert, and decodes its weights while loading them into shared memory. The result's bits do not
+   depend on which rows share a tile. */
 #ifndef GM_KERNELS_GROUPS_EXPERTS_H
 #define GM_KERNELS_GROUPS_EXPERTS_H
 
@@ -9,9 +10,10 @@
 
 #define GM_EX_ROWS 64u
 
-/* As GM_EXPERT_PARAMS (experts.cl), with `sorted` for the index: the rows by expert, and then where
-   each expert's begin, and m. Without experts it is not read, and all rows take the one matrix.
-   Group: (tile of columns, slot of rows). */
+/* Like GM_EXPERT_PARAMS (experts.cl), but `sorted` replaces the index. It holds the m row numbers
+   sorted by expert, then each expert's start in that list, and then m. If `experts` is 0 it is not
+   read, and all rows use the one matrix. There is one thread block per (tile of columns, slot of 64
+   rows). */
 #define GM_EX_PARAMS                                                                               \
     GM_GLOBAL const unsigned short *w, GM_GLOBAL const gm_u32 *sorted, GM_GLOBAL float *y,         \
         gm_u32 m, gm_u32 n, gm_u32 terms, gm_u32 share, gm_u32 turned, gm_u32 format,              \
@@ -19,12 +21,13 @@
 #define GM_EX_GIVEN w, sorted, y, m, n, terms, share, turned, format, experts
 
 struct gm_ex_tile {
-    gm_u32 first, count; /* of the sorted rows; a count of 0: the slot is not used */
-    gm_u64 weight_first; /* of its expert */
+    gm_u32 first, count; /* the tile's range in the sorted rows; count is 0 in an unused slot */
+    gm_u64 weight_first; /* the index of the expert's first weight */
 };
 
-/* An expert whose rows begin at `start` has the slots from expert + start / 64 on. That leaves each
-   enough, of experts + m / 64 in all, without a sum over the experts before it. */
+/* Finds the expert and the rows of a slot by binary search. An expert whose sorted rows begin at
+   `start` owns the slots from expert + start / 64 on. That gives each expert enough of the experts
+   + m / 64 slots, without a prefix sum. */
 GM_FN struct gm_ex_tile gm_ex_tile_of(GM_EX_PARAMS, gm_u32 slot)
 {
     (void)w, (void)y, (void)share, (void)turned, (void)format;
@@ -46,7 +49,8 @@ GM_FN struct gm_ex_tile gm_ex_tile_of(GM_EX_PARAMS, gm_u32 slot)
     return tile;
 }
 
-/* Writes the tile's rows of y to `rows`, with m for those that it lacks, and the table of NF4. */
+/* Fills shared memory with the tile's row numbers in y, using m for missing rows, and with the NF4
+   decoding table. */
 GM_FN void gm_ex_begin(GM_EX_PARAMS, const struct gm_ex_tile *tile, GM_LOCAL_MEM gm_u32 *rows,
                        GM_LOCAL_MEM float *nf4)
 {
@@ -59,7 +63,8 @@ GM_FN void gm_ex_begin(GM_EX_PARAMS, const struct gm_ex_tile *tile, GM_LOCAL_MEM
     GM_BARRIER();
 }
 
-/* Eight neighbours of a matrix that begins at element `first` of x; +0 beyond its edges. */
+/* Reads eight consecutive values of a row of the matrix that starts at element `first` of x. Values
+   beyond its edges are +0. */
 GM_FN void gm_ex_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 first, gm_u32 rows,
                       gm_u32 cols, gm_u32 row, gm_u32 col, gm_u32 format,
                       GM_LOCAL_MEM const float *nf4)
@@ -69,10 +74,11 @@ GM_FN void gm_ex_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 firs
                   format, nf4);
 }
 
-/* A step has 32 terms of 64 rows and of 64 columns, and each of 128 items reads two `pieces` of
-   eight of both. A piece lies along the terms, but along the columns of weights that are turned. */
+/* One step of the matmul covers 32 values of K for 64 rows and 64 columns. Each of the 128 threads
+   loads two "pieces" of eight values from each operand. A piece runs along K, but along the columns
+   if the weights are transposed. */
 struct gm_ex_piece {
-    gm_u32 line, term; /* within the step */
+    gm_u32 line, term; /* the piece's row or column, and its index along K, within the step */
 };
 
 GM_FN struct gm_ex_piece gm_ex_piece(gm_u32 which, gm_u32 turned)
@@ -102,9 +108,10 @@ GM_FN void gm_ex_right_read(float v[8], GM_EX_PARAMS, const struct gm_ex_tile *t
                turned ? term : col, turned ? col : term, format, nf4);
 }
 
-/* ---- int8/1: a is codes, and a tile has 32 columns ---- */
+/* ---- the int8/1 profile: `a` is already quantized, and a tile has 32 columns ---- */
 
-/* One block of 128 terms. Codes lie at gm_codes_at. */
+/* The shared memory for one block of 128 values along K. gm_codes_at gives the layout of the
+   quantized values in `a` and `b`. */
 struct gm_ex_block {
     float weights[GM_CODES_LINES * GM_CODES_PITCH];
     gm_u32 a[GM_EX_ROWS * GM_INT8_WORDS], b[GM_CODES_LINES * GM_INT8_WORDS];
@@ -121,9 +128,11 @@ GM_FN void gm_ex_block_fetch(GM_LOCAL_MEM struct gm_ex_block *to, GM_GLOBAL cons
     const gm_u64 within = turned ? (gm_u64)k * n + col : (gm_u64)col * terms + k;
     const gm_u32 item = GM_LOCAL_ID;
     gm_u32 words[8];
-    const float scale = gm_codes_make(
-        words, to->weights, to->tops, w, tile->weight_first + within, turned ? n : terms, n - col,
-        terms - k, turned, format, to->nf4); /* its barriers come before anything is overwritten */
+    const float scale = gm_codes_make(words, to->weights, to->tops, w, tile->weight_first + within,
+                                      turned ? n : terms, n - col,
+                                      /* The barriers in this call let all threads finish with the
+                                         previous block before it is overwritten. */
+                                      terms - k, turned, format, to->nf4);
     GM_UNROLL
     for (gm_u32 i = 0; i < 8; i++) {
         const gm_u32 word = gm_codes_word(i);

@@ -1,5 +1,6 @@
-/* gm_k_expert_matmul_int8 on a GPU without matrix units (experts.h). An item has four rows and four
-   columns. With `dots` it multiplies by GM_DOT4, and otherwise in f32. */
+/* Implements gm_k_expert_matmul_int8 for GPUs without matrix units (see experts.h). Each thread
+   computes four rows by four columns. With `dots` it multiplies with the integer instruction
+   GM_DOT4, and otherwise in f32. */
 #ifndef GM_KERNELS_GROUPS_EXPERTS_INT8_H
 #define GM_KERNELS_GROUPS_EXPERTS_INT8_H
 
@@ -34,7 +35,8 @@ GM_FN void gm_ex_codes_multiply(float chain[4][4], GM_LOCAL_MEM const struct gm_
                          block->a_scales[row + e / 4], block->b_scales[col + e % 4]);
 }
 
-/* The terms are one segment of blocks. */
+/* Computes one output tile. K must be at most GM_DOT_SEGMENT blocks of 128, so that one accumulator
+   per element is enough. */
 GM_FN void gm_ex_int8_tile(GM_GLOBAL const gm_u32 *a, GM_EX_PARAMS,
                            GM_LOCAL_MEM struct gm_ex_block *block, gm_u32 first, gm_u32 slot,
                            const gm_u32 dots)
@@ -56,7 +58,8 @@ GM_FN void gm_ex_int8_tile(GM_GLOBAL const gm_u32 *a, GM_EX_PARAMS,
                       block->rows[row + i], first + col, 1, 0);
 }
 
-/* The body of a kernel with the codes `a` and GM_EX_PARAMS. */
+/* Expands to the body of a kernel whose parameters are the quantized operand `a` and
+   GM_EX_PARAMS. */
 #define GM_EX_INT8(dots)                                                                           \
     GM_LOCAL GM_ALIGNED16 struct gm_ex_block block;                                                \
     gm_ex_int8_tile(a, GM_EX_GIVEN, &block, (gm_u32)GM_GROUP(0) * GM_CODES_LINES,                  \

@@ -1,10 +1,11 @@
-/* gm_k_int8_codes on a GPU. */
+/* A tiled GPU version of gm_k_int8_codes, which quantizes a matrix to int8. */
 #ifndef GM_KERNELS_GROUPS_INT8_CODES_CL
 #define GM_KERNELS_GROUPS_INT8_CODES_CL
 
 #include "kernels/groups/int8_codes.h"
 
-/* Group: (32 lines and a block). Neighbouring groups read neighbouring memory. */
+/* Each thread block quantizes 128 values of each of 32 rows or columns. Blocks are ordered so that
+   neighbours read neighbouring memory. */
 GM_GROUP_KERNEL(128) void gm_k_int8_codes_tile(GM_INT8_CODES_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL float tile[GM_CODES_LINES * GM_CODES_PITCH], nf4[16];

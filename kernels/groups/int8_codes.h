@@ -1,15 +1,18 @@
-/* Quantizing on a GPU. A group of 128 takes one block of 32 lines through local memory, and an item
-   does five stages of the transform in its registers, and then the other two. */
+/* Quantizes to int8 on a GPU. A thread block of 128 passes 128 values of each of 32 rows or columns
+   ("lines") through shared memory. Each thread does five stages of the Hadamard transform in its
+   registers, and then the other two. */
 #ifndef GM_KERNELS_GROUPS_INT8_CODES_H
 #define GM_KERNELS_GROUPS_INT8_CODES_H
 
 #include "kernels/int8.cl"
 
 #define GM_CODES_LINES 32u
-#define GM_CODES_PITCH 129u /* from line to line: no access below meets another in a bank */
+/* This odd stride between lines in shared memory avoids bank conflicts. */
+#define GM_CODES_PITCH 129u
 
-/* Eight neighbours of a stored row, of which `count` exist. `whole`: all rows are whole eights, so
-   these come in one or two loads. `nf4` is the table, where each item can read another entry. */
+/* Decodes eight consecutive values of a stored row, of which only `count` exist. `whole` says that
+   the row length is a multiple of eight, so that one or two vector loads suffice. `nf4` is the NF4
+   table in shared memory, where threads can read different entries at once. */
 GM_FN void gm_codes_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u32 count,
                          gm_u32 whole, gm_u32 format, GM_LOCAL_MEM const float *nf4)
 {
@@ -39,7 +42,8 @@ GM_FN void gm_codes_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 a
     }
 }
 
-/* The block has `line_count` lines and `term_count` terms, and its first element is x's `at`. */
+/* Loads a block into shared memory. It has `line_count` rows or columns of `term_count` values
+   each, and starts at element `at` of x. */
 GM_FN void gm_codes_fetch(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned short *x, gm_u64 at,
                           gm_u64 cols, gm_u32 line_count, gm_u32 term_count, gm_u32 turned,
                           gm_u32 format, GM_LOCAL_MEM const float *nf4)
@@ -57,7 +61,8 @@ GM_FN void gm_codes_fetch(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned sho
     }
 }
 
-/* Of 32 neighbours of a line. */
+/* Applies the signs and the first five stages of the Hadamard transform. Each thread takes 32
+   consecutive values of one line. */
 GM_FN void gm_codes_first_stages(GM_LOCAL_MEM float *tile)
 {
     const gm_u32 first = GM_LOCAL_ID / GM_CODES_LINES * 32;
@@ -72,15 +77,16 @@ GM_FN void gm_codes_first_stages(GM_LOCAL_MEM float *tile)
         own[i] = v[i];
 }
 
-/* Four items share line GM_LOCAL_ID / 4. This is the place in it of the item's word `i` of eight.
- */
+/* Four threads share line GM_LOCAL_ID / 4, and each produces eight of its packed words. Returns the
+   position in the line of this thread's word `i`. */
 GM_FN gm_u32 gm_codes_word(gm_u32 i)
 {
     return i / 2 * 8 + GM_LOCAL_ID % 4 * 2 + i % 2;
 }
 
-/* The item's words, and their line's scale. The block is that of gm_codes_fetch, but its counts may
-   be larger than it is. `tops` has a number for each item. */
+/* Quantizes a block, storing this thread's packed words in `words` and returning their line's
+   scale. The block is given as for gm_codes_fetch, but the counts may exceed its size. `tops` is
+   scratch space for each thread's maximum. */
 GM_FN float gm_codes_make(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
                           GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
                           gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
@@ -114,8 +120,8 @@ GM_FN float gm_codes_make(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_ME
     return gm_int8_scale(top);
 }
 
-/* Where four words of a line begin in local memory, so that eight lines read at once do not meet in
-   a bank. */
+/* Returns the offset in shared memory of a line's vector of four words number `four`. The layout is
+   swizzled, so that reading eight lines at once causes no bank conflict. */
 GM_FN gm_u32 gm_codes_at(gm_u32 line, gm_u32 four)
 {
     return line * GM_INT8_WORDS + (four ^ (line % 8)) * 4;

@@ -1,5 +1,5 @@
-/* The codes of int8/1, multiplied by the vendor's dot product. It has a file of its own, so that a
-   driver which cannot build it loses nothing else. */
+/* The int8 matmul kernels that use the vendor's integer dot-product instruction. They are in their
+   own file, so that a driver which cannot compile them loses no other kernel. */
 #ifndef GM_KERNELS_GROUPS_INT8_DOTS_CL
 #define GM_KERNELS_GROUPS_INT8_DOTS_CL
 

@@ -1,4 +1,4 @@
-/* The codes of int8/1, multiplied in f32. */
+/* The int8 matmul kernels for GPUs without an integer dot product, which multiply in f32. */
 #ifndef GM_KERNELS_GROUPS_INT8_FLOATS_CL
 #define GM_KERNELS_GROUPS_INT8_FLOATS_CL
 

@@ -1,7 +1,7 @@
-/* gm_k_int8_matmul on a GPU without matrix units, in tiles of 64 by 64 as in matmul_64.cl. With
-   `dots` a word of local memory holds four codes for GM_DOT4, and otherwise one code as f32. Each
-   of the 128 items fetches one line, 16 words of local memory in a step, while the previous step is
-   computed. */
+/* Implements gm_k_int8_matmul for GPUs without matrix units, in tiles of 64 by 64 as in
+   matmul_64.cl. With `dots`, a word of shared memory holds four int8 values for GM_DOT4, and
+   otherwise one value as f32. In each step, each of the 128 threads loads 16 such words of one row
+   of a or column of b, while the previous step is computed. */
 #ifndef GM_KERNELS_GROUPS_INT8_TILE_H
 #define GM_KERNELS_GROUPS_INT8_TILE_H
 
@@ -10,16 +10,18 @@
 
 #define GM_I8_SIDE  64u
 #define GM_I8_ITEMS (2 * GM_I8_SIDE)
-#define GM_I8_ROWS  17u                        /* of a step: 16 of codes, and their scales */
-#define GM_I8_STEP  (GM_I8_ROWS * GM_I8_ITEMS) /* words: a row has a's lines, then b's */
+#define GM_I8_ROWS  17u /* One step's buffer has 16 rows of quantized values and one of scales. */
+/* The words in one step's buffer. Each of its rows has 64 entries for a, then 64 for b. */
+#define GM_I8_STEP  (GM_I8_ROWS * GM_I8_ITEMS)
 #define GM_I8_LOCAL (2 * GM_I8_STEP)
 
 struct gm_i8_line {
     GM_GLOBAL const gm_u32 *codes, *scales;
-    gm_u32 count; /* of the operand's lines */
+    gm_u32 count; /* the number of rows or columns in the operand */
 };
 
-/* Beyond the last line that one comes again: what it gives is not stored. */
+/* Locates the values and scales of row or column `at` of a quantized operand. An index past the end
+   is clamped, and the results computed from it are never stored. */
 GM_FN struct gm_i8_line gm_i8_line(GM_GLOBAL const gm_u32 *x, gm_u32 count, gm_u32 words, gm_u32 at)
 {
     const gm_u64 line = at < count ? at : count - 1;
@@ -50,7 +52,8 @@ GM_FN void gm_i8_store(GM_LOCAL_MEM gm_u32 *step, const gm_u32 next[GM_I8_ROWS],
             dots || i == 16 ? next[i] : gm_f32_bits((float)gm_int8_at(next[i / 4], i % 4));
 }
 
-/* The item has four columns from `col` on, and four rows from `row` and from `row` + 16 on. */
+/* Loads this thread's operands for index k of a step: four columns from `col` on, and four rows
+   each from `row` and from `row` + 16 on. */
 GM_FN void gm_i8_row(gm_u32 a[8], gm_u32 b[4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 k,
                      gm_u32 row, gm_u32 col)
 {
@@ -60,7 +63,8 @@ GM_FN void gm_i8_row(gm_u32 a[8], gm_u32 b[4], GM_LOCAL_MEM const gm_u32 *step, 
     gm_i8_four(b, *(GM_LOCAL_MEM const gm_u4 *)(at + GM_I8_SIDE + col));
 }
 
-/* Sums are integers with `dots`, and otherwise the bits of f32. */
+/* Accumulates one step's products. `sums` holds integers with `dots`, and otherwise the bits of
+   floats. */
 GM_FN void gm_i8_compute(gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 row, gm_u32 col,
                          const gm_u32 dots)
 {
@@ -92,8 +96,9 @@ GM_FN void gm_i8_block_end(float chain[8][4], gm_u32 sums[8][4], GM_LOCAL_MEM co
     }
 }
 
-/* The chains wait in local memory, so that a loop can take one row after the other. Unrolled, its
-   addresses would not fit Intel's registers. */
+/* Adds the accumulators to the output and clears them. They pass through shared memory so that a
+   loop can store one row at a time; unrolled, its addresses would not fit in the registers of
+   Intel's GPUs. */
 GM_FN void gm_i8_segment_end(float chain[8][4], GM_LOCAL_MEM gm_u32 *steps,
                              const struct gm_tile_out *out, gm_u32 row, gm_u32 col, gm_u32 begins,
                              gm_u32 ends)
@@ -112,7 +117,8 @@ GM_FN void gm_i8_segment_end(float chain[8][4], GM_LOCAL_MEM gm_u32 *steps,
     GM_BARRIER();
 }
 
-/* Unless `columns` reach the end of y, they and `first` are whole tiles. */
+/* Computes one output tile. `first` and `columns` must be multiples of the tile size, unless the
+   columns reach the end of y. */
 GM_FN void gm_i8_tile(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 group,
                       const gm_u32 dots)
 {
@@ -144,7 +150,8 @@ GM_FN void gm_i8_tile(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 
     }
 }
 
-/* The body of a kernel with GM_INT8_MATMUL_PARAMS. Group: (tile). */
+/* Expands to the body of a kernel with GM_INT8_MATMUL_PARAMS, which has one thread block per output
+   tile. */
 #define GM_I8_MATMUL(dots)                                                                         \
     GM_LOCAL GM_ALIGNED16 gm_u32 steps[GM_I8_LOCAL];                                               \
     gm_i8_tile(a, b, bias, y, m, n, words, has_bias, columns, first, steps, (gm_u32)GM_GROUP(0),   \

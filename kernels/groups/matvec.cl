@@ -1,22 +1,24 @@
-/* One row times a matrix of weights, which is read once, as it is stored.
+/* Multiplies one row by a weight matrix, which is read once in its stored format.
 
-   The dot rule leaves one chain for each output and segment. Those are too few work-items to keep a
-   GPU's memory busy, so a group has four times as many as it has chains. All of them fetch and
-   decode a tile, neighbours from neighbouring addresses, and 32 of them then multiply. */
+   The fixed order of summation (numerics.md, section 2) allows only one accumulator for each output
+   and segment of 1,024 terms. That is too few threads to saturate a GPU's memory bandwidth, so a
+   thread block has four times as many threads as accumulators. All of them load and decode a tile
+   with coalesced reads, and 32 of them then multiply. */
 #ifndef GM_KERNELS_GROUPS_MATVEC_CL
 #define GM_KERNELS_GROUPS_MATVEC_CL
 
 #include "kernels/num/dot.h"
 #include "kernels/num/quant.h"
 
-/* ---- weights of any type, eight at a time; vector/matvec.cl reads them so too ---- */
+/* ---- reading eight weights of any format; vector/matvec.cl uses this too ---- */
 
-/* Eight neighbouring weights as they are stored. A quantized piece has its scale in high.x. */
+/* Eight consecutive weights in their stored format. Quantized ones have their scale in high.x. */
 struct gm_matvec_piece {
     gm_u4 low, high;
 };
 
-/* From weight `i` on, a multiple of 8. This only loads, so that several fetches overlap. */
+/* Loads eight weights from index `i`, a multiple of 8. Decoding is left for later, so that several
+   loads can overlap. */
 GM_FN void gm_matvec_fetch(struct gm_matvec_piece *p, GM_GLOBAL const gm_u4 *w, gm_u64 i,
                            gm_u32 format)
 {
@@ -42,7 +44,7 @@ GM_FN void gm_matvec_fetch(struct gm_matvec_piece *p, GM_GLOBAL const gm_u4 *w, 
     }
 }
 
-/* `nf4`: gm_nf4_table as numbers. */
+/* Decodes eight loaded weights into v. `nf4` is gm_nf4_table as floats. */
 GM_FN void gm_matvec_decode(const struct gm_matvec_piece *p, gm_u32 format,
                             GM_LOCAL_MEM const float *nf4, float *v)
 {
@@ -64,25 +66,27 @@ GM_FN void gm_matvec_decode(const struct gm_matvec_piece *p, gm_u32 format,
 
 /* ---- tiles ---- */
 
-#define GM_MATVEC_OUTPUTS 32u  /* of a tile */
-#define GM_MATVEC_TERMS   128u /* of a tile, and the work-items of a group */
-#define GM_MATVEC_STRIDE  132u /* in local memory, so that outputs begin in different banks */
-#define GM_MATVEC_PIECES  4u   /* of a tile for each work-item */
+#define GM_MATVEC_OUTPUTS 32u /* the outputs in one tile */
+#define GM_MATVEC_TERMS   128u /* a tile's length along K, and the threads in a block */
+/* The stride in shared memory is padded, so that outputs begin in different banks. */
+#define GM_MATVEC_STRIDE  132u
+#define GM_MATVEC_PIECES  4u /* Each thread loads this many runs of eight weights per tile. */
 
 /* The part of the matrix that a tile holds. */
 struct gm_matvec_window {
     GM_GLOBAL const gm_u4 *w;
-    gm_u64 first;      /* weight */
-    gm_u32 stride;     /* weights from row to row of the matrix */
-    gm_u32 rows, cols; /* that exist; cols is a multiple of 8 */
-    gm_u32 along_k;    /* a row of the matrix belongs to one output, and not to one term */
+    gm_u64 first; /* the index of the window's first weight */
+    gm_u32 stride; /* the matrix's row stride, in weights */
+    gm_u32 rows, cols; /* the rows and columns left in the matrix; cols is a multiple of 8 */
+    gm_u32 along_k; /* The matrix is (n, k), with one row per output, instead of (k, n). */
 };
 
-/* tile[output][term], with zeros for what does not exist. */
+/* Decodes the window into shared memory as tile[output][k], with zeros beyond the matrix. */
 GM_FN void gm_matvec_stage(const struct gm_matvec_window *win, gm_u32 format,
                            GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
 {
-    const gm_u32 shift = win->along_k ? 4 : 2; /* a row of the window has 16 pieces, or 4 */
+    /* A row of the window has 16 or 4 runs of eight weights. */
+    const gm_u32 shift = win->along_k ? 4 : 2;
     const gm_u32 col = (GM_LOCAL_ID & ((1u << shift) - 1)) * 8;
     struct gm_matvec_piece pieces[GM_MATVEC_PIECES];
     GM_UNROLL
@@ -111,7 +115,8 @@ GM_FN void gm_matvec_stage(const struct gm_matvec_window *win, gm_u32 format,
     }
 }
 
-/* The same with the format as a constant, so that no weight asks for it again. */
+/* Calls gm_matvec_stage with a constant format, so that its loops do not branch on the format for
+   each weight. */
 GM_FN void gm_matvec_stage_any(const struct gm_matvec_window *win, gm_u32 format,
                                GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
 {
@@ -127,7 +132,8 @@ GM_FN void gm_matvec_stage_any(const struct gm_matvec_window *win, gm_u32 format
         gm_matvec_stage(win, GM_WEIGHTS_F32, nf4, tile);
 }
 
-/* Terms that do not exist are 0 * 0. They change at most the sign of a zero, which totals lose. */
+/* Adds one tile's products to the accumulator `chain`. Padding adds 0 * 0, which can change only
+   the sign of a zero, and the final sum discards that. */
 GM_FN float gm_matvec_chain(GM_LOCAL_MEM const float *x, GM_LOCAL_MEM const float *w, float chain)
 {
     GM_UNROLL
@@ -142,15 +148,17 @@ GM_FN float gm_matvec_chain(GM_LOCAL_MEM const float *x, GM_LOCAL_MEM const floa
     return chain;
 }
 
-/* part (segments, n): the chains of x (k) and w, which is (n, k) with `along_k` and else (k, n).
-   Its rows are multiples of 8 weights. Group: (32 outputs, segment). */
+/* Computes partial sums of x (k) times w into `part` (segments, n), one for each segment of 1,024
+   terms. w is (n, k) with `along_k` and otherwise (k, n), and its row length is a multiple of 8.
+   There is one thread block per (32 outputs, segment). */
 GM_GROUP_KERNEL(128) void gm_k_matvec(GM_GLOBAL const float *x, GM_GLOBAL const gm_u4 *w,
                                       GM_GLOBAL float *part, gm_u32 n, gm_u32 k_count,
                                       gm_u32 along_k, gm_u32 format GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tile[GM_MATVEC_OUTPUTS * GM_MATVEC_STRIDE];
     GM_LOCAL GM_ALIGNED16 float terms[GM_MATVEC_TERMS];
-    GM_LOCAL float nf4[16]; /* constant memory would serve different codes one after the other */
+    /* The NF4 table is copied here, since constant memory serializes reads of different entries. */
+    GM_LOCAL float nf4[16];
     const gm_u32 id = GM_LOCAL_ID;
     const gm_u32 output = (gm_u32)GM_GROUP(0) * GM_MATVEC_OUTPUTS;
     const gm_u32 k_first = (gm_u32)GM_GROUP(1) * GM_DOT_SEGMENT;

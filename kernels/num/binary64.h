@@ -1,5 +1,5 @@
-/* The binary64 arithmetic that merging an adapter needs. A device that lacks the type, such as an
-   Intel Arc, computes the same bits in integers.
+/* The binary64 arithmetic for merging a LoRA adapter. A device without doubles, such as an Intel
+   Arc, computes the same bits with integers.
 
    All values come from sums of products of at most three f32, so none is subnormal and none
    overflows. The second factor of a product must be a widened f32. */
@@ -40,7 +40,7 @@ GM_FN gm_f64 gm_f64_add_product(gm_f64 sum, gm_f64 a, gm_f64 b)
 
 #else
 
-typedef gm_u64 gm_f64; /* its bits */
+typedef gm_u64 gm_f64; /* the IEEE 754 bit pattern of a double */
 
 #define GM_F64_SIGN     ((gm_u64)1 << 63)
 #define GM_F64_ONE_BIT  ((gm_u64)1 << 52) /* the significand's leading bit */
@@ -62,20 +62,21 @@ GM_FN gm_u64 gm_f64_significand(gm_f64 x)
     return (x & (GM_F64_ONE_BIT - 1)) | GM_F64_ONE_BIT;
 }
 
-/* m >> count, whose last bit is set if anything was shifted out. m is below 2^63. */
+/* Returns m >> count, with the lowest bit set if any 1 was shifted out. m is below 2^63. */
 GM_FN gm_u64 gm_f64_shift_sticky(gm_u64 m, gm_u32 count)
 {
     count = count < 63 ? count : 63;
     return m >> count | (gm_u64)(m >> count << count != m);
 }
 
-/* m >> count to nearest, ties to even. m is below 2^63, and count from 1 to 63. */
+/* Returns m >> count, rounded to nearest with ties to even. m is below 2^63, and count is from 1 to
+   63. */
 GM_FN gm_u64 gm_f64_shift_rounded(gm_u64 m, gm_u32 count)
 {
     return (m + ((gm_u64)1 << (count - 1)) - 1 + (m >> count & 1)) >> count;
 }
 
-/* The number nearest to m * 2^(exponent - 1023 - 62). m is from 1 to 2^63 - 1. */
+/* Returns the double nearest to m * 2^(exponent - 1023 - 62). m is from 1 to 2^63 - 1. */
 GM_FN gm_f64 gm_f64_round(gm_u64 sign, gm_u32 exponent, gm_u64 m)
 {
     const gm_u32 shift = GM_LEADING_ZEROS(m) - 1;
@@ -132,7 +133,8 @@ GM_FN gm_f64 gm_f64_mul(gm_f64 a, gm_f64 b)
         return x == 0 || y == 0 ? GM_F64_NAN : sign | (x > y ? x : y);
     if (x == 0 || y == 0)
         return sign;
-    /* 53 bits by 24 give 77, of which the last 14 only decide ties. */
+    /* The significands of 53 and 24 bits give a product of 77, whose last 14 bits matter only for
+       breaking ties. */
     const gm_u64 wide = gm_f64_significand(a), narrow = gm_f64_significand(b) >> 29;
     const gm_u64 high = (wide >> 24) * narrow, low = (wide & 0xffffffu) * narrow;
     return gm_f64_round(sign, gm_f64_exponent(a) + gm_f64_exponent(b) - 1022,

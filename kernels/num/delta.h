@@ -1,4 +1,4 @@
-/* The sizes of the gated delta rule, and where things lie in its tensors. */
+/* The sizes and tensor layouts of the gated delta rule, a form of linear attention. */
 #ifndef GM_KERNELS_NUM_DELTA_H
 #define GM_KERNELS_NUM_DELTA_H
 
@@ -6,14 +6,15 @@
 
 #define GM_DELTA_CHUNK   64u /* tokens between two checkpoints of the state */
 #define GM_DELTA_DIM_MAX 256u
-#define GM_DELTA_BLOCK   32u /* columns of a checkpoint that are multiplied at once */
-#define GM_DELTA_TERMS   (GM_DELTA_CHUNK + 1) /* of the decays' gradient, for each token and head */
+#define GM_DELTA_BLOCK   32u /* how many columns of a saved state are multiplied at once */
+/* the terms of the decays' gradient for each token and head */
+#define GM_DELTA_TERMS (GM_DELTA_CHUNK + 1)
 
 struct gm_delta {
     gm_u64 t_count, heads, key_heads, key_dim, value_dim;
 };
 
-/* As arguments of a kernel. */
+/* The fields of struct gm_delta as a kernel's parameters. */
 #define GM_DELTA_PARAMS                                                                            \
     gm_u64 t_count, gm_u64 heads, gm_u64 key_heads, gm_u64 key_dim, gm_u64 value_dim
 #define GM_DELTA_SIZES                                                                             \
@@ -21,12 +22,12 @@ struct gm_delta {
         t_count, heads, key_heads, key_dim, value_dim                                              \
     }
 
-/* The tokens of one chunk, as rows of (B * T, ...), and one value head. */
+/* One chunk of tokens, as the rows [first, end) of a (B * T, ...) tensor, for one value head. */
 struct gm_delta_span {
     gm_u64 first, end, head;
 };
 
-/* Of one sequence. Chunks are numbered through all sequences. */
+/* Returns the number of chunks in one sequence. Chunk numbers continue across sequences. */
 GM_FN gm_u64 gm_delta_chunks(struct gm_delta z)
 {
     return (z.t_count + GM_DELTA_CHUNK - 1) / GM_DELTA_CHUNK;
@@ -41,8 +42,9 @@ GM_FN struct gm_delta_span gm_delta_span_of(struct gm_delta z, gm_u64 chunk, gm_
     return span;
 }
 
-/* The same place counted from the end of its sequence. Checkpoints are stored in the order in which
-   they are computed, so that the first tile in which two results differ has operands that agree. */
+/* Returns the chunk's number when its sequence is counted backwards. The backward pass stores its
+   checkpoints in the order in which it computes them, so that in a dispute the first tile where two
+   results differ has operands that agree. */
 GM_FN gm_u64 gm_delta_mirror(struct gm_delta z, gm_u64 chunk)
 {
     gm_u64 chunks = gm_delta_chunks(z);
@@ -59,7 +61,7 @@ GM_FN gm_u64 gm_delta_value_at(struct gm_delta z, gm_u64 row, gm_u64 head)
     return (row * z.heads + head) * z.value_dim;
 }
 
-/* Of the decay; beta is `heads` further on. */
+/* Returns the index of a token's decay in the gates. Its beta is `heads` elements later. */
 GM_FN gm_u64 gm_delta_gate_at(struct gm_delta z, gm_u64 row, gm_u64 head)
 {
     return row * 2 * z.heads + head;
@@ -80,7 +82,8 @@ GM_FN float gm_delta_decay(float log_decay, gm_u32 offset)
     return gm_f32_select((gm_u32)(offset == 0), 0.0f, gm_f32_exp(log_decay));
 }
 
-/* A decay of zero clears by selection, so that not even a NaN reaches the next sample. */
+/* Returns x * decay. A decay of zero selects +0 instead, so that not even a NaN reaches the next
+   packed sample. */
 GM_FN float gm_delta_decayed(float x, float decay)
 {
     return gm_f32_select((gm_u32)(decay == 0.0f), 0.0f, x * decay);

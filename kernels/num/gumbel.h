@@ -8,7 +8,8 @@
 #include "kernels/num/log.h"
 #include "kernels/num/philox.h"
 
-/* In the place of a position: nothing is sampled, and that is the token, which losses leave out. */
+/* As a position, this means that nothing is sampled in the row. The row then gets it as its token
+   too, which losses ignore. */
 #define GM_SAMPLE_NONE 0xffffffffu
 
 GM_FN gm_u64 gm_sample_stream(gm_u32 answer, gm_u32 position)
@@ -16,15 +17,16 @@ GM_FN gm_u64 gm_sample_stream(gm_u32 answer, gm_u32 position)
     return (gm_u64)answer << 32 | position;
 }
 
-/* -log(-log(1 - v)) of the uniform v that the word gives. The inner logarithm is corrected for the
-   rounding of 1 - v, so that the noise reaches 22 and rare tokens can be drawn. */
+/* Returns the Gumbel noise -log(-log(1 - v)), where v is the random word scaled to (0, 1). The
+   inner logarithm is corrected for the rounding of 1 - v, so that the noise reaches 22 and rare
+   tokens can be drawn. */
 GM_FN float gm_gumbel(gm_u32 word)
 {
     const float v = (float)(word != 0 ? word : 1u) * 0x1p-32f, u = 1.0f - v;
     return -gm_f32_log(u == 1.0f ? v : gm_f32_log(u) * GM_DIV(v, u - 1.0f));
 }
 
-/* More than gm_gumbel, which is at most -log(v). */
+/* Returns a cheap upper bound on gm_gumbel(word), which never exceeds -log(v). */
 GM_FN float gm_gumbel_bound(gm_u32 word)
 {
     return 0.7f * (float)(GM_LEADING_ZEROS((gm_u64)(word | 1u)) - 31u);
@@ -35,8 +37,8 @@ struct gm_choice {
     float score;
 };
 
-/* Among tokens [first, end) of a row; `first` is a multiple of 4. The logarithms are left out for
-   the many tokens that cannot win. */
+/* Returns the best token in [first, end) of a row of logits, where `first` is a multiple of 4. The
+   costly noise is skipped for the many tokens that cannot win. */
 GM_FN struct gm_choice gm_sample_choose(GM_GLOBAL const float *x, gm_u32 first, gm_u32 end,
                                         float temperature, gm_u64 seed, gm_u64 stream)
 {

@@ -1,4 +1,4 @@
-/* Numbers of 16 bits, in which weights are published, as f32. That holds all of them. */
+/* Widens bf16 and f16, the 16-bit formats of published weights, to f32. The conversion is exact. */
 #ifndef GM_KERNELS_NUM_HALF_H
 #define GM_KERNELS_NUM_HALF_H
 
@@ -8,9 +8,10 @@
 GM_FN float gm_f32_from_half(gm_u32 bits, gm_u32 is_f16)
 {
     gm_u32 rest = bits & 0x7fffu;
-    /* Exponents count from 127, and not from 15; the last one stays the last. */
+    /* Change the exponent's bias from 15 to 127. The maximum exponent, for infinity and NaN, stays
+       the maximum. */
     gm_u32 wide = (rest << 13) + gm_u32_select((gm_u32)(rest >= 0x7c00u), 0x70000000u, 0x38000000u);
-    gm_u32 small = gm_f32_bits((float)rest * 0x1p-24f); /* subnormal */
+    gm_u32 small = gm_f32_bits((float)rest * 0x1p-24f); /* the value if it is subnormal */
     wide = gm_u32_select((gm_u32)(rest < 0x0400u), small, wide);
     wide |= (bits & 0x8000u) << 16;
     return gm_bits_f32(gm_u32_select(is_f16, wide, bits << 16));

@@ -1,9 +1,10 @@
-/* The rule of int8/1 (docs/internals/numerics.md). A row of a and a column of b are *lines*. Each
-   is cut into blocks of 128 terms, padded with +0. A block gets fixed signs and a Hadamard
-   transform, which spreads an outlier over all its terms, and is rounded to codes from -127 to 127
-   under one scale. The products of two blocks' codes add up exactly, and so in any order. Those
-   sums are the terms of the dot rule, each with the product of the two scales as its other factor.
- */
+/* The matmul arithmetic of the int8/1 profile (docs/internals/numerics.md). Each row of a and each
+   column of b, both called "lines", is cut into blocks of 128 values, padded with +0. A block gets
+   fixed sign flips and a Hadamard transform, which spreads an outlier over all its values. It is
+   then quantized to "codes" from -127 to 127 with one scale.
+
+   The integer dot product of two blocks is exact in any order. These block sums, each times the
+   product of the two scales, are added in the fixed order of that page's section 2. */
 #ifndef GM_KERNELS_NUM_INT8_H
 #define GM_KERNELS_NUM_INT8_H
 
@@ -11,13 +12,13 @@
 #include "kernels/num/dot.h"
 
 #define GM_INT8_BLOCK 128u
-#define GM_INT8_WORDS 32u /* of a block's codes; earlier ones lie in lower bits */
+#define GM_INT8_WORDS 32u /* the words in a quantized block; earlier values are in lower bits */
 
 /* Adding 1.5 * 2^23 rounds a number below 2^22 to an integer, and leaves that in the low bits. */
 #define GM_INT8_ROUNDER      0x1.8p+23f
 #define GM_INT8_ROUNDER_BITS 0x4b400000u
 
-/* Term i of a block, before the transform. */
+/* Applies the fixed sign flip that element i of a block gets before the Hadamard transform. */
 GM_FN float gm_int8_signed(float x, gm_u32 i)
 {
     gm_u32 parity = i & (i >> 1);
@@ -27,9 +28,9 @@ GM_FN float gm_int8_signed(float x, gm_u32 i)
     return gm_bits_f32(gm_f32_bits(x) ^ (parity << 31));
 }
 
-/* The stages of the transform that pair elements of v which are `first`, 2 `first`, ... apart.
-   `count` is at most 32. The loops have fixed bounds, since clang unrolls them before it inlines.
- */
+/* Runs the stages of the Hadamard transform that pair elements of v at the distances `first`, 2 *
+   `first` and so on. `count` is at most 32. The loops have constant bounds, since clang unrolls
+   them before it inlines the function. */
 GM_FN void gm_int8_transform(float *v, const gm_u32 count, const gm_u32 first)
 {
     GM_UNROLL
@@ -47,7 +48,8 @@ GM_FN void gm_int8_transform(float *v, const gm_u32 count, const gm_u32 first)
     }
 }
 
-/* The bits of a block's largest magnitude so far, from 0. NaN sorts above infinity. */
+/* Updates a block's running maximum magnitude, which is kept as f32 bits and starts at 0. NaN sorts
+   above infinity. */
 GM_FN gm_i32 gm_int8_top(gm_i32 top, float v)
 {
     const gm_i32 size = (gm_i32)gm_f32_bits(gm_f32_abs(v));
@@ -56,10 +58,10 @@ GM_FN gm_i32 gm_int8_top(gm_i32 top, float v)
 
 GM_FN gm_u32 gm_int8_is_tiny(gm_i32 top)
 {
-    return (gm_u32)(top < 0x0d800000); /* 2^-100 */
+    return (gm_u32)(top < 0x0d800000); /* the f32 bits of 2^-100 */
 }
 
-/* The constant is 1 / (127 sqrt 128). */
+/* Returns a block's scale from its maximum magnitude. The constant is 1 / (127 sqrt 128). */
 GM_FN float gm_int8_scale(gm_i32 top)
 {
     const float m = gm_bits_f32((gm_u32)top);
@@ -72,8 +74,8 @@ GM_FN float gm_int8_factor(gm_i32 top)
     return gm_f32_select(gm_int8_is_tiny(top), 0.0f, GM_DIV(127.0f, gm_bits_f32((gm_u32)top)));
 }
 
-/* The code in two's complement, in the low 22 bits. Under a scale of NaN it may be anything, as all
-   results that it is part of are NaN. */
+/* Returns the quantized value in the low 22 bits, in two's complement. If the block's scale is NaN
+   the value is arbitrary, since every result that uses it is NaN. */
 GM_FN gm_u32 gm_int8_code(float v, float factor)
 {
     return gm_f32_bits(v * factor + GM_INT8_ROUNDER);
@@ -85,13 +87,14 @@ GM_FN gm_u32 gm_int8_word(const float *v, float factor)
            (gm_int8_code(v[2], factor) & 255u) << 16 | gm_int8_code(v[3], factor) << 24;
 }
 
-/* Code `place` of a word. */
+/* Returns the signed byte number `place` of a packed word. */
 GM_FN gm_i32 gm_int8_at(gm_u32 word, gm_u32 place)
 {
     return (gm_i32)((word >> (8 * place) & 255u) ^ 128u) - 128;
 }
 
-/* Signs and transform of a whole block. Returns its gm_int8_top. */
+/* Applies the sign flips and the Hadamard transform to a block in place, and returns the bits of
+   its largest magnitude. */
 GM_FN gm_i32 gm_int8_spread(float v[GM_INT8_BLOCK])
 {
     gm_i32 top = 0;
@@ -113,7 +116,7 @@ GM_FN gm_i32 gm_int8_spread(float v[GM_INT8_BLOCK])
     return top;
 }
 
-/* A whole block, which is overwritten. Returns its scale. */
+/* Quantizes a block into `words` and returns its scale. v is overwritten. */
 GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
 {
     const gm_i32 top = gm_int8_spread(v);
@@ -123,7 +126,8 @@ GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
     return gm_int8_scale(top);
 }
 
-/* Of the products of two blocks' codes: at most 2^21 in size, so f32 adds them exactly, too. */
+/* Returns the dot product of two quantized blocks. Its magnitude is at most 2^21, so adding in f32
+   would be exact too. */
 GM_FN gm_i32 gm_int8_sum(GM_GLOBAL const gm_u32 *a, GM_GLOBAL const gm_u32 *b)
 {
     gm_i32 sum = 0;
@@ -132,14 +136,14 @@ GM_FN gm_i32 gm_int8_sum(GM_GLOBAL const gm_u32 *a, GM_GLOBAL const gm_u32 *b)
     return sum;
 }
 
-/* A chain of the dot rule after one more block. */
+/* Adds one block's integer dot product, times both scales, to the accumulator `chain`. */
 GM_FN float gm_int8_term(float chain, float sum, float a_scale, float b_scale)
 {
     return GM_FMA(sum, a_scale * b_scale, chain);
 }
 
-/* Devices keep an operand as words (lines, blocks, GM_INT8_WORDS), followed by the scales (blocks,
-   lines). This is the word at which those of a block begin. */
+/* A quantized operand is stored as words (lines, blocks, GM_INT8_WORDS), followed by the scales
+   (blocks, lines). Returns the index of the word at which one block's scales begin. */
 GM_FN gm_u64 gm_int8_scales_at(gm_u64 lines, gm_u64 blocks, gm_u64 block)
 {
     return lines * (blocks * GM_INT8_WORDS + block);

@@ -1,6 +1,6 @@
-/* The operand of merge_lora, for a matrix (rows, cols) to which scale * left . right is added. It
-   has right in binary64, (cols, rank); then left in binary64, by blocks of 8 rows, each (rank, 8);
-   then the matrix. */
+/* The layout of merge_lora's input, which adds scale * left . right to a matrix (rows, cols). First
+   comes the factor `right` in binary64, as (cols, rank). Then comes `left` in binary64, in blocks
+   of 8 rows that are each (rank, 8), and last the matrix itself. */
 #ifndef GM_KERNELS_NUM_MERGE_H
 #define GM_KERNELS_NUM_MERGE_H
 

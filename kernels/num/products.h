@@ -1,6 +1,6 @@
-/* Products of two tensors by the rule of the profile at hand: `tc` is 0 for the dot rule
-   (num/dot.h), or says how tensor cores add (num/tc.h). It is a constant in kernels of exact-f32/1,
-   of which the other rule then leaves no trace. */
+/* Dot products in the order and rounding that the numeric profile prescribes. `tc` is 0 for plain
+   f32 (num/dot.h), or else says which tensor cores to emulate (num/tc.h). Kernels for exact-f32/1
+   pass a constant 0, so the compiler removes the emulation. */
 #ifndef GM_KERNELS_NUM_PRODUCTS_H
 #define GM_KERNELS_NUM_PRODUCTS_H
 
@@ -14,11 +14,12 @@ GM_FN float gm_products_f32(GM_GLOBAL const float *a, gm_u64 a_stride, GM_GLOBAL
                    : gm_tc_dot(a, a_stride, b, b_stride, k_count, tc);
 }
 
-/* Takes terms one by one, k rising, absent ones left out. */
+/* A dot product in progress. Terms are added one at a time in order of rising k, and masked ones
+   may be skipped. */
 struct gm_products {
     struct gm_dot dot;
-    gm_u64 block;                         /* of GM_TC_TERMS, whose terms wait: */
-    float a[GM_TC_TERMS], b[GM_TC_TERMS]; /* +0 where there is none */
+    gm_u64 block;                         /* which block of GM_TC_TERMS terms is being collected */
+    float a[GM_TC_TERMS], b[GM_TC_TERMS]; /* that block's factors, or +0 for missing terms */
 };
 
 GM_FN void gm_products_begin(struct gm_products *p, const gm_u32 tc)

@@ -1,17 +1,17 @@
-/* Quantized weights as the numbers that they stand for: the code's value times the block's scale,
-   rounded to f32 and then to bf16. core/quant.h describes the blocks. */
+/* Dequantizes NF4 and Q8 weights. A weight is its code's value times its block's scale, rounded to
+   f32 and then to bf16. core/quant.h describes the blocks. */
 #ifndef GM_KERNELS_NUM_QUANT_H
 #define GM_KERNELS_NUM_QUANT_H
 
 #include "kernels/num/half.h"
 #include "kernels/num/tc.h"
 
-#define GM_NF4_BLOCK       64u /* weights */
+#define GM_NF4_BLOCK       64u /* weights per block */
 #define GM_NF4_BLOCK_BYTES 36u
 #define GM_Q8_BLOCK        32u
 #define GM_Q8_BLOCK_BYTES  34u
 
-/* The values of the NF4 codes, as bits. */
+/* The values of the 16 NF4 codes, as f32 bits. */
 GM_CONST gm_u32 gm_nf4_table[16] = {0xbf800000u, 0xbf3239b1u, 0xbf066b30u, 0xbeca32a0u,
                                     0xbe91a24du, 0xbe3d353fu, 0xbdba7871u, 0x00000000u,
                                     0x3da2faffu, 0x3e24cae3u, 0x3e7c04ddu, 0x3ead033au,
@@ -22,7 +22,7 @@ GM_FN float gm_nf4_weight(gm_u32 code, float scale)
     return gm_tc_operand(gm_bits_f32(gm_nf4_table[code]) * scale);
 }
 
-/* `code` is the byte, a number in two's complement. */
+/* Dequantizes one Q8 weight. `code` is its byte, in two's complement. */
 GM_FN float gm_q8_weight(gm_u32 code, float scale)
 {
     return gm_tc_operand((float)((gm_i32)(code ^ 0x80u) - 128) * scale);
@@ -33,9 +33,10 @@ GM_FN float gm_q8_weight(gm_u32 code, float scale)
 #define GM_WEIGHTS_F16  1u
 #define GM_WEIGHTS_NF4  2u
 #define GM_WEIGHTS_Q8   3u
-#define GM_WEIGHTS_F32  4u /* not for gm_weight_at */
+#define GM_WEIGHTS_F32  4u /* gm_weight_at does not accept this format. */
 
-/* Weight `i`, counted row by row. Blocks of both kinds begin at even addresses. */
+/* Returns weight `i` of a row-major matrix as a float. NF4 and Q8 blocks begin at even addresses,
+   so they can be read as 16-bit words. */
 GM_FN float gm_weight_at(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)
 {
     if (format == GM_WEIGHTS_NF4) {

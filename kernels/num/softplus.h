@@ -12,7 +12,8 @@ GM_FN float gm_f32_softplus(float x)
     float e = gm_f32_exp(-gm_f32_abs(x));
     float u = 1.0f + e;
     float tail = gm_f32_select((gm_u32)(u == 1.0f), e, gm_f32_log(u) * GM_DIV(e, u - 1.0f));
-    /* By the sign bit: of a comparison, nvcc makes a max instruction, which no kernel may use. */
+    /* max(x, 0) is selected by the sign bit, because nvcc would turn a comparison into a max
+       instruction, which no kernel may use. */
     return gm_f32_select(gm_f32_bits(x) >> 31, 0.0f, x) + tail;
 }
 

@@ -1,35 +1,34 @@
-/* Sums of products as tensor cores add them, in integer arithmetic: how matmul, convolution and
-   attention add up under the tensor profiles.
+/* Emulates in integer arithmetic how tensor cores sum products. Matmul, convolution and attention
+   add this way under the tensor profiles.
 
-   Operands are rounded to bf16. A step takes some products and the sum so far at once: each is
-   aligned to the largest exponent among them and cut, towards zero, to so many fractional bits;
-   they are added exactly, and the total is cut to an f32. tensor25 has steps of 16 terms and 25
-   bits, tensor24 of 8 terms and 24 bits. Steps follow each other as k rises, from +0 in every
-   segment of the dot rule, and segments are added as there. A term that is masked or beyond the end
-   is two zeros.
+   Operands are rounded to bf16. One step adds several products to the running sum at once. Each is
+   aligned to the largest exponent among them and truncated to a fixed number of fractional bits.
+   They are added exactly, and the total is truncated to an f32. tensor25 has steps of 16 terms and
+   25 bits, and tensor24 of 8 terms and 24 bits. Steps run in order of rising k, and restart from +0
+   in every segment of 1,024 terms. Segments are added as in num/dot.h. A term that is masked or
+   past the end counts as 0 * 0.
 
    In version 2, as in the hardware, a zero has no exponent, and the last bit that a step keeps is
    never below 2^-158 (tensor25) or 2^-156 (tensor24). In version 1 a zero has the exponent -126.
-
-   `tc` is one of the four numbers below. */
+   The parameter `tc` is one of the four numbers below. */
 #ifndef GM_KERNELS_NUM_TC_H
 #define GM_KERNELS_NUM_TC_H
 
 #include "kernels/num/dot.h"
 #include "kernels/num/exp.h"
 
-#define GM_TC_25_1 1u /* tensor25/1 */
+#define GM_TC_25_1 1u /* the profile tensor25/1 */
 #define GM_TC_24_1 2u
-#define GM_TC_25   3u /* tensor25/2 */
+#define GM_TC_25   3u /* the profile tensor25/2 */
 #define GM_TC_24   4u
 
-#define GM_TC_TERMS 16u /* that gm_tc_add takes: one step, or two */
+#define GM_TC_TERMS 16u /* the products in one gm_tc_add: one step of 16, or two of 8 */
 
-/* In operands that are said to be masked these bits, a NaN that no operation stores, stand for a
-   term that does not exist. */
+/* In a masked operand, this NaN pattern marks a term that is to be skipped. No operation ever
+   stores it as a result. */
 #define GM_TC_ABSENT_BITS 0x7fc0ab5eu
 
-/* Whether a step has 16 terms, not 8. */
+/* Returns whether the profile's tensor cores add 16 terms in one step, and not 8. */
 GM_FN gm_u32 gm_tc_is_wide(gm_u32 tc)
 {
     return tc & 1u;
@@ -40,7 +39,7 @@ GM_FN gm_u32 gm_tc_zeros_have_exponents(gm_u32 tc)
     return (gm_u32)(tc < GM_TC_25);
 }
 
-/* To bf16, nearest and ties to even, as the f32 that it is. */
+/* Rounds x to bf16, to nearest with ties to even, and returns it as an f32. */
 GM_FN float gm_tc_operand(float x)
 {
     gm_u32 bits = gm_f32_bits(x);
@@ -48,20 +47,22 @@ GM_FN float gm_tc_operand(float x)
     return gm_bits_f32(gm_u32_select(gm_f32_is_nan(x), GM_F32_NAN_BITS, rounded));
 }
 
-/* From 1, which zero and subnormals have too, to 255: infinity or NaN. */
+/* Returns an f32's biased exponent, from 1 (also for zero and subnormals) to 255 (infinity or
+   NaN). */
 GM_FN gm_u32 gm_tc_exponent(gm_u32 bits)
 {
     gm_u32 exponent = (bits >> 23) & 255u;
     return exponent + (gm_u32)(exponent == 0);
 }
 
-/* With the leading bit that a normal number does not write down. */
+/* Returns an f32's significand, including the implicit leading bit of a normal number. */
 GM_FN gm_u32 gm_tc_significand(gm_u32 bits)
 {
     return (bits & 0x7fffffu) | (gm_u32)((bits & 0x7f800000u) != 0) << 23;
 }
 
-/* An operand or the sum is infinity or NaN: nothing finite counts. */
+/* Returns a step's result when an operand or the sum is infinite or NaN. All finite terms are then
+   ignored. */
 GM_FN float gm_tc_special(const float *a, const float *b, gm_u32 count, float sum)
 {
     float total = gm_f32_is_finite(sum) ? 0.0f : sum;
@@ -72,30 +73,33 @@ GM_FN float gm_tc_special(const float *a, const float *b, gm_u32 count, float su
     return total;
 }
 
-/* total * 2^(top - 254 - fraction), cut to an f32. */
+/* Returns total * 2^(top - 254 - fraction), truncated to an f32. */
 GM_FN float gm_tc_round(gm_i64 total, gm_u32 top, gm_u32 fraction)
 {
     gm_u32 negative = (gm_u32)(total < 0);
-    gm_u32 size = (gm_u32)(negative ? -total : total); /* below 2^32 */
-    gm_u32 low = fraction + 105u;                      /* top of a unit of 2^-149 */
+    gm_u32 size = (gm_u32)(negative ? -total : total); /* The magnitude is below 2^32. */
+    /* With this value of `top`, one unit is 2^-149, the smallest subnormal. */
+    gm_u32 low = fraction + 105u;
     if (top < low) {
         size >>= low - top;
         top = low;
     }
-    /* What an f32 has no room for is left below half of its last place. */
+    /* Clear enough low bits that the conversion to f32, which rounds to nearest, truncates. */
     size &= ~(size >> 24);
     float value = gm_f32_scale((float)size, top - 254u - fraction);
     return gm_bits_f32(gm_f32_bits(value) | negative << 31);
 }
 
-/* One step. */
+/* Adds `count` products to `sum` as one tensor-core step does, keeping `fraction` fractional
+   bits. */
 GM_FN float gm_tc_step(const float *a, const float *b, const gm_u32 count, const gm_u32 fraction,
                        gm_u32 tc, float sum)
 {
     const gm_u32 zeros = gm_tc_zeros_have_exponents(tc);
     gm_u32 bits = gm_f32_bits(sum);
     gm_u32 exponent = gm_tc_exponent(bits);
-    /* A product's exponent counts from 254, so the floor is -133 for 25 bits and -132 for 24. */
+    /* A product's exponent has a bias of 254, so the lower limit on `top` is -133 for 25 bits and
+       -132 for 24. */
     gm_u32 top = zeros | (gm_u32)(bits << 1 != 0) ? exponent + 127u : 146u - fraction;
     gm_u32 special = (gm_u32)(exponent == 255u);
     for (gm_u32 i = 0; i < count; i++) {
@@ -107,7 +111,7 @@ GM_FN float gm_tc_step(const float *a, const float *b, const gm_u32 count, const
     }
     if (special)
         return gm_tc_special(a, b, count, sum);
-    gm_u32 products = 0; /* below 2^31 either way */
+    gm_u32 products = 0; /* a signed sum whose magnitude stays below 2^31 */
     for (gm_u32 i = 0; i < count; i++) {
         gm_u32 x = gm_f32_bits(a[i]), y = gm_f32_bits(b[i]);
         gm_u32 shift = top - gm_tc_exponent(x) - gm_tc_exponent(y);
@@ -120,7 +124,7 @@ GM_FN float gm_tc_step(const float *a, const float *b, const gm_u32 count, const
     return gm_tc_round((gm_i64)(gm_i32)products + (bits >> 31 ? -before : before), top, fraction);
 }
 
-/* GM_TC_TERMS products of operands, and the sum before them. */
+/* Adds the GM_TC_TERMS products a[i] * b[i] to `sum`. The operands are already rounded to bf16. */
 GM_CALLED float gm_tc_add(const float *a, const float *b, gm_u32 tc, float sum)
 {
     if (gm_tc_is_wide(tc))
@@ -129,7 +133,7 @@ GM_CALLED float gm_tc_add(const float *a, const float *b, gm_u32 tc, float sum)
     return gm_tc_step(a + 8, b + 8, 8, 24, tc, sum);
 }
 
-/* Dot of two strided vectors, as gm_dot_f32. */
+/* Returns the dot product of two strided vectors, like gm_dot_f32 but as tensor cores add. */
 GM_FN float gm_tc_dot(GM_GLOBAL const float *a, gm_u64 a_stride, GM_GLOBAL const float *b,
                       gm_u64 b_stride, gm_u64 k_count, gm_u32 tc)
 {
@@ -150,8 +154,8 @@ GM_FN float gm_tc_dot(GM_GLOBAL const float *a, gm_u64 a_stride, GM_GLOBAL const
     return total + chain;
 }
 
-/* The open block of sums over many rows, which have their weights in common: `there` has a bit for
-   each of its terms that exists. */
+/* Collects up to GM_TC_TERMS rows and their weights for a weighted sum of rows, as in attention.
+   Bit i of `there` is set if term i is present. */
 struct gm_tc_rows {
     gm_u64 block;
     gm_u32 there;
@@ -167,7 +171,7 @@ GM_FN void gm_tc_rows_put(struct gm_tc_rows *open, gm_u64 index, float weight,
     open->there |= 1u << index % GM_TC_TERMS;
 }
 
-/* The sum over element `at` of the rows goes on by the block. */
+/* Adds element `at` of each collected row, times the row's weight, to `sum`. */
 GM_FN float gm_tc_rows_add(const struct gm_tc_rows *open, gm_u64 at, gm_u32 tc, float sum)
 {
     float a[GM_TC_TERMS], b[GM_TC_TERMS];

@@ -1,5 +1,5 @@
-/* gm_k_int8_matmul for CPUs behind OpenCL. The codes of a block become f32 in private memory, and
-   are multiplied in vectors along k, since their sum is the same in any order. */
+/* Implements gm_k_int8_matmul for CPUs that run OpenCL. A block's int8 values are converted to f32
+   in private memory and multiplied in vectors along k, since their sum is exact in any order. */
 #ifndef GM_KERNELS_VECTOR_INT8_CL
 #define GM_KERNELS_VECTOR_INT8_CL
 
@@ -13,7 +13,8 @@ struct gm_vi8_lines {
     float scales[GM_VI8_SIDE];
 };
 
-/* Beyond the last line that one comes again: what it gives is not stored. */
+/* Loads one block of GM_VI8_SIDE rows or columns as floats. An index past the end is clamped, and
+   the results computed from it are never stored. */
 GM_FN void gm_vi8_read(struct gm_vi8_lines *to, GM_GLOBAL const gm_u32 *x, gm_u32 lines,
                        gm_u32 words, gm_u32 first, gm_u32 block)
 {
@@ -28,13 +29,13 @@ GM_FN void gm_vi8_read(struct gm_vi8_lines *to, GM_GLOBAL const gm_u32 *x, gm_u3
     }
 }
 
-/* Sums of neighbouring lanes, a's and then b's in each half. */
+/* Adds adjacent lanes. Each half of the result has two sums from a, followed by two from b. */
 GM_FN float8 gm_vi8_pairs(float8 a, float8 b)
 {
     return (float8)(a.s02, b.s02, a.s46, b.s46) + (float8)(a.s13, b.s13, a.s57, b.s57);
 }
 
-/* Two rows by four columns. */
+/* Accumulates one block's products for two rows by four columns of the output. */
 GM_FN void gm_vi8_terms(float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4], const struct gm_vi8_lines *a,
                         gm_u32 row, const struct gm_vi8_lines *b, gm_u32 col)
 {
@@ -55,7 +56,7 @@ GM_FN void gm_vi8_terms(float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4], const struct
     }
 }
 
-/* Group: (tile). */
+/* Each work-group is a single thread that computes one output tile. */
 GM_GROUP_KERNEL(1) void gm_k_vector_int8_matmul(GM_INT8_MATMUL_PARAMS GM_GROUP_PARAMS)
 {
     const gm_u32 down = (m + GM_VI8_SIDE - 1) / GM_VI8_SIDE, blocks = words / GM_INT8_WORDS;

@@ -1,5 +1,5 @@
-/* One row times a matrix of weights as it is stored. A work-item runs the chains of 8 outputs side
-   by side, and decodes 8 by 8 weights at a time. */
+/* Multiplies one row by a weight matrix in its stored format, for CPUs that run OpenCL. A thread
+   accumulates 8 outputs in one vector, and decodes 8 by 8 weights at a time. */
 #ifndef GM_KERNELS_VECTOR_MATVEC_CL
 #define GM_KERNELS_VECTOR_MATVEC_CL
 
@@ -15,7 +15,7 @@ GM_FN float8 gm_vector_weights(GM_GLOBAL const gm_u4 *w, gm_u64 i, gm_u32 format
     return vload8(0, v);
 }
 
-/* Rows become columns in three rounds. */
+/* Transposes an 8 by 8 matrix in three rounds of shuffles. */
 GM_FN void gm_vector_transpose8(float8 *v)
 {
     GM_UNROLL
@@ -32,7 +32,8 @@ GM_FN void gm_vector_transpose8(float8 *v)
     }
 }
 
-/* Outputs beyond the last repeat it. */
+/* Returns the partial sums of 8 outputs over one segment of k. Outputs past the end repeat the last
+   one. */
 GM_FN float8 gm_vector_matvec_chains(GM_GLOBAL const float *x, GM_GLOBAL const gm_u4 *w, gm_u64 n,
                               gm_u64 k_count, gm_u32 along_k, gm_u32 format,
                               GM_LOCAL_MEM const float *nf4)
@@ -55,7 +56,7 @@ GM_FN float8 gm_vector_matvec_chains(GM_GLOBAL const float *x, GM_GLOBAL const g
     return chains;
 }
 
-/* As gm_k_matvec. Group: (8 outputs, segment). */
+/* Computes the same as gm_k_matvec, with one thread per (8 outputs, segment of 1,024 terms). */
 GM_GROUP_KERNEL(1) void gm_k_vector_matvec(GM_GLOBAL const float *x, GM_GLOBAL const gm_u4 *w,
                                            GM_GLOBAL float *part, gm_u32 n, gm_u32 k_count,
                                            gm_u32 along_k, gm_u32 format GM_GROUP_PARAMS)

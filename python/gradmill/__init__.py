@@ -42,6 +42,6 @@ __all__ = [
 ]
 __version__: str = _library.version()
 
-# Tracebacks and pickles use the names that are promised, not those of the private modules.
+# This makes tracebacks and pickles use the public names instead of the private modules'.
 for _name in __all__:
     globals()[_name].__module__ = __name__

@@ -1,4 +1,7 @@
-"""Training as a scheduler's batch job. The library leaves signals to its host, which is Python."""
+"""Supports training as a batch job under a scheduler such as Slurm.
+
+The C library installs no signal handlers, so this module does.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ OPTIONS = ("for_", "until", "grace")
 
 
 class Batch:
-    """The time limit of one call, if it has any, and the event that cancels the call."""
+    """Holds whether one library call has a time limit, and the event that cancels the call."""
 
     def __init__(self, settings: Mapping[str, object], cancel: threading.Event | None) -> None:
         self.limited = any(settings.get(name) is not None for name in OPTIONS)
@@ -26,7 +29,7 @@ class Batch:
 
     @contextlib.contextmanager
     def signals_taken(self) -> Iterator[None]:
-        """A scheduler's signals preempt the call, unless the program handles them itself."""
+        """Makes SIGTERM and SIGUSR1 preempt a timed call, unless the program handles them."""
         takes = self.limited and threading.current_thread() is threading.main_thread()
         numbers = (signal.SIGTERM, signal.SIGUSR1) if takes else ()
         taken = [number for number in numbers if signal.getsignal(number) == signal.SIG_DFL]

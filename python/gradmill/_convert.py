@@ -35,12 +35,16 @@ _SOURCE_FILE = "gradmill_source.json"
 _HUB = re.compile(r"hf://datasets/(\w[\w.-]*/\w[\w.-]*)(?:@([\w.%-]+))?(?:/(.*?))?/?")
 _RECORDS = re.compile(r".*\.(jsonl?|ndjson|csv|tsv)(\.gz)?", re.IGNORECASE)
 
-# By the file that each becomes. A file that the library can read itself is only copied.
+# Maps each output file to its source: a function that yields rows, or the path of a file that the
+# library can read itself, which is only copied.
 Tables = dict[Path, "Callable[[], Iterable[Record]] | Path"]
 
 
 class Choice(NamedTuple):
-    """Only the Hub needs a config and a split here. Of other data, the library chooses."""
+    """The config, split and output format that the user asked for.
+
+    Config and split matter here only for the Hub. For other data, the library selects them.
+    """
 
     config: str | None = None
     split: str | None = None
@@ -49,21 +53,21 @@ class Choice(NamedTuple):
 
 class _Contents(NamedTuple):
     tables: Tables
-    pattern: str = ""  # of the files that the user has named; "": the whole folder
+    pattern: str = ""  # matches the files that the user named; "" means the whole folder
 
 
 class _Source(NamedTuple):
     name: str
-    origin: Record  # its "source" and "revision"
+    origin: Record  # the "source" and "revision" that identify the data
     contents: Callable[[], _Contents]
-    pattern: str = ""  # as in the contents, if it is known before them
+    pattern: str = ""  # the same as _Contents.pattern, if it is known before loading
 
 
 # ---- files ----
 
 
 def _is_table(path: Path) -> bool:
-    """`datasets` keeps the results of `map` beside a saved dataset."""
+    """Returns whether the file is a table to convert, and not a cache left by `datasets.map`."""
     return path.suffix.lower() in _tables.SUFFIXES and not re.fullmatch(
         r"cache-\w+\.arrow", path.name
     )
@@ -80,7 +84,11 @@ def _digest(files: list[Path], root: Path) -> str:
 
 
 def _others_warn(paths: Iterable[Path], tables: list[Path]) -> None:
-    """A file with a table's name is a copy of it, and so is an earlier conversion."""
+    """Warns of JSON or CSV files that are skipped because the folder has Parquet or Arrow tables.
+
+    A file named like a table is taken for a copy of it and needs no warning, nor does an earlier
+    conversion.
+    """
     names = {table.name.partition(".")[0] for table in tables}
     others = [
         path
@@ -136,7 +144,11 @@ def _hub_files(name: str, commit: str, files: list[str], choice: Choice) -> _Con
 
 
 def _hub_splits(name: str, commit: str, choice: Choice, alone: bool) -> _Contents:
-    """Beside a named split, this takes those that could validate it, unless it is wanted `alone`."""
+    """Loads a Hub dataset's splits.
+
+    If one split is named, those that could serve for validation are loaded too, unless `alone` is
+    set.
+    """
     datasets = _tables.module("datasets")
     more: Record = {}
     if choice.split is not None:
@@ -148,7 +160,8 @@ def _hub_splits(name: str, commit: str, choice: Choice, alone: bool) -> _Content
             raise error("USAGE", f'{name} has no split "{choice.split}"; it has {known}')
         wanted = (w for w in files if w == choice.split or not (alone or "train" in str(w)))
         more = {"data_files": {str(w): list(files[w]) for w in wanted}}
-        more["verification_mode"] = "no_checks"  # which would miss the other splits
+        # The checks would fail on the splits that are left out.
+        more["verification_mode"] = "no_checks"
     splits = datasets.load_dataset(name, choice.config, revision=commit, **more)
     read = _READERS[choice.format].dataset_rows
     tables: Tables = {Path(f"{word}.jsonl"): partial(read, split) for word, split in splits.items()}
@@ -156,7 +169,10 @@ def _hub_splits(name: str, commit: str, choice: Choice, alone: bool) -> _Content
 
 
 def _hub_contents(name: str, commit: str, rest: str, choice: Choice) -> _Contents:
-    """`rest` is a file or a pattern, as the Hub reads it, or else a config, a split or a folder."""
+    """Resolves `rest`, the path after a Hub dataset's name.
+
+    It is tried as a file or a pattern first, and then as a config, a split or a folder.
+    """
     files = _tables.module("huggingface_hub").list_repo_files if rest else None
     listed = files(name, repo_type="dataset", revision=commit) if files else []
     listed = [path for path in listed if not {"..", ""} & set(re.split(r"[/\\:]", path))]
@@ -207,7 +223,10 @@ def _hub_commit(data: str, name: str, revision: str | None) -> str:
 
 
 def _hub(data: str, choice: Choice, parent: StrPath | None = None) -> _Source:
-    """While the Hub does not answer, the latest conversion in `parent` stands for the dataset."""
+    """Resolves an hf://datasets/ URL.
+
+    If the Hub is unreachable, the latest conversion in `parent` is used instead.
+    """
     named = _HUB.fullmatch(data)
     if named is None:
         expected = "hf://datasets/ORG/NAME[@REVISION][/CONFIG], or a split or a file for CONFIG"
@@ -248,7 +267,7 @@ def _note_read(folder: Path) -> Record:
 
 
 def _folder_name(source: _Source, choice: Choice) -> str:
-    """The format is part of the name, so that a new job never takes an outdated conversion."""
+    """Names a conversion's folder, hashing in the format so that no outdated one is reused."""
     name = re.sub(r"[^\w-]+", "-", source.name).strip("-")[:64] or "data"
     key = json.dumps(source.origin if choice.format == 1 else [choice.format, source.origin])
     return f"{name}.{hashlib.sha256(key.encode()).hexdigest()[:8]}"
@@ -261,9 +280,9 @@ def _decimals_noted(rows: Iterable[Record], names: set[str]) -> Iterator[Record]
 
 
 def decimals(paths: Iterable[StrPath], columns: Any) -> set[str]:
-    """The columns of converted data that are texts only to keep their digits.
+    """Returns the decimal columns, which the conversion wrote as strings to keep their digits.
 
-    A reward function gets them as numbers, as it does from the table itself.
+    A reward function gets them as numbers, as it does from the original table.
     """
     folders = {each for path in paths for each in (Path(path), *Path(path).absolute().parents)}
     noted = (_note_read(folder).get("decimals") for folder in folders)
@@ -291,9 +310,10 @@ def _write(source: _Source, folder: Path, progress: Progress) -> None:
 def convert(
     data: StrPath, parent: StrPath, progress: Progress, choice: Choice | None = None
 ) -> str:
-    """Returns the file, pattern or folder that takes the place of `data`.
+    """Converts `data`, and returns the file, pattern or folder to use in its place.
 
-    It lies in a folder of `parent` that is named after the revision, so that is converted once.
+    The result is in a subfolder of `parent` named after the data's revision, so each revision is
+    converted only once.
     """
     given, choice = os.path.expanduser(os.fsdecode(data)), choice or Choice()
     source = _hub(given, choice, parent) if given.startswith("hf://") else _local(given, choice)
@@ -324,9 +344,9 @@ class _Rows:
 
 
 def published(data: Any, choice: Choice) -> Any:
-    """Gives `train` a dataset of the Hub or of `save_to_disk`: its splits by name, or one of them.
+    """Loads a dataset from the Hub or from `save_to_disk` for `train`, as one split or by name.
 
-    Other data is returned as it is. A test split stays untouched, as it does under `init`.
+    Other data is returned unchanged. A test split is left out unless it is asked for, as in `init`.
     """
     given = os.path.expanduser(os.fsdecode(data)) if _data.is_path(data) else ""
     has_splits = os.path.isfile(os.path.join(given, "dataset_dict.json"))

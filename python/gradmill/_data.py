@@ -1,4 +1,7 @@
-"""Writes rows from Python as JSON Lines. It imports none of the libraries whose objects it takes."""
+"""Writes training rows from Python objects as JSON Lines.
+
+It accepts objects of pandas, numpy and other libraries without importing any of them.
+"""
 
 from __future__ import annotations
 
@@ -28,15 +31,15 @@ _VALIDATION_SPLITS = ("validation", "valid", "val", "dev", "eval", "test")
 
 
 def _is_a(value: object, module: str, *classes: str) -> bool:
-    """Nobody has an object of a library that has not been imported."""
+    """Checks for a class of `module` without importing it: if it is not loaded, none can exist."""
     loaded = sys.modules.get(module)
     return loaded is not None and isinstance(value, tuple(getattr(loaded, c) for c in classes))
 
 
 def plain(value: Any, exact: Callable[[Any], Any] | None = None) -> Any:
-    """The value in JSON's types. Whatever stands for a missing value becomes None.
+    """Converts a value to JSON's types. Markers of missing values, such as NaN, become None.
 
-    `exact` may first replace each value of another type than these.
+    `exact`, if given, is first applied to each value that is not of a JSON type.
     """
     if value is None or isinstance(value, (str, int)):
         return value
@@ -59,21 +62,25 @@ def plain(value: Any, exact: Callable[[Any], Any] | None = None) -> Any:
         return plain(float(value))
     if isinstance(value, os.PathLike):
         return os.fsdecode(value)
-    if hasattr(value, "tolist"):  # numpy, PyTorch and Arrow
+    if hasattr(value, "tolist"):  # arrays of numpy, PyTorch and Arrow
         return plain(value.tolist(), exact)
     raise TypeError(f"a value of type {type(value).__name__}{_NOT_JSON}")
 
 
 def _digits(value: Any) -> Any:
-    """A number keeps its own digits, which for a decimal such as 12.50 only a text can do."""
+    """Keeps a number's written digits when it is converted for JSON.
+
+    A Decimal such as 12.50 becomes a string, and a narrow float gains no spurious digits.
+    """
     if isinstance(value, decimal.Decimal):
         return format(value, "f") if value.is_finite() else None
-    kind = str(getattr(value, "dtype", "")).rpartition(".")[2]  # numpy and PyTorch
+    # This handles the dtypes of both numpy and PyTorch.
+    kind = str(getattr(value, "dtype", "")).rpartition(".")[2]
     return _tables.narrowed(value.tolist(), kind) if kind in ("float32", "float16") else value
 
 
 def _cell(value: Any) -> Any:
-    """Some databases export their text as bytes."""
+    """Converts a table's cell. Bytes are decoded, since some databases export text that way."""
     if not isinstance(value, (bytes, bytearray)):
         return _digits(value)
     try:
@@ -83,7 +90,7 @@ def _cell(value: Any) -> Any:
 
 
 def splits(data: Any, split: str | None = None) -> tuple[Any, Any]:
-    """The training and validation data of a DatasetDict. Other data has only the first."""
+    """Returns a DatasetDict's training and validation splits, or (data, None) for other data."""
     if not isinstance(data, Mapping):
         if split is not None:
             raise error("USAGE", "split= needs a dataset that has splits")
@@ -121,7 +128,10 @@ def is_table(data: Any) -> bool:
 
 
 def others_refuse(pattern: str, others: list[str]) -> None:
-    """A dataset's folder has a card and the like beside its tables."""
+    """Raises an error if a pattern matches other data files besides the Parquet tables.
+
+    A dataset's README and similar files are only skipped with a warning.
+    """
     for path in others:
         if not _NO_DATA.fullmatch(os.path.basename(path)):
             raise error(
@@ -149,7 +159,7 @@ def is_plain(value: Any) -> bool:
 
 
 def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
-    """An index with a name is a column, as in the frame's Parquet file, if JSON can hold it."""
+    """Returns a frame's rows. As in Parquet, a named index is a column if JSON can hold it."""
     named = [name for name in frame.index.names if name is not None and name not in frame.columns]
     named = [name for name in named if is_plain(list(frame.index.get_level_values(name)[:1]))]
     frame = frame.reset_index(named) if named else frame
@@ -160,10 +170,10 @@ def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
 
 
 def bare_rows(what: str, data: Any) -> Any:
-    """The rows as their library gives them."""
+    """Returns an iterator over the rows, with their values not yet converted."""
     if _is_a(data, "pandas", "DataFrame"):
         return _frame_rows(what, data)
-    if _is_a(data, "polars", "DataFrame"):  # iterating over it would give the columns
+    if _is_a(data, "polars", "DataFrame"):  # Iterating over a polars frame would give its columns.
         return data.iter_rows(named=True)
     if not isinstance(data, (bytes, Mapping)):
         try:
@@ -192,7 +202,7 @@ def _rows(what: str, data: Any) -> Any:
 
 
 def prompt_rows(what: str, data: Any) -> Iterator[Any]:
-    """A row that is a list, of messages or of token ids, is a prompt without other columns."""
+    """Returns rows of prompts, wrapping a bare list of messages or token ids as {"prompt": row}."""
     rows = _rows(what, data)
     return ({"prompt": row} if isinstance(row, (list, tuple)) else row for row in rows)
 
@@ -210,11 +220,12 @@ def _line(row: Any, columns: Mapping[str, Any], rewarded: bool) -> bytes:
     record, of_table = {}, isinstance(row, _tables.Row)
     for name, value in row.items():
         if rewarded and isinstance(value, decimal.Decimal) and is_for_rewards(str(name), columns):
-            value = float(value)  # a reward function computes with it
+            value = float(value)  # Reward functions need a number here, not a string.
         try:
             record[str(name)] = plain(value, _cell if of_table else _digits)
         except (TypeError, RecursionError) as cause:
-            if of_table:  # the library refuses this mark where a job reads it
+            # Write a marker, which the library rejects only if the job reads this column.
+            if of_table:
                 record[str(name)] = {"$not_text": str(cause).removesuffix(_NOT_JSON)}
             elif columns.get(name, name) is not None or name in columns.values():
                 advice = f'columns={{"{name}": None}} leaves it out'
@@ -231,7 +242,10 @@ def write(
     may_be_empty: bool = False,
     rewarded: bool = False,
 ) -> None:
-    """Row N, counted from 0, becomes line N + 1. `columns` is the job's."""
+    """Writes the rows as JSON Lines: row N, counted from 0, becomes line N + 1.
+
+    `columns` is the job's setting "data.columns".
+    """
     columns = columns if isinstance(columns, Mapping) else {}
     count = 0
     try:

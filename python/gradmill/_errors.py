@@ -1,4 +1,4 @@
-"""The exceptions, and which status of the library raises which."""
+"""The package's exceptions, and the mapping from the C library's status codes to them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Any
 
 
 class Error(Exception):
-    """A call failed. `status` is the library's, such as "IO"; `result` is what is known anyway."""
+    """A call failed. `status` names the cause, such as "IO", and `result` may be partial."""
 
     def __init__(
         self, message: str, status: str = "INTERNAL", result: dict[str, Any] | None = None
@@ -26,11 +26,11 @@ class NotFoundError(Error):
 
 
 class RefusedError(Error):
-    """A broker or the Hub refuses, for example for lack of credits."""
+    """A broker or the Hub refused the request, for example for lack of credits."""
 
 
 class CancelledError(Error):
-    """The call was cancelled, or the job that it waited for."""
+    """The call, or the job that it was waiting for, was cancelled."""
 
 
 _CLASSES: dict[str, type[Error]] = {

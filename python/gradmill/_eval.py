@@ -33,12 +33,11 @@ def evaluate(
 ) -> Record:
     """Compares a model with the one that its job began with, as `gradmill eval` does.
 
-    `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them,
-    of which `config`, `split` and `sample` choose a part.
-    `against` names another baseline. `match=True` counts the greedy answers that equal the
-    record's, and `reward` judges them as in GRPO, with the job's weights or `reward_weights`. Both
-    models may call `tools`, as in `train`. The result has the "metrics" with their intervals, a
-    "verdict" and its "summary".
+    `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them;
+    `config`, `split` and `sample` select a part of it. `against` names another baseline.
+    `match=True` counts the greedy answers that equal the record's own answer. `reward` scores the
+    answers as in GRPO, with the job's weights or `reward_weights`. Both models may call `tools`, as
+    in `train`. The result has the "metrics" with their intervals, a "verdict" and its "summary".
     """
     _sampling_check(settings, ("match", "ignore_case", "ignore_punctuation", "chat", "overwrite"))
     columns = settings.get("columns")
@@ -82,7 +81,7 @@ def evaluate(
 
 
 def _split(data: Any, named: str | None) -> Any:
-    """Of a DatasetDict, this is the split that the command takes of a folder."""
+    """Picks the split of a DatasetDict to evaluate, as `gradmill eval` does for a folder."""
     if named is not None or not isinstance(data, Mapping):
         return _data.splits(data, named)[0]
     name = next((name for name in _SPLITS if name in data), None)

@@ -1,4 +1,4 @@
-"""The front of `_torch`, which is imported only when it is needed."""
+"""The public functions for exporting PyTorch models, which import `_torch` only when called."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def write_records(
 
 
 def load_into(result: StrPath, model: Any) -> None:
-    """Copies the weights that a result has trained into the exported model, or into one like it."""
+    """Copies a result's trained weights into the exported PyTorch model, or into one like it."""
     _require_torch("load_into")
     from ._torch.load import load_into as load
 

@@ -1,4 +1,4 @@
-"""The job and the rows that Python writes into a run's folder, where a user may keep files too."""
+"""Writes the job file and data files into a run's folder without harming the user's own files."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import IO
 
 _NAMES = ("job.json", "data.jsonl", "validation.jsonl")
-# The size and the time of each file that we wrote. Only such a file is ever replaced.
+# This file records the size and mtime of each file that we wrote. No other file is ever replaced.
 _LIST = ".gradmill-written.json"
 
 
@@ -38,7 +38,7 @@ def latest_job(folder: Path) -> Path:
 
 
 class Files:
-    """The files of one call, which ends with `keep` or with `discard`."""
+    """The files that one call writes into the run's folder. End with `keep` or `discard`."""
 
     def __init__(self, folder: Path) -> None:
         self.used: list[Path] = []
@@ -53,24 +53,28 @@ class Files:
             return {}
 
     def others(self) -> list[Path]:
-        """Those of earlier runs, or of the user, under our names."""
+        """Returns the files that have our names but belong to earlier runs or to the user."""
         found = (path for name in _NAMES for path in _existing(self._folder, name))
         return [path for path in found if path not in self.used]
 
     def set_aside(self, inputs: Sequence[Path]) -> None:
-        """Frees the names of the files that we wrote earlier, unless the new job reads them."""
+        """Moves the files that we wrote earlier out of the way, unless the new job reads them."""
         listed, read = self._listed(), {path.resolve() for path in inputs}
         for path in self.others():
             if path.resolve() in read:
                 self.used.append(path)
             elif listed.get(path.name) == _stamp(path):
-                # The library removes state/ when a run is done, also after a crash of this one.
+                # The library removes state/ when a run finishes, so a crash here leaves no litter.
                 (self._folder / "state").mkdir(exist_ok=True)
                 self._aside[path] = path.replace(self._folder / "state" / f"old-{path.name}")
 
     @contextlib.contextmanager
     def new(self, name: str) -> Iterator[IO[bytes]]:
-        """Writes a file and appends it to `used`. It replaces none: a stopped run may need that."""
+        """Writes a file and appends its path to `used`.
+
+        An existing file is never replaced, since a stopped run may need it. An identical one is
+        reused, and otherwise the new one gets a numbered name.
+        """
         partial = self._folder / f".{name}.{uuid.uuid4().hex}"
         try:
             with partial.open("xb") as file:
@@ -90,7 +94,7 @@ class Files:
         return path in self._created
 
     def drop(self, path: Path) -> None:
-        """Takes back one call of `new` that gave this file."""
+        """Undoes the call of `new` that produced this file."""
         self.used.remove(path)
         if path not in self.used and self.is_new(path):
             self._created.remove(path)
@@ -98,12 +102,13 @@ class Files:
 
     def keep(self) -> None:
         stamps = {path.name: _stamp(path) for path in self._created if path.exists()}
-        with contextlib.suppress(OSError):  # without the list, no file is replaced
+        # A failure is harmless, since files that are not on the list are never replaced.
+        with contextlib.suppress(OSError):
             if stamps:
                 (self._folder / _LIST).write_text(json.dumps(self._listed() | stamps))
 
     def discard(self) -> None:
-        """Leaves the folder as it was."""
+        """Deletes the new files and restores those that were set aside."""
         for path in self._created:
             path.unlink(missing_ok=True)
         for path, aside in self._aside.items():

@@ -1,7 +1,7 @@
-"""Rows as the first format of conversion had them, for the results that were trained on those.
+"""Converts rows as version 1 of the conversion did, to verify results trained on its output.
 
-A result records the digest of its JSON Lines, so these functions must keep their faults: they
-round decimals, widen small floats, and give up on bytes.
+A result records the digest of its JSON Lines, so these functions must keep their faults: they round
+decimals, widen small floats, and give up on bytes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def _record(row: Mapping[str, Any], mark: str | None) -> Record:
 
 
 def converted(rows: Iterable[Record], schema: Any) -> Iterator[Record]:
-    """What `init` and `gradmill-convert` made of a table."""
+    """Converts a table's rows as `init` and `gradmill-convert` did in format 1."""
     return (_record(row, "<not text>") for row in _tables.featured(rows, schema))
 
 
@@ -41,7 +41,7 @@ def dataset_rows(dataset: Any) -> Iterator[Record]:
 
 
 def rows(what: str, data: Any, converts: bool) -> Iterator[Any]:
-    """What `train` made of its data, or with `converts` what `init` made of the same files."""
+    """Returns the rows as `train` wrote them in format 1, or with `converts` as `init` did."""
     given: Iterable[Any]
     if _data.is_table(data):
         root = os.fsdecode(data)

@@ -1,7 +1,7 @@
-"""The last step of `merge --gguf`, which the program runs as the command `gradmill-gguf`.
+"""The last step of `merge --gguf`, which the C program runs as the command `gradmill-gguf`.
 
-The library has by then written the whole model, and a Modelfile that names the GGUF file. So a
-failure here leaves a folder that only lacks this file, and its message says how to add it.
+By then the C library has written the merged model, and a Modelfile that names the GGUF file. So a
+failure here leaves a folder that lacks only this file, and the error says how to add it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ._progress import interrupt_on_signals
 
 
 def write(path: Path, type_name: str) -> None:
-    """Writes the model in the folder of `path`. The file appears only when it is complete."""
+    """Converts the model in the folder of `path` to the GGUF file `path`, atomically."""
     folder, partial = path.parent, path.with_name(f".{path.name}.partial")
     shown = shlex.quote(str(folder))
     try:
@@ -43,7 +43,7 @@ def write(path: Path, type_name: str) -> None:
         ) from None
     except OSError as cause:
         raise error("IO", f"{path} could not be written: {cause}") from None
-    except Exception as cause:  # The libraries raise many kinds for a damaged file.
+    except Exception as cause:  # The libraries raise many kinds of exception for a damaged file.
         raise error("INVALID", f"{folder} could not be converted: {cause!r}") from cause
     finally:
         partial.unlink(missing_ok=True)

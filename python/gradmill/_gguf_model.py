@@ -24,7 +24,7 @@ from . import _gguf_tokenizer
 from ._library import Record
 
 _QWEN = {"max_position_embeddings": 32768, "num_key_value_heads": 32}
-# Each family has what transformers takes for the fields that a config leaves out.
+# Each model family has its GGUF architecture, and transformers' defaults for missing config fields.
 _FAMILIES: dict[str, tuple[gguf.MODEL_ARCH, Record]] = {
     "llama": (gguf.MODEL_ARCH.LLAMA, {"max_position_embeddings": 2048}),
     "qwen2": (gguf.MODEL_ARCH.QWEN2, _QWEN),
@@ -37,13 +37,13 @@ _TYPES = {
     "q8_0": (Type.Q8_0, gguf.LlamaFileType.MOSTLY_Q8_0),
 }
 _STORED = {"F32": Type.F32, "F16": Type.F16, "BF16": Type.BF16}
-_SLICE_HEADS = 4  # A tensor is converted in slices of the rows of so many heads.
+_SLICE_HEADS = 4  # A tensor is converted in slices of this many heads' rows.
 
 
 class _Tensor(NamedTuple):
     name: str
     shape: tuple[int, ...]
-    rows: Callable[[int, int], NDArray[Any]]  # It returns those from the first up to the second.
+    rows: Callable[[int, int], NDArray[Any]]  # rows(first, end) reads that range of rows.
 
 
 # ---- settings ----
@@ -70,7 +70,7 @@ def _config_read(folder: Path) -> Record:
 
 
 def _config_check(config: Record) -> None:
-    """Refuses what the file could not say, since llama.cpp would then compute another model."""
+    """Refuses settings that the GGUF file cannot express, which llama.cpp would silently ignore."""
     rope, llama = config["rope"], config["model_type"] == "llama"
     if config.get("hidden_act", "silu") not in ("silu", "swish"):
         raise NotImplementedError(f"the activation {json.dumps(config['hidden_act'])}")
@@ -120,12 +120,13 @@ def _model_describe(writer: gguf.GGUFWriter, config: Record) -> None:
 
 
 def _origin_describe(writer: gguf.GGUFWriter, folder: Path) -> None:
-    """The name, the base and the licence come from the model card."""
+    """Writes the model's name, base and licence, which come from its model card."""
     counts = writer.get_total_parameter_count()
     metadata = gguf.Metadata.load(None, folder, None, counts[0])
     metadata.name = metadata.name or folder.resolve().name
     metadata.size_label = metadata.size_label or gguf.size_label(*counts)
-    if metadata.sampling_penalty_repeat is None:  # The library on PyPI misses this name for it.
+    # The gguf package on PyPI does not read "repetition_penalty" itself.
+    if metadata.sampling_penalty_repeat is None:
         sampling = _gguf_tokenizer.json_read(folder / "generation_config.json")
         metadata.sampling_penalty_repeat = sampling.get("repetition_penalty")
     writer.add_type(gguf.GGUFType.MODEL)
@@ -136,9 +137,10 @@ def _origin_describe(writer: gguf.GGUFWriter, folder: Path) -> None:
 
 
 def _rows_read(stored: LocalTensor, paired: int, first: int, end: int) -> NDArray[Any]:
-    """llama.cpp's Llama rotates neighbours, and transformers the two halves of a head.
+    """Reads the rows [first, end) of a stored tensor as floats.
 
-    So the halves of every `paired` rows are interleaved, unless that number is 0.
+    For Llama's RoPE, llama.cpp rotates adjacent elements, while transformers rotates the two halves
+    of a head. So the halves of every `paired` rows are interleaved, unless `paired` is 0.
     """
     place = stored.data_range
     row_bytes = place.size // stored.shape[0]
@@ -152,7 +154,7 @@ def _rows_read(stored: LocalTensor, paired: int, first: int, end: int) -> NDArra
 
 
 def _llama3_divisors(rope: Record, head_size: int) -> _Tensor:
-    """Llama 3 slows its low frequencies down, and llama.cpp divides each by one of these."""
+    """Returns the tensor by which llama.cpp divides Llama 3's RoPE frequencies to slow low ones."""
     low, high = rope.get("low_freq_factor", 1.0), rope.get("high_freq_factor", 4.0)
     frequencies = float(rope["rope_theta"]) ** -(np.arange(0, head_size, 2) / head_size)
     turns = rope["original_max_position_embeddings"] * frequencies / (2 * math.pi)
@@ -182,7 +184,7 @@ def _type_of(tensor: _Tensor, wanted: Type) -> Type:
 
 
 def _encode(tensor: _Tensor, kind: Type, slice_rows: int) -> NDArray[np.uint8]:
-    """Only the encoded tensor is ever in memory as a whole."""
+    """Quantizes a tensor slice by slice, so that only the encoded form is ever whole in memory."""
     count = tensor.shape[0]
     encoded = np.empty(gguf.quant_shape_to_byte_shape(tensor.shape, kind), np.uint8)
     rows = encoded.reshape(count, -1)

@@ -15,9 +15,9 @@ from ._library import Record
 _WORDS = r"(?i:'s|'t|'re|'ve|'m|'ll|'d)|[^\r\n\p{L}\p{N}]?\p{L}+|"
 _REST = r"| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+"
 
-# llama.cpp knows each way to split a text by a name. A key has the steps of the pre-tokenizer, and
-# whether a word of the vocabulary is taken whole. The converter finds the name by a hash of token
-# ids instead, which would take another implementation of the tokenizer.
+# llama.cpp knows each pre-tokenizer by a name. The keys here are the pre-tokenizer's steps and its
+# "ignore_merges" flag. llama.cpp's converter finds the name from a hash of token ids instead, which
+# would require another implementation of the tokenizer here.
 _SPLITTERS = {
     (("ByteLevel",), False): "gpt-2",
     (("Digits", "ByteLevel"), False): "smollm",
@@ -25,7 +25,7 @@ _SPLITTERS = {
     ((_WORDS + r"\p{N}{1,3}" + _REST,), True): "llama-bpe",
     ((_WORDS + r"\p{N}{1,3}" + _REST,), False): "smaug-bpe",
 }
-# Some models do not mark these as special, and the converter treats them so nevertheless.
+# llama.cpp's converter treats these as control tokens, even if a model does not mark them special.
 _CONTROL = re.compile(r"<\|.*\|>|<｜.*｜>|<unused.*>|<pad>|<mask>|<2mass>|\[@BOS@\]", re.DOTALL)
 _BYTE = re.compile(r"<0x[0-9A-Fa-f]{2}>")
 _ADDED_SCORE, _UNUSED_SCORE = -1000.0, -10000.0
@@ -39,7 +39,7 @@ class _Token(NamedTuple):
 
 
 def json_read(path: Path) -> Record:
-    """Returns an empty object if the file is missing."""
+    """Reads a JSON object from a file, or returns an empty one if the file is missing."""
     return dict(json.loads(path.read_bytes())) if path.is_file() else {}
 
 
@@ -99,9 +99,10 @@ def _pieces_of_model(folder: Path, settings: Record) -> dict[int, _Token]:
 
 
 def _pieces_of_merges(file: Record) -> dict[int, _Token]:
-    """llama.cpp merges the pair with the highest score first, so the scores follow the merges.
+    """Builds SentencePiece-style tokens from tokenizer.json, scored by the rank of their merge.
 
-    The converter gives all pieces one score here, with which llama.cpp finds other tokens.
+    llama.cpp merges the pair with the highest score first. Its converter gives all pieces the same
+    score here, which makes llama.cpp tokenize differently.
     """
     ranks: dict[str, int] = {}
     for rank, merge in enumerate(file["model"]["merges"]):
@@ -127,16 +128,18 @@ def _special_read(folder: Path, file: Record, size: int, pieces: bool) -> gguf.S
     adds, steps = special.add_special_token, _steps(file, "post_processor")
     if any(step["type"] == "ByteLevel" for step in steps):
         adds.setdefault("eos", False)
-    # A prompt must begin as it did in training, and llama.cpp and Ollama have different defaults.
+    # Set BOS explicitly: prompts must begin as in training, and llama.cpp's and Ollama's defaults
+    # differ.
     adds["bos"] = any("SpecialToken" in step["single"][0] for step in steps if step.get("single"))
     template = folder / "chat_template.jinja"
-    if template.is_file():  # As in transformers, it goes before one in the settings.
+    # As in transformers, this file overrides the template in tokenizer_config.json.
+    if template.is_file():
         special.chat_template = template.read_text(encoding="utf-8")
     return special
 
 
 def _newer_describe(writer: gguf.GGUFWriter, file: Record, settings: Record) -> None:
-    """The converter writes these too, with a library that is ahead of the one on PyPI."""
+    """Writes the keys that llama.cpp's converter has, but the gguf package on PyPI still lacks."""
     schemes = [step.get("prepend_scheme") for step in _steps(file, "pre_tokenizer")]
     values = {
         "normalizer.nfc": {"type": "NFC"} in _steps(file, "normalizer") or None,
@@ -150,7 +153,10 @@ def _newer_describe(writer: gguf.GGUFWriter, file: Record, settings: Record) -> 
 
 
 def describe(writer: gguf.GGUFWriter, folder: Path, size: int) -> None:
-    """`size` is the number of the model's embeddings, which may exceed that of its tokens."""
+    """Writes the tokenizer's metadata.
+
+    `size` is the number of the model's embeddings, which may exceed the number of its tokens.
+    """
     file = json.loads((folder / "tokenizer.json").read_bytes())
     settings = json_read(folder / "tokenizer_config.json")
     pieces, llama = bool(file["model"].get("byte_fallback")), writer.arch == "llama"

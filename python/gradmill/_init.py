@@ -36,7 +36,8 @@ def init(
     its `path`, the reasons for its `choices`, and the estimated `seconds`. No file is overwritten.
     """
     path, watch = Path(out).expanduser(), Progress(progress, cancel, on_event)
-    given = {"base": base, "data": "a path" if _data.is_path(data) else data}  # tables stay files
+    # The placeholder keeps JobFile from loading a table's file as rows.
+    given = {"base": base, "data": "a path" if _data.is_path(data) else data}
     part = {n: settings.pop(n, None) for n in ("config", "split") if _data.is_path(data)}
     job = _job.JobFile(None, {**settings, **given}, _OPTIONS, watch)
     fields = job.changed_fields()
@@ -71,7 +72,7 @@ def _write(
     chosen: Record,
     watch: Progress,
 ) -> Record:
-    """Converts the data and pulls the base, if the library asks for that."""
+    """Calls the library's init, first converting the data or downloading the base if it must."""
     handle = None if broker is None else broker._handle
     remedies = ["needs_conversion", "not_pulled"]
     while True:
@@ -91,5 +92,5 @@ def _write(
 
 
 def _value(field: str, value: Any) -> str:
-    """The library reads a name as it stands, and every other value as JSON."""
+    """Formats a value for the option "set", which takes "name" verbatim and the rest as JSON."""
     return str(value) if field == "name" else json.dumps(value)

@@ -1,4 +1,4 @@
-"""Makes a job file from keywords. The library checks its fields and knows their defaults."""
+"""Builds a job file from keyword arguments. The C library validates it and supplies defaults."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from ._errors import Error, error
 from ._library import Record, StrPath, options, text
 from ._progress import Progress
 
-# A keyword sets the field of its name in this object. Objects come before their parts.
+# Maps each object of the job file to the keywords that set its fields of the same name. An object
+# is listed before its own fields, so that it is set first.
 _KEYWORDS = {
     "": "version name adapter objective chat_template precision profile verify",
     "model.": "base quantize",
@@ -47,7 +48,7 @@ _REPLACES = {
     "precision": "profile",
     "profile": "precision",
 }
-# In these, a null has a meaning of its own.
+# In these fields null is a meaningful value, so None is not dropped.
 _WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config", "objective.tools")
 _JOB_FILE_MAX_BYTES = 1 << 20
 
@@ -60,7 +61,10 @@ def _get(job: Record, field: str) -> Any:
 
 
 def _put(job: Record, field: str, value: Any) -> None:
-    """None removes the field, but in an override it stays, to remove it from the base's config."""
+    """Sets a dotted field of the job, or removes it if the value is None.
+
+    Under "model.config" None is stored, since it removes that field from the base model's config.
+    """
     *parents, last = field.split(".")
     removes = value is None and not field.startswith("model.config.")
     if removes and _get(job, field) is None:
@@ -78,7 +82,7 @@ def _put(job: Record, field: str, value: Any) -> None:
 
 
 def _escaped(path: Path) -> Path:
-    """The pattern of the library that matches just this path."""
+    """Escapes a path so that the library's glob matching takes it literally."""
     return Path(re.sub(r"([*?\[\\])", r"\\\1", str(path)))
 
 
@@ -89,7 +93,7 @@ def _anchored(field: str, value: Any, folder: Path) -> Any:
         return value
     path = folder / os.path.expanduser(value)
     if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
-        return value  # a name on the Hub
+        return value  # This is a model's name on the Hub, not a path.
     if field in _GLOBS:
         path = _escaped(path) if path.exists() else _escaped(folder) / os.path.expanduser(value)
     return str(path)
@@ -127,7 +131,7 @@ def _read(path: Path) -> Record:
 
 
 def _setting(field: str, value: Any) -> Any:
-    # In data NaN is a missing value. Here that would silently select the default.
+    # NaN is rejected here. It would become None, as in data, and silently select the default.
     if isinstance(value, Mapping):
         return {k: _setting(f"{field}.{k}", v) for k, v in value.items() if v is not None}
     try:
@@ -153,9 +157,13 @@ def value_text(field: str, value: Any) -> str:
 
 
 def _hint(keyword: str, known: Sequence[str], objective: object) -> str:
-    """The library knows what transformers, TRL and PEFT call our fields, so it is asked first."""
+    """Suggests a correction for an unknown keyword.
+
+    The C library is asked first, since it knows the names that transformers, TRL and PEFT use for
+    our fields.
+    """
     with tempfile.NamedTemporaryFile("w", suffix=".json") as job:
-        # At the top of a job file these two mean something else, so their synonyms are asked for.
+        # "model" and "bf16" mean something else at the top of a job file, so ask about synonyms.
         name = {"model": "model_name", "bf16": "fp16"}.get(keyword, keyword)
         json.dump({name: 0, "objective": str(objective)}, job)
         job.flush()
@@ -177,7 +185,7 @@ def in_rows(message: str, path: Path, what: str) -> str:
 
 
 class JobFile:
-    """A job, with the rows that it takes from Python and the options of its verb."""
+    """A job built from a file and keywords, with its in-memory rows and its command's options."""
 
     def __init__(
         self,
@@ -265,7 +273,7 @@ class JobFile:
             _put(self._job, field, _get(fresh, field))
 
     def changed_fields(self) -> Record:
-        """What the keywords have set, by field, with absolute paths."""
+        """Returns the job fields that the keywords have set, with their paths made absolute."""
         return {field: _get(self._job, field) for field in self._changed}
 
     def _complete(self) -> None:
@@ -285,7 +293,10 @@ class JobFile:
         return self.files.used[-1]
 
     def _rows_file(self, what: str, rows: Any, continues: bool) -> Path:
-        """A run that an earlier release has stopped keeps the rows as that release wrote them."""
+        """Writes the rows to a file.
+
+        A resumed run that began with the old conversion format keeps its rows in that format.
+        """
         today = self._rows_write(what, rows)
         if not continues or not self.files.is_new(today) or isinstance(rows, Iterator):
             return today
@@ -323,7 +334,7 @@ class JobFile:
         return _convert.decimals(self._inputs(), _get(self._job, "data.columns"))
 
     def _reworded(self, message: str) -> str:
-        """Names rows and keywords, since the user has not written these files."""
+        """Rewords an error in terms of rows and keywords, since the user never saw our files."""
         for what, path in self._row_files.items():
             message = in_rows(message, path, what)
             renamed = rf'{FIELDS[what]} was "{what}[-\d]*\.jsonl" and is "{re.escape(path.name)}"'
@@ -333,7 +344,7 @@ class JobFile:
         return _terms.fields(message, FIELDS) if self.of_keywords else message
 
     def call(self, function: str, *handle: object, **more: object) -> Record:
-        """Gives the job to the library. If that lacks the base model, it is pulled."""
+        """Calls a library function on the job, downloading the base model if it is missing."""
         arguments = (*handle, text(self._source or self.path), options({**self._options, **more}))
         base = _get(self._job, "model.base")
         if isinstance(scorer := self._progress.scorer, _reward.Scorer):
@@ -348,7 +359,7 @@ class JobFile:
         return self._progress.call(function, *arguments, reword=self._reworded)
 
     def call_once(self, function: str, *handle: object, **more: object) -> Record:
-        """For calls that have no output folder."""
+        """Writes the job to a temporary folder, for a call that has no output folder."""
         with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
             self.write(Path(folder))
             return self.call(function, *handle, **more)

@@ -1,5 +1,8 @@
-"""Calls libgradmill. Each call runs in a thread of its own, because Python handles Ctrl-C only in
-the main thread and only between two calls of C. The caller's thread meanwhile handles the events."""
+"""Calls libgradmill through ctypes.
+
+Each call runs in its own thread, because Python handles Ctrl-C only in the main thread, and never
+during a C call. Meanwhile the caller's thread handles the call's events.
+"""
 
 from __future__ import annotations
 
@@ -22,13 +25,13 @@ from ._errors import error
 Record = dict[str, Any]
 Listener = Callable[[Record], object]
 Reword = Callable[[str], str]
-# This gives the text of each call's result, and whether the call has failed.
+# A ToolRunner returns, for each tool call, its result as text and whether it failed.
 ToolRunner = Callable[[Sequence[Record]], Sequence[tuple[str, bool]]]
 StrPath = Union[str, "os.PathLike[str]"]
 
 
 class Scorer(Protocol):
-    """Gives the rewards of a batch's answers: all those of its first name, and so on."""
+    """Returns the rewards of all answers in a batch for names[0], then for names[1], and so on."""
 
     names: list[str]
 
@@ -45,7 +48,7 @@ _REWARD = ctypes.CFUNCTYPE(
 _TOOLS = ctypes.CFUNCTYPE(
     ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t
 )
-_CANCELLED = 18  # of gradmill_status
+_CANCELLED = 18  # GRADMILL_CANCELLED in enum gradmill_status
 
 
 def _load() -> ctypes.CDLL:
@@ -65,7 +68,7 @@ def _load() -> ctypes.CDLL:
 
 
 class _Pointer(ctypes.c_void_p):
-    """ctypes would turn a plain c_void_p into an int, and pass that on as 32 bits."""
+    """A subclass, since ctypes turns a plain c_void_p into an int and passes that on as 32 bits."""
 
 
 _c = _load()
@@ -80,11 +83,12 @@ def _record(pointer: ctypes.c_void_p) -> Record:
 
 
 def text(value: object) -> bytes:
-    """A path, number or string as the library reads it."""
+    """Encodes a path, number or string as an argument for the C library."""
     if isinstance(value, os.PathLike):
         value = os.fsdecode(value)
     elif isinstance(value, float):
-        value = format(decimal.Decimal(str(value)), "f")  # credits are not read as 1e-05
+        # The library does not parse amounts of credits in a form like 1e-05.
+        value = format(decimal.Decimal(str(value)), "f")
     if "\0" in str(value):
         raise error("USAGE", "an argument contains a null character")
     try:
@@ -94,10 +98,14 @@ def text(value: object) -> bytes:
 
 
 def options(keywords: Mapping[str, object]) -> object:
-    """True is a switch, None and False are left out, and a list repeats the option."""
+    """Turns keyword arguments into the C library's array of options.
+
+    True gives a switch, None and False are left out, and a list repeats the option.
+    """
     words = []
     for keyword, given in keywords.items():
-        name = text(keyword.rstrip("_").replace("_", "-"))  # for_="8h"
+        # A trailing underscore avoids a Python keyword, as in for_="8h".
+        name = text(keyword.rstrip("_").replace("_", "-"))
         for value in given if isinstance(given, (list, tuple)) else [given]:
             if value is not None and value is not False:
                 words.append(name if value is True else name + b"=" + text(value))
@@ -105,7 +113,7 @@ def options(keywords: Mapping[str, object]) -> object:
 
 
 def _free(kind: str, pointer: _Pointer, pid: int) -> None:
-    if os.getpid() == pid:  # a forked child would wait for threads that it does not have
+    if os.getpid() == pid:  # In a forked child, closing would wait for threads that do not exist.
         getattr(_c, f"gradmill_{kind}_close")(pointer)
 
 
@@ -119,9 +127,10 @@ def _refuse_fork(pid: int) -> None:
 
 
 class Handle:
-    """A model, broker or worker. It is freed once it is closed and no call uses it any more."""
+    """A C object (model, broker or worker), freed once it is closed and no call is using it."""
 
-    _network_pid = 0  # of the process that first used nng, which aborts in a forked child
+    # The process that first used nng, the network library, which aborts in a forked child.
+    _network_pid = 0
 
     def __init__(self, kind: str, *, exclusive: bool = False) -> None:
         self._pid = os.getpid()
@@ -135,7 +144,7 @@ class Handle:
         self._users = 0
         self._closed = False
         self._free = weakref.finalize(self, _free, kind, self.pointer, self._pid)
-        self._free.atexit = False  # a daemon thread may still be inside a call
+        self._free.atexit = False  # At exit, a daemon thread may still be using the object.
 
     def open(
         self, name: object, keywords: Mapping[str, object], cancel: threading.Event | None = None
@@ -180,7 +189,8 @@ class _Call:
         self._handle = handle
         self._reword = reword
         self._events: queue.SimpleQueue[Record | None] = queue.SimpleQueue()
-        # Other threads of the library may have events while a reward function or a tool runs.
+        # Events and requests are acknowledged on separate queues, since other library threads may
+        # emit events while a reward function or a tool runs.
         self._handled: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._answered: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._ended = threading.Event()
@@ -197,14 +207,14 @@ class _Call:
         return self._reword(_terms.options(message))
 
     def _on_event(self, _user: int, event: int) -> None:
-        # Waiting means that an exception in a callback stops the run at that very step, and that
-        # a checkpoint still exists when the callback hears of it.
+        # Wait until the listener has run. Then an exception in it stops the run at that very step,
+        # and a checkpoint still exists when the listener is told of it.
         if not self._abandoned:
             self._events.put(_record(_Pointer(event)))
             self._handled.get()
 
     def _ask(self, kind: str, batch: int) -> Any:
-        """The caller's thread answers, where Ctrl-C and signals reach a slow function."""
+        """Runs the reward function or tools on the caller's thread, where Ctrl-C reaches them."""
         request = {"event": kind, **_record(_Pointer(batch))}
         if not self._abandoned:
             self._events.put(request)
@@ -316,7 +326,8 @@ class _Call:
             self._abandoned = True
             self._handled.put(None)
             self._answered.put(None)
-            # This waits for the checkpoint. Another Ctrl-C ends the wait, but not the saving.
+            # Wait for the cancelled call to save its checkpoint. A second Ctrl-C ends the wait, but
+            # not the saving.
             while thread.is_alive() and not self._ended.wait(_POLL_S):
                 pass
             raise
@@ -335,7 +346,7 @@ def call(
     scorer: Scorer | None = None,
     tools: ToolRunner | None = None,
 ) -> Record:
-    """Calls gradmill_NAME with a new context, and returns its result. A Handle goes first."""
+    """Calls gradmill_NAME with a new context and returns its result. A Handle must come first."""
     handle = arguments[0] if isinstance(arguments[0], Handle) else None
     if handle is not None:
         arguments = (handle.pointer, *arguments[1:])

@@ -1,4 +1,4 @@
-"""What runs on this machine: training, generation and the tools."""
+"""The functions that run on this machine: training, generation, merging and benchmarks."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _PROMPT_FIELDS = (
 )
 _MEDIA_FIELDS = ("images", "image", "videos", "video", "audios", "audio")
 
-# What transformers calls the options of generation.
+# Hints for users who pass transformers' names for the generation options.
 _SAMPLING_HINTS = {
     "do_sample": "temperature=0 is greedy",
     "max_new_tokens": 'did you mean "tokens"?',
@@ -43,7 +43,7 @@ class Closing:
     _handle: Handle
 
     def close(self) -> None:
-        """Frees it, as soon as the calls that are running have returned."""
+        """Frees this object as soon as the calls that are using it have returned."""
         self._handle.close()
 
     def __enter__(self: _Self) -> _Self:  # noqa: PYI019 - Self needs Python 3.11
@@ -148,7 +148,7 @@ def train(
 
 
 def _has_tools(job: StrPath | None, tools: Sequence[_tools.Tool] | None) -> bool:
-    """Whether the job file describes these tools already, and so needs no changed copy."""
+    """Returns whether the job file already describes these tools, and so needs no changed copy."""
     if job is None or tools is None:
         return False
     described = _tools.schemas(tools)
@@ -164,7 +164,7 @@ def _has_state(folder: Path) -> bool:
 
 
 def _stopped_run(folder: Path) -> Record:
-    """What the library has noted of the run whose state is in the folder."""
+    """Returns the library's record of the interrupted run in `folder`, or {} if there is none."""
     try:
         return dict(json.loads((folder / "state/run.json").read_bytes()))
     except (OSError, ValueError):
@@ -256,7 +256,10 @@ def generate(
 
 
 def _writable(row: Any) -> Any:
-    """Other columns need not be such as JSON can hold. Media are kept as a mark, to be noticed."""
+    """Drops the extra columns that JSON cannot hold.
+
+    A media column becomes a placeholder instead, so that the library can still notice it.
+    """
     if not isinstance(row, Mapping) or isinstance(row, _tables.Row):
         return row
     marks = {name: "?" for name in _MEDIA_FIELDS if name in row}
@@ -275,7 +278,7 @@ def _encode(settings: Record, names: Sequence[str]) -> None:
 
 def _sampling_check(settings: Record, switches: Sequence[str]) -> None:
     for name, value in settings.items():
-        # A switch that is off never reaches the library, which refuses other unknown names.
+        # The library rejects unknown names, but never sees one that is False, so check here.
         if name in _SAMPLING_HINTS or (value is False and name not in switches):
             hint = _SAMPLING_HINTS.get(name, "there is no such switch")
             raise error("USAGE", f'unknown keyword "{name}"; {hint}')
@@ -295,14 +298,14 @@ def pull(
 
 
 def devices(**settings: Any) -> list[Record]:
-    """This machine's devices. The field "device" of each is its name for `device=`."""
+    """Lists this machine's devices. The field "device" of each is its name for `device=`."""
     return list(call("devices", options(settings))["devices"])
 
 
 def bench(
     *, cancel: threading.Event | None = None, on_event: Listener | None = None, **settings: Any
 ) -> Record:
-    """Measures the devices, which takes minutes, or seconds with `quick=True`."""
+    """Benchmarks the devices, which takes minutes, or seconds with `quick=True`."""
     return call("bench", options(settings), cancel=cancel, listener=on_event)
 
 
@@ -316,8 +319,8 @@ def _json(what: str, value: object) -> str:
 class Model(Closing):
     """A model or adapter that is loaded for generation. Calls from several threads take turns.
 
-    `adapter="unmerged"` keeps an adapter beside its base, which is the default for a result of a
-    job of version 3, and `adapter="merged"` adds it to the base.
+    `adapter="merged"` adds an adapter's weights to its base model. `adapter="unmerged"` keeps them
+    separate, which is the default if the adapter's job file had "version": 3.
     """
 
     def __init__(

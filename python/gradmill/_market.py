@@ -23,7 +23,8 @@ def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile
         raise error("USAGE", 'unknown keyword "overwrite"; another out= starts a job anew')
     if "sweep" in settings:
         raise error("USAGE", 'unknown keyword "sweep"; Broker.sweep runs a sweep')
-    # The option is one list with commas. Repeating it would keep only the last worker.
+    # The library takes one comma-separated list. Repeating the option would keep only the last
+    # worker.
     if isinstance(settings.get("workers"), (list, tuple)):
         settings["workers"] = ",".join(settings["workers"])
     return JobFile(job, settings, SUBMIT_OPTIONS, progress)
@@ -41,7 +42,10 @@ def join(line: str, *, cancel: threading.Event | None = None, **settings: Any) -
 
 
 class Broker(Closing):
-    """A broker, named by an invitation or its line, or else the one that `gradmill join` chose."""
+    """A connection to a broker, given its invitation or address line.
+
+    Without one, it is the broker that `gradmill join` saved.
+    """
 
     def __init__(
         self, line: str | None = None, *, cancel: threading.Event | None = None, **settings: Any
@@ -63,9 +67,10 @@ class Broker(Closing):
     ) -> Job:
         """Uploads and starts a job, given as for `train`. It may spend `budget` credits.
 
-        With `objective="grpo"` or `"generate"`, it feeds the job from this process and returns when
-        that has ended. `reward` and `callback` are as for `train`. The folder `out` gets the
-        answers, and the same call goes on with the job after an interruption.
+        With `objective="grpo"` or `"generate"`, this process sends the job its input step by step,
+        and the call returns only when the job has ended. `reward` and `callback` are as for
+        `train`. The generated answers go to the folder `out`. After an interruption, repeat the
+        same call to continue the job.
         """
         watch = Progress(progress, cancel, on_event, callback)
         order = _order(job, settings, watch)
@@ -84,7 +89,7 @@ class Broker(Closing):
         """
         shown = {name: settings.get(name) for name in ("progress", "cancel", "on_event")}
         bought = self.submit(job, out=Path(out).expanduser(), **settings)
-        if bought.submission.get("awaited"):  # a fed job has ended by now
+        if bought.submission.get("awaited"):  # GRPO and generation jobs have already ended by now.
             bought.wait(callback=settings.get("callback"), **shown)
         run = bought.fetch(out, **shown)
         bought.verify()
@@ -104,9 +109,9 @@ class Broker(Closing):
     ) -> Sweep:
         """Trains a job for each combination of values, such as `sweep={"lr": [1e-4, 3e-4]}`.
 
-        Each job is fetched into a subfolder of `out`, and all share the `budget`. A job that fails
-        is only logged, unless all do or weights are in doubt. After an interruption, the same call
-        goes on.
+        Each job is fetched into a subfolder of `out`, and all share the `budget`. A failed job is
+        only logged, unless all fail or some weights cannot be trusted. After an interruption,
+        repeat the same call to continue.
         """
 
         def hear(event: Record) -> None:
@@ -138,7 +143,7 @@ class Broker(Closing):
         on_event: Listener | None = None,
         **settings: Any,
     ) -> Record:
-        """What `submit` or `sweep` would cost, and how long it would take. Nothing is uploaded."""
+        """Estimates the cost and duration of `submit` or `sweep`, without uploading anything."""
         for name in ("reward", "out", "callback"):
             settings.pop(name, None)
         sweep = settings.pop("sweep", None)
@@ -147,23 +152,23 @@ class Broker(Closing):
         return order.call_once("broker_submit", self._handle, dry_run=True, sweep=axes)
 
     def job(self, id: str) -> Job:
-        """The job with this id, start of an id, or name."""
+        """Returns the job with this id, id prefix or name."""
         return Job(self, call("job_status", self._handle, text(id))["job"])
 
     def jobs(self) -> list[Record]:
-        """The status of each job, the oldest first."""
+        """Returns the status of each job, the oldest first."""
         return list(call("broker_jobs", self._handle)["jobs"])
 
     def account(self) -> Record:
-        """Your key and balance, and the broker's price."""
+        """Returns your key and balance, and the broker's price."""
         return call("broker_account", self._handle)
 
     def terms(self) -> Record:
-        """The broker's price, fee and rules, and the changes that it has announced."""
+        """Returns the broker's price, fee and rules, and the changes that it has announced."""
         return call("broker_terms", self._handle, None)
 
     def ledger(self, **settings: Any) -> list[Record]:
-        """Your ledger entries. `keep` names a folder for them as the broker signed them."""
+        """Returns your ledger entries. `keep` names a folder for the signed originals."""
         events: list[Record] = []
         call("broker_ledger", self._handle, None, options(settings), listener=events.append)
         return [event for event in events if event["event"] == "entry"]
@@ -173,15 +178,15 @@ class Broker(Closing):
         return list(call("broker_offers", self._handle)["offers"])
 
     def shares(self) -> list[Record]:
-        """Your fair share, usage and quotas, for each partition."""
+        """Returns your fair share, usage and quotas in each of the broker's partitions."""
         return list(call("broker_shares", self._handle)["shares"])
 
     def workers(self) -> list[Record]:
-        """What each worker offers and has earned. Only the broker's own key is shown any."""
+        """Lists each worker's offer and earnings. Only the broker's own key is shown any."""
         return list(call("broker_workers", self._handle)["workers"])
 
     def explain(self, what: str) -> str:
-        """Why a job waits, a lease is unpaid, or a worker's key gets no work."""
+        """Explains why a job is waiting, a lease is unpaid, or a worker's key gets no work."""
         return str(call("broker_explain", self._handle, text(what))["text"])
 
     def cancel_all(self, name: str | None = None) -> int:
@@ -204,7 +209,7 @@ class Job:
         return f"Job({self.id!r})"
 
     def status(self) -> Record:
-        """The job's "state", "step", "steps", losses and cost."""
+        """Returns the job's "state", "step", "steps", losses and cost."""
         return call("job_status", *self._job)
 
     def wait(
@@ -217,7 +222,8 @@ class Job:
     ) -> Record:
         """Returns the status once the job is done. Ctrl-C and `cancel` leave the job running."""
         watch = Progress(progress, cancel, on_event, callback)
-        if not any("reward_validation" in m for m in self._history):  # A broker lacks those.
+        # Keep a history that has validation rewards, since the broker does not know those.
+        if not any("reward_validation" in m for m in self._history):
             self._history = watch.history
         return watch.call("job_watch", *self._job)
 
@@ -245,30 +251,34 @@ class Job:
         return call("job_cancel", *self._job)
 
     def budget(self, credits: float | str = 0, **settings: Any) -> Record:
-        """Adds credits to the budget, or changes `max_price` and `redo`. Returns what is "left"."""
+        """Adds credits to the budget, or changes `max_price` and `redo`.
+
+        The result's field "left" is the remaining budget.
+        """
         return call("job_budget", *self._job, text(credits), options(settings))
 
     def priority(self, priority: int) -> None:
-        """From 0 to 1000: among your own jobs, the highest goes first."""
+        """Sets the job's priority, from 0 to 1000. Among your own jobs, the highest runs first."""
         call("job_priority", *self._job, text(priority))
 
     def recheck(self, *, cancel: threading.Event | None = None, **settings: Any) -> Record:
-        """Recomputes the steps that are in doubt, and returns the status.
+        """Has the broker recompute the steps whose results are suspect, and returns the status.
 
-        `wait=True` waits for the end, and raises if steps are still in doubt. `keep=True` goes on
-        with the weights as they are.
+        `wait=True` waits for the end, and raises if some steps are still suspect. `keep=True`
+        continues with the weights as they are.
         """
         return call("job_recheck", *self._job, options(settings), cancel=cancel)
 
     def verify(self, **settings: Any) -> Record:
-        """How the job was checked, as figures and as "text". Raises if its weights are in doubt.
+        """Reports how the job's results were checked, as numbers and as "text".
 
-        `replay=N` recomputes so many results here, and `job=` names the file that it must have.
+        It raises if the weights cannot be trusted. `replay=N` recomputes N results on this machine,
+        and `job=` names a job file that the job must match.
         """
         return call("job_verify", *self._job, options(settings))
 
     def explain(self) -> str:
-        """Why the job waits."""
+        """Explains why the job is waiting."""
         return str(call("broker_explain", *self._job)["text"])
 
 
@@ -282,11 +292,11 @@ class Worker(Closing):
     def run(
         self, *, cancel: threading.Event | None = None, on_event: Listener | None = None
     ) -> Record:
-        """Works until `cancel` is set or Ctrl-C is pressed, and finishes its tasks. Call it once."""
+        """Works until `cancel` or Ctrl-C, and then finishes its tasks. Call it only once."""
         return call("worker_run", self._handle, cancel=cancel, listener=on_event)
 
     def status(self) -> Record:
-        """What `gradmill top` shows."""
+        """Returns the worker's status, as `gradmill top` shows it."""
         return call("worker_status", self._handle)
 
     def pause(self) -> None:
@@ -294,5 +304,5 @@ class Worker(Closing):
         self._handle.tell("pause")
 
     def resume(self) -> None:
-        """Takes tasks again."""
+        """Lets a paused worker take tasks again."""
         self._handle.tell("resume")

@@ -51,7 +51,7 @@ def _someone_watches() -> bool:
 
 
 class Progress:
-    """What the user has asked to hear of an operation, and the way to cancel it."""
+    """Reports one operation's progress through bars and callbacks, and lets the user cancel it."""
 
     def __init__(
         self,
@@ -99,7 +99,8 @@ class Progress:
         if self._bar is None or title != self._title:
             self.end_bar()
             with warnings.catch_warnings():
-                warnings.simplefilter("ignore")  # without ipywidgets, a notebook gets a text bar
+                # This hides tqdm's warning that a notebook without ipywidgets gets a text bar.
+                warnings.simplefilter("ignore")
                 from tqdm.auto import tqdm
             self._title = title
             self._bar = tqdm(
@@ -115,7 +116,7 @@ class Progress:
             self._bar = None
 
     def note_waiting(self, status: Record) -> None:
-        """A job that waits for credits would otherwise just seem slow."""
+        """Logs why the job is waiting, since one that lacks credits would just seem slow."""
         reason = status.get("waiting") or ""
         if reason and reason != self._waiting:
             _library.logger.warning("%s", reason)
@@ -125,7 +126,8 @@ class Progress:
         kind = event["event"]
         if kind in _METRICS:
             metrics = _metrics(event)
-            if metrics.keys() & {"truncated", "truncated_validation"}:  # A fed job can go back.
+            # A GRPO job can be rolled back, so drop the history of steps that are being repeated.
+            if metrics.keys() & {"truncated", "truncated_validation"}:
                 while self.history and _rollout_place(self.history[-1]) >= _rollout_place(metrics):
                     self.history.pop()
             self.history.append(metrics)
@@ -134,7 +136,7 @@ class Progress:
             if kind == "step":
                 self.show("training", event["step"], event["steps"], _unit(event))
             if self._callback is not None:
-                self._callback(dict(metrics))  # wandb.log adds to the dict that it gets
+                self._callback(dict(metrics))  # Pass a copy, since wandb.log modifies its argument.
         elif kind == "inner_step":
             self._losses["loss"] = event["loss"]
             self.show("training", event["step"], event["steps"], _unit(event))

@@ -22,7 +22,7 @@ Reward = Union[Function, Sequence[Function]]
 
 _F32_MAX = 3.4028234663852886e38
 _PROMPTS_NAMED = 16
-_REWARD_NONE = -1e308  # GRADMILL_REWARD_NONE
+_REWARD_NONE = -1e308  # GRADMILL_REWARD_NONE in gradmill.h, for a function that returned None
 
 
 def _prompts(answers: Sequence[Record]) -> str:
@@ -44,7 +44,7 @@ def _name(function: Function) -> str:
 
 
 def _failure(function: Function, batch: Record, answers: Sequence[Record], what: str) -> Error:
-    if "model" in batch:  # An evaluation has no steps.
+    if "model" in batch:  # The batch is from an evaluation, which has no step numbers.
         place = f"the {batch['model']}'s answers to {_prompts(answers)} (counted from 0)"
         return error("INVALID", f"{place}: the reward function {_name(function)} {what}")
     return error(
@@ -56,8 +56,11 @@ def _failure(function: Function, batch: Record, answers: Sequence[Record], what:
 
 @functools.cache
 def _loop(_pid: int) -> asyncio.AbstractEventLoop:
-    """One for all steps, because semaphores and clients stay bound to the loop that first used
-    them. It has a thread of its own, as a notebook's thread has a running loop already."""
+    """Returns the process's event loop for async reward functions and tools.
+
+    All steps share it, because semaphores and clients stay bound to the loop that first used them.
+    It runs in its own thread, since a notebook's thread already has a running loop.
+    """
     loop = asyncio.new_event_loop()
     threading.Thread(
         target=loop.run_forever, name="gradmill-rewards", daemon=True
@@ -81,17 +84,18 @@ def _ignore(*_arguments: object, **_keywords: object) -> None:
 
 
 def as_given(value: Any) -> Any:
-    """The library has integers of more than 64 bits as objects."""
+    """Restores integers beyond 64 bits, which the C library passes as {"$integer": "digits"}."""
     if isinstance(value, dict):
         if value.keys() == {"$integer"} and isinstance(value["$integer"], str):
-            with contextlib.suppress(ValueError):  # A model may write such an object itself.
+            # A model may have generated such an object itself, with any text.
+            with contextlib.suppress(ValueError):
                 return int(value["$integer"])
         return {key: as_given(item) for key, item in value.items()}
     return [as_given(item) for item in value] if isinstance(value, list) else value
 
 
 def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Record:
-    """Those of TRL's that the function takes."""
+    """Builds TRL's keyword arguments for a reward function, keeping only those that it accepts."""
     first = answers[0]
     offered: Record = {
         name: [as_given(answer["row"][name]) for answer in answers] for name in first["row"]
@@ -128,7 +132,10 @@ def _call(function: Function, keywords: Record) -> Any:
 
 
 def _culprit(function: Function, batch: Record) -> Sequence[Record]:
-    """The first prompt's answers on which it raises again, or all of them."""
+    """Retries a failed reward function prompt by prompt, to find the answers that it fails on.
+
+    If no single prompt makes it raise again, all answers are returned.
+    """
     answers: Sequence[Record] = batch["answers"]
     group = batch["group"]
     for first in range(0, len(answers) if len(answers) > group else 0, group):
@@ -175,12 +182,15 @@ def _numbers(function: Function, batch: Record) -> list[float | None]:
 
 
 class Scorer:
-    """The library adds the functions up. One that does not apply to an answer returns None."""
+    """Calls each reward function on a batch of answers. The C library adds up their results.
+
+    A function returns None for an answer that it does not apply to.
+    """
 
     def __init__(self, reward: Reward, remedy: str = "train with resume=True") -> None:
         self._remedy = remedy
         self._gaps_told = False
-        self.decimals: set[str] = set()  # The texts in these columns are numbers.
+        self.decimals: set[str] = set()  # the columns whose strings are converted back to numbers
         given = list(reward) if isinstance(reward, (list, tuple)) else [reward]
         self._functions = [function for function in given if callable(function)]
         if not given or len(self._functions) < len(given):
@@ -199,7 +209,7 @@ class Scorer:
             _keywords(function, [answer], 1)
 
     def warn_of_gaps(self, report: Record) -> None:
-        """Warns once of the columns that a function names and the validation data lacks."""
+        """Warns once about columns that a reward function takes but the validation data lacks."""
         lacking = () if self._gaps_told else report.get("validation_lacks", ())
         self._gaps_told = True
         for function, column in itertools.product(self._functions, lacking):
@@ -213,7 +223,8 @@ class Scorer:
         batch = {**batch, "remedy": self._remedy}
         for answer, name in itertools.product(batch["answers"], self.decimals):
             if isinstance(value := answer["row"].get(name), str):
-                with contextlib.suppress(ValueError):  # Another split may have words here.
+                # In another split, this column may hold non-numeric text.
+                with contextlib.suppress(ValueError):
                     answer["row"][name] = float(value)
         columns = [_numbers(function, batch) for function in self._functions]
         unscored = [

@@ -1,7 +1,7 @@
-"""Describes a function to a model, from its type hints and its docstring.
+"""Builds the JSON schema that shows a tool to a model, from its type hints and docstring.
 
-A schema becomes part of every prompt, so it equals that of transformers down to the order of its
-keys. It is made here because this package does not depend on transformers.
+The schema becomes part of every prompt, so it matches that of transformers down to the order of its
+keys. It is built here because this package does not depend on transformers.
 """
 
 from __future__ import annotations
@@ -69,7 +69,10 @@ def _section(doc: str, heading: str, ends: str) -> str | None:
 
 
 def _descriptions(doc: str) -> dict[str, str]:
-    """A line continues the argument before it, unless it names one and is indented no deeper."""
+    """Parses a docstring's "Args:" section into a description for each argument.
+
+    A line continues the previous argument, unless it names one and is indented no deeper.
+    """
     lines: dict[str, list[str]] = {}
     current: list[str] = []
     depth = len(doc)
@@ -118,7 +121,8 @@ def _function(function: Callable[..., Any]) -> Record:
         parameters["required"] = required
     summary = re.split("Args:|Returns:|Raises:", doc)[0].strip()
     schema = {"name": function.__name__, "description": summary, "parameters": parameters}
-    with contextlib.suppress(KeyError, TypeError):  # A result of any type can be shown as text.
+    # The return type is optional, since any result can be shown to the model as text.
+    with contextlib.suppress(KeyError, TypeError):
         schema["return"] = result = _type(hints["return"])
         if (description := _section(doc, "Returns", "Raises:")) is not None:
             result["description"] = description.strip()
@@ -128,7 +132,7 @@ def _function(function: Callable[..., Any]) -> Record:
 def tool_schema(function: Callable[..., Any]) -> Record:
     """Returns the JSON schema by which `tools=[function]` shows a function to the model.
 
-    Supervised records that demonstrate the tool take it in their column "tools".
+    Supervised training records that demonstrate the tool need this schema in their column "tools".
     """
     if not callable(function) or not hasattr(function, "__name__"):
         raise error("USAGE", f"tools: expected a function with a name, not {function!r:.80}")

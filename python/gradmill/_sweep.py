@@ -1,4 +1,4 @@
-"""The values of a sweep, and its result. The library runs it."""
+"""Hyperparameter sweeps: passes the grid of values to the C library, and wraps its result."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from ._progress import Progress
 
 @dataclasses.dataclass(frozen=True)
 class Sweep:
-    """The result of a sweep in the folder `out`. Printed, it is the table of its jobs.
+    """The result of a sweep in the folder `out`. Printing it shows a table of its jobs.
 
-    `runs` has the trained models by name, the best first, and `jobs` a record of every job. `best`
-    is None unless all models have the same validation.
+    `runs` has the trained models by name, the best first, and `jobs` has a record for every job.
+    `best` is None unless all models were validated on the same data.
     """
 
     out: Path
@@ -36,7 +36,7 @@ class Sweep:
 
 
 def axes(sweep: Mapping[str, Iterable[Any]]) -> list[str]:
-    """The options for a dict whose keys are keywords such as "lr", or fields of the job file."""
+    """Formats a sweep's grid as the library's options. Keys are keywords or job file fields."""
     expected = 'sweep: expected a dict of lists, such as {"lr": [1e-4, 3e-4]}'
     if not isinstance(sweep, Mapping) or not sweep:
         raise error("USAGE", expected)
@@ -51,7 +51,7 @@ def axes(sweep: Mapping[str, Iterable[Any]]) -> list[str]:
 
 
 def is_partial(failure: Error) -> bool:
-    """Whether the sweep has come to its end with some good jobs, and without doubtful ones."""
+    """Returns whether a failed sweep still has finished jobs, and no untrusted result."""
     states = [job["state"] for job in failure.result.get("jobs", [])]
     return "done" in states and failure.status != "UNTRUSTED"
 
@@ -82,8 +82,8 @@ def sweep(
 ) -> Sweep:
     """Trains a job for each combination of values, such as `sweep={"lr": [1e-4, 3e-4]}`.
 
-    The other arguments are those of `train`, and each job gets a subfolder of `out`. A job that
-    fails is only logged, unless all do. After an interruption, the same call goes on.
+    The other arguments are those of `train`, and each job gets a subfolder of `out`. A failed job
+    is only logged, unless all fail. After an interruption, repeat the same call to continue.
     """
     folder = Path(out).expanduser().absolute()
     grid = axes(sweep)

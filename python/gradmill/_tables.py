@@ -1,4 +1,4 @@
-"""The one reader of Parquet and Arrow, whether they are files or a dataset in memory."""
+"""Reads rows from Parquet and Arrow, whether they are files or a dataset in memory."""
 
 from __future__ import annotations
 
@@ -21,7 +21,11 @@ _NARROW = {"float": "f", "float32": "f", "halffloat": "e", "float16": "e"}
 
 
 class Row(dict[str, Any]):
-    """A table's row. Its bytes may be text, and a column without text does not block a job."""
+    """A dict that marks a row as coming from a table.
+
+    When it is written, its bytes are decoded as text, and a column that JSON cannot hold is an
+    error only if the job reads it.
+    """
 
 
 def module(name: str) -> Any:
@@ -37,7 +41,7 @@ def module(name: str) -> Any:
 
 
 def narrowed(value: Any, kind: object) -> Any:
-    """A float of 32 or 16 bits gets the fewest digits that give it back: 3.8, not 3.799999952."""
+    """Gives a 32-bit or 16-bit float its shortest round-trip digits: 3.8, not 3.799999952."""
     code = _NARROW.get(str(kind).lower())
     if code is not None and isinstance(value, list):
         return [narrowed(item, kind) for item in value]
@@ -48,7 +52,7 @@ def narrowed(value: Any, kind: object) -> Any:
         try:
             if struct.unpack(code, struct.pack(code, short))[0] == value:
                 return short
-        except OverflowError:  # the largest values round up
+        except OverflowError:  # Rounding the largest values to fewer digits can overflow.
             continue
     return value
 
@@ -58,9 +62,10 @@ def _typed(value: Any, kind: Any) -> Any:
     if isinstance(value, dict) and hasattr(kind, "get_field_index"):
         kinds = {field.name: field.type for field in kind}
         return {name: _typed(item, kinds.get(name)) for name, item in value.items()}
-    if isinstance(value, list) and hasattr(kind, "item_type"):  # a map is a list of pairs
+    # pyarrow gives a map as a list of pairs.
+    if isinstance(value, list) and hasattr(kind, "item_type"):
         return [(key, _typed(item, kind.item_type)) for key, item in value]
-    if hasattr(kind, "value_type"):  # a list, or a dictionary's entry
+    if hasattr(kind, "value_type"):  # an Arrow list, or a dictionary-encoded value
         inner = kind.value_type
         return (
             [_typed(v, inner) for v in value] if isinstance(value, list) else _typed(value, inner)
@@ -69,7 +74,7 @@ def _typed(value: Any, kind: Any) -> Any:
 
 
 def _decoded(value: Any, feature: Any) -> Any:
-    """`datasets` stores values of mixed types as JSON strings, and says so in its features."""
+    """Parses the values that `datasets` stored as JSON strings because their types were mixed."""
     if not isinstance(feature, dict):
         return value
     if isinstance(value, str) and feature.get("_type") == "Json":
@@ -82,7 +87,7 @@ def _decoded(value: Any, feature: Any) -> Any:
 
 
 def featured(rows: Iterable[Record], schema: Any, stored: bool = True) -> Iterator[Row]:
-    """Applies the features of `datasets`: a class gets its name beside its number."""
+    """Applies the feature metadata of `datasets`. A class label also gets a column NAME_text."""
     described = json.loads((schema.metadata or {}).get(b"huggingface", "{}"))
     features = described.get("info", {}).get("features", {})
     for row in rows:
@@ -113,7 +118,7 @@ def batch_rows(batches: Iterable[Any]) -> Iterator[Record]:
 
 
 def _partition(path: str, root: str) -> Record:
-    """A partitioned table has some of its columns in the names of folders, as in label=1/."""
+    """Returns the columns that a Hive-partitioned table keeps in folder names such as label=1/."""
     folders = [name for name in PurePath(path).parts[:-1] if name not in PurePath(root).parts]
     pairs = (map(urllib.parse.unquote, name.split("=", 1)) for name in folders if "=" in name)
     return {key: None if value == "__HIVE_DEFAULT_PARTITION__" else value for key, value in pairs}
@@ -121,7 +126,7 @@ def _partition(path: str, root: str) -> Record:
 
 @contextmanager
 def opened(path: str, root: str) -> Iterator[tuple[Iterator[Record], Any]]:
-    """The rows of a file as pyarrow gives them, and its schema. `root` is what the user named."""
+    """Yields a file's raw rows and its schema. `root` is the path that the user named."""
     parquet, arrow = module("pyarrow.parquet"), module("pyarrow")
     is_arrow = path.lower().endswith(ARROW)
     try:
@@ -152,7 +157,7 @@ def table_rows(table: Any) -> Iterator[Row]:
 
 
 def dataset_rows(dataset: Any) -> Iterator[Row]:
-    """A dataset with a format or a transform of its own gives the rows that these make."""
+    """Returns a Hugging Face dataset's rows, after its own format or transform if it has one."""
     if dataset.features is None:
         return map(Row, dataset)
     schema, shown = dataset.features.arrow_schema, getattr(dataset, "format", None)

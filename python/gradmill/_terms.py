@@ -1,4 +1,4 @@
-"""The library's messages name options and fields of job files. Here they become keywords."""
+"""Rewords the C library's messages, turning options and job fields into Python keywords."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ _VALUES = (
     "temperature top-k top-p seed budget max-price redo workers revision rewards "
     "tool-turns result-bytes gguf-type"
 )
-# A command that is to be typed keeps its options, and so do a leading path and what is quoted.
+# Options are not rewritten inside a suggested shell command, a leading path or quotes, so the
+# pattern matches those first.
 _OPTION = re.compile(
     r'^[^:;"]*/[^:;]*(?=:)|"[^"]*"|'
     r"\bgradmill [a-z]+ [^`;]*|(?<![^\s(])--("
@@ -39,13 +40,14 @@ def options(message: str) -> str:
         return f"{name}={'True' if found[1] in _SWITCHES.split() else found[2] or ''}"
 
     message = re.sub(r'has no option "[\w-]+"', lambda at: at[0].replace("-", "_"), message)
-    if message.startswith("the variable "):  # it names the option, and suggests no value
+    # This message only names the option, and must not be given a value.
+    if message.startswith("the variable "):
         return message
     return _OPTION.sub(keyword, message)
 
 
 def _assignment(keywords: Mapping[str, str], field: str, value: str) -> str:
-    """How to set a field of the job file: lr=..., adapter={"rank": ...}, or through set=."""
+    """Returns the Python syntax that sets a job field: lr=..., adapter={"rank": ...} or set=."""
     value = re.sub(r'"[^"]*"|\w+', lambda word: _LITERALS.get(word[0], word[0]), value)
     parent, _, last = field.rpartition(".")
     if field in keywords:
@@ -59,12 +61,12 @@ def _assignment(keywords: Mapping[str, str], field: str, value: str) -> str:
 
 
 def fields(message: str, known: Mapping[str, str]) -> str:
-    """`known` has the field of each keyword."""
+    """Rewrites the job fields in a message as keywords. `known` maps each keyword to its field."""
     keywords = {field: name for name, field in known.items()}
 
     def path(found: re.Match[str]) -> str:
         if not {found[2], found[2].rpartition(".")[0]} & {*keywords, "model.config"}:
-            return found[0]  # it may be the name of a file
+            return found[0]  # Leave it unchanged, since it may be a file name.
         if found[1] and found[2] in keywords:
             return f'{found[1]}"{keywords[found[2]]}"'
         return (found[1] or "") + _assignment(keywords, found[2], "")

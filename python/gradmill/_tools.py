@@ -12,7 +12,8 @@ from ._library import Record, logger
 from ._reward import Function, as_given, wait
 from ._schema import tool_schema
 
-# A schema alone serves a run that takes its results from a record.
+# A tool is a function, a (schema, function) pair, or a bare schema. The last suits a run that
+# replays recorded tool results.
 Tool = Union[Function, tuple[Mapping[str, Any], Function], Mapping[str, Any]]
 
 
@@ -36,7 +37,7 @@ def schemas(tools: Sequence[Any]) -> list[Any]:
 
 
 def runner(tools: Sequence[Any] | None) -> Runner | None:
-    """Returns None unless there are tools, and each has its function."""
+    """Returns a Runner for the tools, or None if there are none or they are bare schemas."""
     if tools is None or not (described := schemas(tools)):
         return None
     if any(isinstance(tool, Mapping) for tool in tools):
@@ -61,7 +62,7 @@ class _Raised:
 
 
 def _text(result: Any) -> str:
-    """A list of text blocks is a message's content already."""
+    """Converts a tool's result to a string. A list of chat text blocks is concatenated."""
     blocks = result if isinstance(result, list) else []
     if blocks and all(isinstance(b, dict) and b.keys() == {"type", "text"} for b in blocks):
         return "".join(block["text"] for block in blocks)
@@ -76,7 +77,7 @@ def _reason(cause: BaseException) -> str:
 
 
 class Runner:
-    """The library checks the schemas, and passes on only calls that name one of them."""
+    """Runs a model's tool calls. The library passes on only calls that name a known tool."""
 
     def __init__(self, described: Sequence[Any], functions: Sequence[Function]) -> None:
         self._tools = list(zip(described, functions))

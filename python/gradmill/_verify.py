@@ -21,7 +21,10 @@ _RECORD_BYTES_MAX = 16 << 20
 
 
 def recorded_job(folder: StrPath) -> Record:
-    """Returns nothing of a record that the library is going to refuse."""
+    """Reads the job's columns, input sizes and use of rewards from a result's provenance.json.
+
+    An invalid file gives {}, since the library will report it.
+    """
     path = Path(folder, "provenance.json")
     try:
         if not path.is_file() or not 0 < path.stat().st_size <= _RECORD_BYTES_MAX:
@@ -38,7 +41,10 @@ def recorded_job(folder: StrPath) -> Record:
 
 
 def _folder(path: StrPath) -> StrPath:
-    """Only the library knows where a pulled result lies. The check itself reports any failure."""
+    """Resolves a result's name to its folder, asking the library if it was pulled from the Hub.
+
+    Errors are ignored here, because the actual check reports them.
+    """
     if os.path.exists(path):
         return path
     try:
@@ -49,7 +55,7 @@ def _folder(path: StrPath) -> StrPath:
 
 
 def _files(role: str, given: Any) -> list[str] | None:
-    """The files of an input, or None if it is rows."""
+    """Returns the paths of an input's files, or None if it must be converted to rows first."""
     is_list = isinstance(given, (list, tuple))
     if is_list and given and all(isinstance(each, os.PathLike) for each in given):
         return [os.path.expanduser(each) for each in given]
@@ -59,9 +65,9 @@ def _files(role: str, given: Any) -> list[str] | None:
 
 
 def _readings(role: str, given: Any, job: Record, scratch: str, watch: Progress) -> list[str]:
-    """Rows become the file that `train` has made of them, today or in an earlier release.
+    """Writes rows to a file as `train` would, in the current and in the old conversion format.
 
-    This returns each file that may be the recorded one by its size, or else today's.
+    Returns the files whose size matches the recorded one, or else the current format's file.
     """
     today, earlier = itertools.tee(given) if isinstance(given, Iterator) else (given, given)
     ways = (False, True) if _data.is_table(given) else (False,)
@@ -109,7 +115,8 @@ def verify(
             options({"input": [*itertools.chain(*roles)]} | settings)
             for roles in itertools.product(*choices)
         )
-        for chosen in first:  # only the library knows a digest, which it checks before all else
+        # Try each candidate. Only the library knows the digests, and it checks them first.
+        for chosen in first:
             try:
                 return watch.call("verify", text(path), chosen)
             except Error as failure:

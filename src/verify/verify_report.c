@@ -1,4 +1,5 @@
-/* A benchmark report: its signer, its proofs of capacity and its claims. */
+/* Verifies a benchmark report: its signature and its proofs of capacity. Its other measurements are
+   only the signer's claims. */
 #include "diagnostics/bench.h"
 #include "pricing/quote.h"
 #include "trust/token/token_lease.h"
@@ -8,14 +9,15 @@ struct checked {
     const struct gm_report *report;
     const struct gm_verify *verify;
     bool trusted;
-    struct gm_error broken; /* the first proof that does not hold */
+    struct gm_error broken; /* the error of the first proof that failed its check */
 };
 
 static const char proves[] =
     "The holder of the signer's key claims these measurements. Only the entries of \"proven\" that "
     "hold were checked by someone else: the broker that each of them names timed a challenge.";
 
-/* To the broker that its lease names: whether that one is to be believed is the reader's affair. */
+/* Checks a proof of capacity against the key of the broker that signed its lease. It is up to the
+   user whether to trust that broker. */
 static enum gm_status proof_check(struct checked *checked, const struct gm_report_proof *at,
                                   struct gm_key_public *broker, struct gm_capacity_proven *out)
 {

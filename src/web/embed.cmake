@@ -1,4 +1,4 @@
-# Writes a C file that carries the files of a page.
+# Generates a C file that embeds the status page's files as byte arrays.
 #   cmake -D FOLDER=page -D OUT=file -P embed.cmake
 file(GLOB names RELATIVE ${FOLDER} ${FOLDER}/*)
 list(SORT names)

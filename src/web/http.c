@@ -14,7 +14,7 @@ typedef int gm_mhd_handler(void *ctx, void *connection, const char *url, const c
                            const char *version, const char *upload, size_t *upload_bytes,
                            void **kept);
 
-/* Of microhttpd.h, where numbers never change. */
+/* These constants are copied from microhttpd.h, which never changes their values. */
 enum {
     USE_AUTO_INTERNAL_THREAD = 65536 | 8,
     OPTION_END = 0,
@@ -43,7 +43,7 @@ struct gm_http {
 #undef GM_MHD
 };
 
-/* ---- the library ---- */
+/* ---- loading libmicrohttpd ---- */
 
 static enum gm_status library_load(struct gm_http *http, struct gm_error *err)
 {
@@ -68,14 +68,14 @@ bool gm_http_possible(void)
     return library_load(&http, &err) == GM_OK;
 }
 
-/* ---- the address ---- */
+/* ---- the listening address ---- */
 
 struct place {
     struct gm_ip ip;
     uint16_t port;
 };
 
-/* "ADDRESS:PORT", numbers both; IPv6 in brackets. */
+/* Parses "ADDRESS:PORT". Both parts must be numeric, and an IPv6 address is in brackets. */
 static enum gm_status place_read(const char *text, struct place *out, struct gm_error *err)
 {
     char host[HOST_SIZE];
@@ -106,7 +106,7 @@ static void url_make(struct gm_http *http, uint16_t port)
 
 /* ---- requests ---- */
 
-/* As long whatever is wrong with it. */
+/* Compares in constant time, so that the timing does not reveal where a guess is wrong. */
 static bool token_equal(const char *token, const char *said, size_t length)
 {
     const size_t wanted = strlen(token);
@@ -116,7 +116,8 @@ static bool token_equal(const char *token, const char *said, size_t length)
     return wrong == 0;
 }
 
-/* "?token=...", which is remembered as a cookie, or "Authorization: Bearer ...". */
+/* Returns whether the request carries the access token: as "?token=...", in the cookie that
+   remembers it, or as "Authorization: Bearer ...". */
 static bool token_shown(const struct gm_http *http, void *connection)
 {
     static const char bearer[] = "Bearer ";
@@ -132,14 +133,15 @@ static bool token_shown(const struct gm_http *http, void *connection)
     return token_equal(http->token, said, strlen(said));
 }
 
-/* A name that somebody else lets point here is none of ours. */
+/* Returns whether the Host header names the loopback interface. This stops DNS rebinding, where a
+   foreign site points its own name at this machine. */
 static bool host_is_local(const struct gm_http *http, void *connection)
 {
     const char *said = http->MHD_lookup_connection_value(connection, KIND_HEADER, "Host");
     char host[HOST_SIZE + 2] = "";
     struct gm_ip ip;
     if (said == NULL)
-        return true; /* no browser */
+        return true; /* A browser always sends a Host header. */
     const char *port = strrchr(said, ':');
     const size_t length =
         port != NULL && strchr(port, ']') == NULL ? (size_t)(port - said) : strlen(said);
@@ -223,14 +225,15 @@ static int request_take(void *ctx, void *connection, const char *url, const char
     (void)http->MHD_add_response_header(response, "Content-Type", answer.type);
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
         (void)http->MHD_add_response_header(response, headers[i].name, headers[i].value);
-    if (http->token[0] != '\0' && token_shown(http, connection)) /* the cookie holds the token */
+    /* The cookie contains the token, so only a client that has sent it gets the cookie. */
+    if (http->token[0] != '\0' && token_shown(http, connection))
         (void)http->MHD_add_response_header(response, "Set-Cookie", http->cookie);
     const int queued = http->MHD_queue_response(connection, answer.code, response);
     http->MHD_destroy_response(response);
     return queued;
 }
 
-/* ---- life ---- */
+/* ---- starting and stopping ---- */
 
 static enum gm_status daemon_start(struct gm_http *http, struct gm_error *err)
 {

@@ -9,37 +9,42 @@
 struct gm_http;
 
 struct gm_http_answer {
-    unsigned code;              /* 200 */
-    const char *type;           /* static: "text/html; charset=utf-8" */
-    struct gm_buf body;         /* of gm_buf_init; the server frees it */
-    const struct gm_http *http; /* these two are for the functions below */
+    unsigned code;      /* the HTTP status code, 200 by default */
+    const char *type;   /* the Content-Type, a static string such as "text/html; charset=utf-8" */
+    struct gm_buf body; /* The server initializes and frees this buffer. */
+    /* `http` and `connection` identify the request for the functions below. */
+    const struct gm_http *http;
     void *connection;
 };
 
-/* An argument after the '?' of the request that is being answered, decoded; "" if it is absent. */
+/* Returns the decoded value of a query parameter of the request that is being answered, or "" if it
+   is absent. */
 const char *gm_http_argument(const struct gm_http_answer *answer, const char *name);
-/* Whether that request accepts HTML by name, as a browser's does and curl's does not. */
+/* Returns whether the request's Accept header names text/html, as a browser's does and curl's does
+   not. */
 bool gm_http_wants_html(const struct gm_http_answer *answer);
 
-/* In a thread of the server's, several at a time. `path` begins with '/', without what follows a
- * '?'. */
+/* The request handler. It is called on a thread of the server, possibly for several requests at
+   once. `path` begins with '/' and has no query string. */
 typedef void gm_http_serve(void *ctx, const char *path, struct gm_http_answer *out);
 
 struct gm_http_config {
-    const char *address;       /* "127.0.0.1:7780", "[::1]:0" */
-    const char *token;         /* letters, digits, - and _; NULL: for the loopback alone */
-    const char *public_prefix; /* paths that begin so need no token; NULL: none */
+    const char *address; /* where to listen, such as "127.0.0.1:7780" or "[::1]:0" */
+    /* The access token, made of letters, digits, - and _. If it is NULL, only a loopback address
+       may be served. */
+    const char *token;
+    const char *public_prefix; /* Paths with this prefix need no token. It may be NULL. */
     gm_http_serve *serve;
     void *ctx;
 };
 
-/* Whether the library is here. */
+/* Returns whether libmicrohttpd can be loaded. */
 bool gm_http_possible(void);
-/* GM_UNAVAILABLE: the library is not here, and what to install. GM_USAGE: others could reach the
-   address, and there is no token. */
+/* Starts the server. Returns GM_UNAVAILABLE, naming the package to install, if libmicrohttpd is
+   missing, and GM_USAGE if other machines could reach the address but there is no token. */
 enum gm_status gm_http_open(const struct gm_http_config *config, struct gm_http **out,
                             struct gm_error *err) GM_MUST_USE;
-/* "http://127.0.0.1:7780/", with the port that it has. */
+/* Returns the server's URL with the port that was bound, such as "http://127.0.0.1:7780/". */
 const char *gm_http_url(const struct gm_http *http);
 void gm_http_close(struct gm_http *http); /* NULL is allowed */
 

@@ -13,9 +13,11 @@ extern const struct gm_page_file gm_page_files[];
 extern const size_t gm_page_file_count;
 const struct gm_page_file *gm_page_file_find(const char *name); /* NULL if there is none */
 
-/* Answers with the file of this path, "/" for index.html; false: it is none of the page's. */
+/* Answers with the embedded file at `path`, where "/" means index.html. Returns false if there is
+   no such file. */
 bool gm_page_serve(const char *path, struct gm_http_answer *answer);
-/* The same for a worker. Its "/" is a page only for browsers: the caller answers others in text. */
+/* Serves a worker's status page like gm_page_serve. For "/" it returns false unless the client
+   accepts HTML, so that the caller can answer in plain text. */
 bool gm_page_serve_worker(const char *path, struct gm_http_answer *answer);
 
 #endif

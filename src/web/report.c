@@ -10,7 +10,8 @@ static void text_put(struct gm_buf *out, const char *text)
     gm_buf_append(out, text, strlen(text));
 }
 
-/* The page's modules become one by dropping their imports, each of which has one line. */
+/* Appends an embedded file without its import statements, each of which takes one line. This merges
+   the page's JavaScript modules into one script. */
 static void file_put(struct gm_buf *out, const char *name)
 {
     static const char import[] = "import ";
@@ -26,7 +27,7 @@ static void file_put(struct gm_buf *out, const char *name)
     }
 }
 
-/* Without a '<', no text can end the element that holds it. */
+/* Appends JSON with every '<' escaped, so that no string in it can close the script element. */
 static void json_put(struct gm_buf *out, struct gm_bytes json)
 {
     for (size_t i = 0; i < json.size_bytes; i++) {

@@ -4,9 +4,10 @@
 
 #include "base/bytes.h"
 
-/* Appends the file. `json` is the broker's description of the job, and need not be trusted. */
+/* Appends the job's HTML report to `out`. `json` is the broker's description of the job; it is
+   escaped, so it may be untrusted. */
 void gm_page_report_write(struct gm_bytes json, struct gm_buf *out);
-/* The same for the ranked jobs of a sweep, with their curves. */
+/* Appends the HTML report of a sweep, which shows its ranked jobs with their curves. */
 void gm_page_sweep_write(struct gm_bytes json, struct gm_buf *out);
 
 #endif

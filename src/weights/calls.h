@@ -1,4 +1,4 @@
-/* The work behind the library's functions for pulling and merging. */
+/* Implements the public library functions that download (pull) and merge models. */
 #ifndef GM_WEIGHTS_CALLS_H
 #define GM_WEIGHTS_CALLS_H
 
@@ -10,10 +10,11 @@
 
 extern const struct gm_option gm_pull_options[];
 
-/* `ctx` points to the path of the adapter. */
+/* Merges a LoRA adapter into its base model. `ctx` points to the adapter's path. */
 enum gm_status gm_merge_run(struct gm_call *call, void *ctx, struct gm_error *err) GM_MUST_USE;
 
-/* This does what the public function of the same name does, since a pool calls it too. */
+/* Implements gradmill_pull. It is declared here because src/pool/ downloads models too, and may not
+   call the public API. */
 gradmill_status gm_pull_call(gradmill_context *context, const char *model,
                              gradmill_options options);
 

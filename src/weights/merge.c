@@ -1,5 +1,5 @@
-/* gradmill_merge: an adapter and its base as one model. With --gguf it also prepares the folder for
-   a GGUF file, which the caller then has the Python package write. */
+/* gradmill_merge merges a LoRA adapter and its base into one model. With --gguf it also prepares
+   the folder for a GGUF file, which the caller then has the Python package write. */
 #include <math.h>
 
 #include "base/file.h"
@@ -16,8 +16,8 @@
 #include "train/run/value.h"
 #include "weights/calls.h"
 
-/* By default the file has the type of the model, so that nothing is rounded unasked. *out stays
-   NULL if no file is wanted. */
+/* Reads --gguf-type. The default is the model's own type, so that no weight is rounded unless the
+   user asks. *out stays NULL without --gguf. */
 static enum gm_status gguf_type_read(const struct gm_args *args, const char **out,
                                      struct gm_error *err)
 {
@@ -38,7 +38,8 @@ static bool is_whole(const char *folder)
            !gm_pretrained_has(folder, gm_adapter_config_file);
 }
 
-/* A whole model has nothing to merge, so its GGUF file goes into its own folder. */
+/* Chooses the output folder. A full model, unlike an adapter, has nothing to merge, so its GGUF
+   file goes into its own folder. */
 static enum gm_status out_choose(const struct gm_args *args, struct gm_merge_order *order,
                                  bool *in_place, struct gm_error *err)
 {
@@ -88,7 +89,8 @@ static enum gm_status folder_make(struct gm_call *call, struct gm_merge_order *o
         folder != NULL ? gm_result_merge(&located, notes, err) : gm_error_no_memory(err);
     gm_mem_free(folder);
     GM_TRY(status);
-    /* The Modelfile must not name an earlier model if the new file cannot be written. */
+    /* Remove an old GGUF file now, or the Modelfile would point to an earlier model if the new file
+       cannot be written. */
     return order->gguf ? gm_result_file_remove(order->out, gm_gguf_name, err) : GM_OK;
 }
 

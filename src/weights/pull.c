@@ -69,7 +69,7 @@ static enum gm_status config_check(void *ctx, const char *path, struct gm_error 
     return GM_OK;
 }
 
-/* Such a model can still be trained on token ids, so the pull goes on. */
+/* Only warns if the tokenizer is unusable, since the model can still be trained on token ids. */
 static enum gm_status tokenizer_check(void *ctx, const char *path, struct gm_error *err)
 {
     const struct pull *pull = ctx;
@@ -85,7 +85,8 @@ static enum gm_status tokenizer_check(void *ctx, const char *path, struct gm_err
     return GM_OK;
 }
 
-/* The adapter's publisher has chosen the base, which is large, so the user decides on it. */
+/* If the download is an adapter whose base model is not cached, tells the user how to fetch it. The
+   base is large and was chosen by the adapter's publisher, so we do not fetch it unasked. */
 static void base_advise(struct gm_call *call, const char *folder)
 {
     struct gm_result_job result;

@@ -6,8 +6,8 @@
 #include "wire/client.h"
 #include "wire/transport.h"
 
-/* Gives the new session's number and ciphers. GM_UNTRUSTED: the peer does not hold the pinned key;
-   other failures are those of gm_dialer_exchange. */
+/* Runs the handshake, and stores the new session's number and ciphers. Returns GM_UNTRUSTED if the
+   peer does not hold the pinned key. Other failures are those of gm_dialer_exchange. */
 enum gm_status gm_handshake_run(const struct gm_client_config *config, struct gm_dialer *dialer,
                                 uint32_t wait_ms, uint64_t *session, struct gm_noise_session *noise,
                                 struct gm_error *err) GM_MUST_USE;

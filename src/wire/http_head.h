@@ -1,17 +1,20 @@
-/* The head of an HTTP/1.1 message, as a string: its first line, its fields and an empty line. */
+/* Parses the head of an HTTP/1.1 message, which is a string of the first line, the header fields
+   and an empty line. */
 #ifndef GM_WIRE_HTTP_HEAD_H
 #define GM_WIRE_HTTP_HEAD_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Whether a text that grows byte by byte has just reached the empty line. */
+/* Returns whether the text ends with the empty line that completes a head. Call it after each byte
+   received. */
 bool gm_http_head_is_whole(const char *head, size_t chars);
-/* The status code of a response; 0: it is none. */
+/* Returns the status code of a response, or 0 if the text is not an HTTP response. */
 long gm_http_head_code(const char *head);
-/* Where the value of the next field of this name begins; it ends with its line. NULL: none. */
+/* Returns the start of the value of the next header field called `name`, or NULL if there is none.
+   The value runs to the end of its line. */
 const char *gm_http_head_field(const char *head, const char *name);
-/* Whether a field of this name lists the word, in either case. */
+/* Returns whether a header field called `name` has `word` in its list of values, ignoring case. */
 bool gm_http_head_lists(const char *head, const char *name, const char *word);
 
 #endif

@@ -13,7 +13,9 @@ struct lookup {
     struct gm_host_addresses found;
     enum gm_status status;
     struct gm_error why;
-    atomic_bool over; /* set by the thread and by its caller; the second to do so cleans up */
+    /* Both the lookup thread and its caller set this flag when they finish, and the second to do so
+       frees the struct. */
+    atomic_bool over;
 };
 
 static void *lookup_main(void *arg)

@@ -1,5 +1,5 @@
-/* Name lookups that can be given up: the system's own cannot be stopped, and takes half a minute
-   where a firewall drops DNS. */
+/* DNS lookups with a timeout and cancellation. The system's resolver cannot be interrupted, and
+   blocks for half a minute where a firewall drops DNS. */
 #ifndef GM_WIRE_LOOKUP_H
 #define GM_WIRE_LOOKUP_H
 

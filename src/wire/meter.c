@@ -7,10 +7,10 @@ enum {
     NAP_MS = 10,
     BURSTS_PER_S = 100,
     BURST_BYTES_MIN = 1400,    /* about one packet */
-    SLACK_NS = 20 * NS_PER_MS, /* a writer that wakes this late still gets the full rate */
+    SLACK_NS = 20 * NS_PER_MS, /* A writer that wakes up this late still gets the full rate. */
 };
 
-/* Returns the new time. */
+/* Advances *due by the time that size_bytes take at the rate limit, and returns its new value. */
 static uint64_t due_advance(_Atomic uint64_t *due, uint64_t size_bytes, uint64_t bytes_per_s,
                             uint64_t now_ns)
 {

@@ -1,4 +1,5 @@
-/* Counts the bytes of a client's connections, and paces its uploads and downloads. Threads: any. */
+/* Counts the bytes of a client's connections, and limits the rate of its uploads and downloads. All
+   functions are thread-safe. */
 #ifndef GM_WIRE_METER_H
 #define GM_WIRE_METER_H
 
@@ -7,21 +8,25 @@
 #include <stdint.h>
 
 struct gm_meter {
-    uint64_t upload_bytes_per_s, download_bytes_per_s; /* 0: no limit; set before first use */
+    /* The rate limits, or 0 for none. Set them before the first use. */
+    uint64_t upload_bytes_per_s, download_bytes_per_s;
     _Atomic uint64_t sent_bytes, received_bytes;
-    _Atomic uint64_t due_ns; /* when all that was sent would have left at that rate */
+    /* The time at which all bytes sent so far would have left at the upload limit. */
+    _Atomic uint64_t due_ns;
     _Atomic uint64_t download_due_ns;
 };
 
-/* Everything that is sent counts against the limit, also what did not wait for it. */
+/* Records sent bytes. They all count against the upload limit, even on connections that are not
+   throttled. */
 void gm_meter_sent(struct gm_meter *meter, uint64_t size_bytes, uint64_t now_ns);
 void gm_meter_received(struct gm_meter *meter, uint64_t size_bytes);
-/* Waits until a download that has just come would have come at the limit, or until *stop, which may
-   be NULL. */
+/* Throttles downloads: sleeps until the bytes just received would have arrived at the rate limit,
+   or until *stop is set. `stop` may be NULL. */
 void gm_meter_download_await(struct gm_meter *meter, uint64_t size_bytes, const atomic_bool *stop);
-/* How long a paced connection waits before its next write; 0: not at all. */
+/* Returns how long a throttled connection must wait before its next write, which may be 0. */
 uint64_t gm_meter_wait_ms(const struct gm_meter *meter, uint64_t now_ns);
-/* The most that it writes at once: so little that no queue builds up in a home router. */
+/* Returns the most that a throttled connection may write at once. The amount is small, so that no
+   queue builds up in a home router. */
 size_t gm_meter_burst_bytes(const struct gm_meter *meter);
 
 #endif

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "wire/http_head.h"
 
-enum { DEFAULT_PORT = 1080 /* as in curl */, SCHEME_CHARS_MAX = 16 };
+enum { DEFAULT_PORT = 1080 /* curl's default */, SCHEME_CHARS_MAX = 16 };
 
 /* ---- the URL ---- */
 
@@ -27,7 +27,8 @@ static void authority_write(char *out, size_t out_size, const char *host, const 
                    port);
 }
 
-/* A % without two hex digits stands for itself. False: too long, or with a zero byte. */
+/* Decodes URL escapes; a % without two hex digits is copied unchanged. Returns false if the result
+   is too long or contains a zero byte. */
 static bool percent_decode(const char *at, const char *end, char out[static GM_PROXY_SECRET_CHARS])
 {
     size_t length = 0;
@@ -51,7 +52,7 @@ static bool credentials_parse(struct gm_proxy *proxy, const char *at, const char
            percent_decode(colon != NULL ? colon + 1 : end, end, proxy->password);
 }
 
-/* "host", "host:port" or "[::1]:port", with or without a slash behind it. */
+/* Parses "host", "host:port" or "[::1]:port", with or without a trailing slash. */
 static bool authority_parse(struct gm_proxy *proxy, const char *text)
 {
     char digits[sizeof proxy->port];
@@ -85,8 +86,7 @@ static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, cons
                                 source, (int)scheme_chars, url);
         url += scheme_chars + 3;
     }
-    const char *sign =
-        strrchr(url, '@'); /* the last one: people do not encode those in passwords */
+    const char *sign = strrchr(url, '@'); /* The last '@' counts: passwords may hold one. */
     if ((sign == NULL || credentials_parse(proxy, url, sign)) &&
         authority_parse(proxy, sign != NULL ? sign + 1 : url))
         return GM_OK;
@@ -95,7 +95,7 @@ static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, cons
                         "%s: expected a proxy such as http://[USER:PASSWORD@]HOST:PORT", source);
 }
 
-/* The lower-case variable wins, as in curl. */
+/* Returns the name of the environment variable to read. The lower-case one wins, as in curl. */
 static const char *variable_choose(const char *lower, const char *upper)
 {
     const char *value = getenv(lower);
@@ -131,7 +131,8 @@ static bool name_matches(const char *host, const char *pattern)
     return strncasecmp(tail, pattern, chars) == 0 && (tail == host || tail[-1] == '.');
 }
 
-/* An address, or a network such as "10.0.0.0/8". Changes the pattern. */
+/* Returns whether `address` matches a NO_PROXY entry that is an IP address or a network such as
+   "10.0.0.0/8". Modifies `pattern`. */
 static bool network_matches(const struct gm_ip *address, char *pattern)
 {
     struct gm_ip network;
@@ -193,7 +194,8 @@ bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char
                    "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: gradmill\r\n%s%s%s\r\n", target,
                    target, basic ? "Proxy-Authorization: Basic " : "", encoded,
                    basic ? "\r\n" : "");
-    return host_is_plain(host); /* brokers name other brokers, and must not add headers */
+    /* The host may come from a broker's list of standbys, and must not inject header lines. */
+    return host_is_plain(host);
 }
 
 enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *response,

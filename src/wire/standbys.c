@@ -9,7 +9,8 @@
 
 enum { NAME_DIGITS = 32 };
 
-/* Without TLS, a broker could have its clients send requests to any web server on their network. */
+/* Parses a list of standby addresses and drops the ws:// ones. Without TLS, a broker could make its
+   clients send requests to any web server on their network. */
 static bool list_read(struct gm_bytes text, char out[static GM_ADDRESSES_CHARS])
 {
     char all[GM_ADDRESSES_CHARS];

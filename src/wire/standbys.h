@@ -1,5 +1,5 @@
-/* The addresses of other brokers that a client has learned, in a file that outlives it. The file is
-   only a hint, so nothing here fails. */
+/* The addresses of standby brokers that a client has learned, saved in a file for its next run. The
+   file is only a hint, so I/O errors are ignored. */
 #ifndef GM_WIRE_STANDBYS_H
 #define GM_WIRE_STANDBYS_H
 
@@ -8,15 +8,16 @@
 #include "wire/address.h"
 
 struct gm_standbys {
-    char path[GM_PATH_MAX]; /* "": they are not kept */
+    char path[GM_PATH_MAX]; /* empty if the list is not saved to a file */
     char list[GM_ADDRESSES_CHARS];
 };
 
-/* Each broker key has a file for each address that it is dialled at. `folder` may be NULL. */
+/* Loads the saved list. There is one file for each pair of a broker's key and the address dialled.
+   `folder` may be NULL. */
 void gm_standbys_load(struct gm_standbys *standbys, const char *folder,
                       const struct gm_key_public *broker, const char *address);
-/* Takes a broker's list in place of the last one. A standby need not name itself, so `here` adds
-   the address at which it answered, or is NULL. False: the list is not valid. */
+/* Replaces the list with one that a broker sent, and returns false if that is not valid. A standby
+   need not list itself, so `here`, unless NULL, adds the address at which it answered. */
 bool gm_standbys_learn(struct gm_standbys *standbys, struct gm_bytes list, const char *here);
 
 #endif

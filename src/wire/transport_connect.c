@@ -1,4 +1,4 @@
-/* How a dialer gets its connection: to one address after the other, directly or through a proxy. */
+/* Connects a dialer to a broker, trying one address after another, directly or through a proxy. */
 #include "wire/transport_dialer.h"
 
 #include <errno.h>
@@ -13,25 +13,28 @@
 #include "wire/transport_nng.h"
 
 enum {
-    CONNECT_WAIT_MS = 2000, /* at first: there may be another address */
-    TLS_WAIT_MS = 2000,     /* besides */
+    /* The initial connect timeout is short, since another address may work. */
+    CONNECT_WAIT_MS = 2000,
+    TLS_WAIT_MS = 2000, /* added to the connect timeout for the TLS handshake */
     GREET_WAIT_MS = 10000,
     TUNNEL_WAIT_MS = 10000,
     LOOKUP_WAIT_MS = 60000,
-    DIRECT_WAIT_MS = 3000, /* at first, for all of a direct connection if a proxy is left to try */
+    /* The initial time limit for the whole direct attempt, when a proxy could be tried instead. */
+    DIRECT_WAIT_MS = 3000,
 
-    ATTEMPTS_MAX = 16, /* at addresses, one after the other */
+    ATTEMPTS_MAX = 16, /* the most IP addresses tried per route in one sweep */
     RESPONSE_CHARS = 16384,
 };
 
-/* ---- what the link tells ---- */
+/* ---- callbacks from the link ---- */
 
 static bool link_ready(void *ctx, enum gm_link_side peer)
 {
     struct gm_dialer *dialer = ctx;
     (void)peer;
     (void)pthread_mutex_lock(&dialer->lock);
-    /* Not before: nng 1.5.2 calls some connected that are not yet, and have no far end. */
+    /* Look up the socket only after the greeting, because nng 1.5.2 reports some streams as
+       connected before they have a remote address. */
     dialer->socket = dialer->stream->socket(dialer->stream);
     gm_socket_watch(dialer->socket, GM_DIALER_SILENCE_S);
     atomic_store(&dialer->config.proxy->preferred, dialer->proxied);
@@ -59,7 +62,7 @@ static void link_arrived(void *ctx, uint32_t number, uint8_t *data, size_t size_
     }
     (void)pthread_mutex_unlock(&dialer->lock);
     if (exchange == NULL)
-        gm_mem_free(data); /* nobody waits for it any more */
+        gm_mem_free(data); /* No request is waiting for this response any more. */
 }
 
 static void link_ended(void *ctx)
@@ -78,7 +81,7 @@ static void link_ended(void *ctx)
 
 static const struct gm_link_events link_events = {link_ready, link_arrived, link_ended};
 
-/* ---- the keeper, with the lock held, which is let go for what takes long ---- */
+/* ---- the reconnecting thread, which holds the lock except while it blocks ---- */
 
 static void say(struct gm_dialer *dialer, const char *address, const char *what, const char *why)
 {
@@ -99,7 +102,8 @@ static uint32_t retry_ms(const struct gm_dialer *dialer)
     return (uint32_t)gm_retry_wait_ms(GM_RETRY_CONNECT, dialer->retries);
 }
 
-/* Longer each time, and not as long as others who lost the same broker. */
+/* Sleeps before the next attempt. The delay grows with each retry, and has jitter so that clients
+   that lost the same broker do not all return at once. */
 static void retry_wait(struct gm_dialer *dialer)
 {
     struct timespec until;
@@ -124,7 +128,7 @@ void gm_dialer_leave(struct gm_dialer *dialer)
 {
     if (dialer->link == NULL || strcmp(dialer->at, dialer->first) == 0)
         return;
-    dialer->greeted = false; /* nothing more is sent there */
+    dialer->greeted = false; /* This keeps further requests off the link. */
     gm_link_close(dialer->link);
 }
 
@@ -142,20 +146,21 @@ void gm_dialer_drop(struct gm_dialer *dialer)
         retry_wait(dialer);
 }
 
-/* ---- one way to one broker ---- */
+/* ---- connecting to one broker by one route, direct or proxied ---- */
 
-/* One sweep over all addresses. */
+/* The state of one round of connection attempts over all known addresses. */
 struct sweep {
     struct gm_dialer *dialer;
-    char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS]; /* of the broker that is being tried */
+    char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS]; /* the broker that is being tried */
     enum gm_link_side side;
     bool proxied;
-    uint64_t until_ns;            /* when this way is given up; 0: each step takes its own time */
-    char why[GM_ERROR_TEXT_SIZE]; /* all that has failed */
-    /* Each of nng's dialers serves for one attempt: after a timeout 1.5.2 may still be busy with
-     * it. */
+    /* The deadline for the current route, or 0 if only each step's own timeout applies. */
+    uint64_t until_ns;
+    char why[GM_ERROR_TEXT_SIZE]; /* the error messages of all failed attempts */
+    /* Each attempt gets its own nng dialer, because nng 1.5.2 may still be using one after a
+       timeout. */
     nng_stream_dialer *attempts[2 * ATTEMPTS_MAX];
-    int attempt_counts[2]; /* direct, and through the proxy */
+    int attempt_counts[2]; /* [0] counts direct attempts, and [1] those through the proxy. */
 };
 
 static uint32_t wait_limit_ms(const struct sweep *sweep, uint32_t wait_ms)
@@ -179,8 +184,8 @@ static void why_add(struct sweep *sweep, const char *host, const char *why)
                        brackets ? "[" : "", host, brackets ? "]" : "", sweep->port, why);
 }
 
-/* Waits for what was begun with the lock held, so that gm_dialer_stop comes before it or ends it.
- */
+/* Waits for the operation on dialer->connecting. The caller starts it with the lock held, so that
+   gm_dialer_stop either comes first or can cancel it. */
 static int aio_await(struct gm_dialer *dialer)
 {
     nng_aio *aio = dialer->connecting;
@@ -221,7 +226,8 @@ static bool response_is_whole(const char *response, size_t length)
            (length == 5 && strcmp(response, "HTTP/") != 0);
 }
 
-/* The response is read byte by byte, because an old broker's greeting may follow it at once. */
+/* Opens a CONNECT tunnel through the proxy. The response is read byte by byte, because an older
+   broker's greeting may follow it at once. */
 static enum gm_status tunnel_open(struct sweep *sweep, nng_stream *stream, struct gm_error *err)
 {
     const struct gm_proxy *proxy = sweep->dialer->config.proxy;
@@ -246,7 +252,7 @@ static enum gm_status stream_open(struct sweep *sweep, nng_stream_dialer *attemp
     struct gm_dialer *dialer = sweep->dialer;
     if (nng_aio_alloc(&dialer->connecting, NULL, NULL) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    /* The more often it failed, the longer the line may be. */
+    /* The timeout grows with each retry, in case the network's latency is high. */
     const uint32_t wait_ms = wait_limit_ms(sweep, CONNECT_WAIT_MS + 2 * retry_ms(dialer));
     (void)nng_stream_dialer_set_bool(attempt, NNG_OPT_TCP_NODELAY, true);
     nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_ms);
@@ -265,7 +271,8 @@ static enum gm_status stream_open(struct sweep *sweep, nng_stream_dialer *attemp
     return status;
 }
 
-/* Many TLS servers hang up without a word, as a broker without room does. */
+/* Explains why the peer sent no greeting. Many TLS servers close the connection silently, just as a
+   full broker does, so the message offers both causes. */
 static enum gm_status stranger_explain(const struct sweep *sweep, struct gm_error *err)
 {
     const struct gm_dialer *dialer = sweep->dialer;
@@ -277,7 +284,8 @@ static enum gm_status stranger_explain(const struct sweep *sweep, struct gm_erro
                         web_port ? "; if TLS is expected there, the address begins wss://" : "");
 }
 
-/* Takes the stream over. A peer that does not greet is no broker, or has no room. */
+/* Takes ownership of the stream, and waits for the peer's greeting. A peer that sends none is not a
+   broker, or has too many connections. */
 static enum gm_status link_open(struct sweep *sweep, struct gm_stream *stream, struct gm_error *err)
 {
     struct gm_dialer *dialer = sweep->dialer;
@@ -336,7 +344,7 @@ static bool sweep_goes_on(const struct sweep *sweep)
            (sweep->until_ns == 0 || gm_clock_monotonic_ns() < sweep->until_ns);
 }
 
-/* libcurl looks the name up, and tries its addresses. */
+/* Tries a WebSocket address. libcurl resolves the name and tries its IP addresses itself. */
 static void web_try(struct sweep *sweep)
 {
     struct gm_dialer *dialer = sweep->dialer;
@@ -344,7 +352,8 @@ static void web_try(struct sweep *sweep)
     struct gm_error err;
     const uint32_t wait_ms =
         wait_limit_ms(sweep, CONNECT_WAIT_MS + TLS_WAIT_MS + 4 * retry_ms(dialer));
-    (void)pthread_mutex_unlock(&dialer->lock); /* only this thread writes `at` */
+    /* dialer->at can be read without the lock, since only this thread writes it. */
+    (void)pthread_mutex_unlock(&dialer->lock);
     const enum gm_status status =
         gm_stream_dial_web(dialer->at, sweep->proxied ? dialer->config.proxy : NULL, wait_ms,
                            &dialer->stopped, &stream, &err);
@@ -355,7 +364,8 @@ static void web_try(struct sweep *sweep)
         why_add(sweep, sweep->host, err.text);
 }
 
-/* All that the name of the broker or the proxy stands for now, unless there is a link already. */
+/* Resolves the name of the broker, or of the proxy if `proxied`, and tries each of its IP
+   addresses. Does nothing if a link is already open. */
 static void way_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
 {
     struct gm_dialer *dialer = sweep->dialer;
@@ -384,9 +394,9 @@ static void way_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
     gm_mem_free(found.all);
 }
 
-/* ---- all ways to all brokers ---- */
+/* ---- trying every route to every broker ---- */
 
-/* The way that worked last comes first. */
+/* Tries one broker directly and through the proxy, starting with the route that worked last. */
 static void broker_try(struct sweep *sweep)
 {
     struct gm_dialer *dialer = sweep->dialer;
@@ -404,7 +414,7 @@ static void broker_try(struct sweep *sweep)
         way_try(sweep, true, 0);
 }
 
-/* The host, port and greeting for the dialer's present address. */
+/* Sets the sweep's host, port and kind of greeting from the dialer's current address. */
 static bool sweep_aim(struct sweep *sweep)
 {
     const struct gm_dialer *dialer = sweep->dialer;
@@ -430,7 +440,8 @@ void gm_dialer_address_after(const struct gm_dialer *dialer, const char *address
     (void)gm_address_first(rest != NULL ? rest : dialer->known, out);
 }
 
-/* All of them in turn, until there is a link. We may be sent elsewhere meanwhile. */
+/* Tries each known address in turn until one connects. Stops early if another thread redirects the
+   dialer by changing dialer->first. */
 static void addresses_try(struct sweep *sweep)
 {
     struct gm_dialer *dialer = sweep->dialer;
@@ -449,8 +460,8 @@ static void addresses_try(struct sweep *sweep)
         gm_dialer_leave(dialer);
 }
 
-/* Nng's dialers are freed last, when it has cleaned up after a failure: how the two agree on who is
-   the last to hold one is hidden from the thread sanitizer. */
+/* The nng dialers are freed last, after nng has cleaned up any failed attempt. ThreadSanitizer
+   cannot see nng's reference counting, and would otherwise report a race. */
 void gm_dialer_connect(struct gm_dialer *dialer)
 {
     struct sweep sweep = {.dialer = dialer};

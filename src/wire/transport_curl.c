@@ -1,5 +1,5 @@
-/* A stream to a web server. libcurl connects, tunnels through a proxy and does TLS, and a thread
-   moves the bytes, because a handle of libcurl is for one thread at a time. */
+/* A byte stream to a web server. libcurl connects, tunnels through a proxy and does TLS. One thread
+   does all sending and receiving, because a libcurl handle is not thread-safe. */
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +10,8 @@
 #include "http/curl.h"
 #include "wire/transport_stream.h"
 
-enum { POLL_MS = 1000 }; /* TLS may have to write in order to read, which poll is not told */
+/* Polling needs a timeout, because a TLS read may have to write first, which we do not poll for. */
+enum { POLL_MS = 1000 };
 
 struct web {
     struct gm_stream stream;
@@ -25,7 +26,7 @@ struct web {
     atomic_bool closed, freed;
 };
 
-/* ---- the pump ---- */
+/* ---- the I/O thread ---- */
 
 static nng_iov begun_get(struct web *web, enum gm_direction direction)
 {
@@ -42,7 +43,8 @@ static void begun_set(struct web *web, enum gm_direction direction, nng_iov byte
     (void)pthread_mutex_unlock(&web->lock);
 }
 
-/* False: nothing could be done, and *events has what to wait for. */
+/* Tries the pending transfer in one direction without blocking. Returns false if it made no
+   progress, and adds any socket event to wait for to *events. */
 static bool pump_try(struct web *web, enum gm_direction direction, unsigned *events)
 {
     const nng_iov bytes = begun_get(web, direction);
@@ -107,7 +109,8 @@ static void web_free(struct gm_stream *stream)
     web->freed = true;
     gm_socket_waiter_wake(web->waiter);
     (void)pthread_join(web->pump, NULL);
-    gm_socket_shutdown(web->socket); /* or TLS may wait for a dead peer's farewell */
+    /* Without this shutdown, TLS may wait for a dead peer to confirm the close. */
+    gm_socket_shutdown(web->socket);
     web_release(web);
 }
 
@@ -139,7 +142,7 @@ static void options_set(struct web *web, const char *address, uint32_t wait_ms,
         long value;
     } numbers[] = {
         {GM_CURL_CONNECT_ONLY, 1},
-        {GM_CURL_HTTP_VERSION, GM_CURL_HTTP_1_1}, /* or the server may expect HTTP/2 */
+        {GM_CURL_HTTP_VERSION, GM_CURL_HTTP_1_1}, /* Otherwise the server may expect HTTP/2. */
         {GM_CURL_HTTPPROXYTUNNEL, 1},
         {GM_CURL_CONNECTTIMEOUT_MS, wait_ms},
         {GM_CURL_NOSIGNAL, 1},
@@ -201,7 +204,7 @@ enum gm_status gm_stream_dial_web(const char *address, const struct gm_proxy *pr
                                   uint32_t wait_ms, const atomic_bool *stop, struct gm_stream **out,
                                   struct gm_error *err)
 {
-    /* Older versions of libcurl let OpenSSL write to the socket itself. */
+    /* Block SIGPIPE, since older versions of libcurl let OpenSSL write to the socket directly. */
     (void)gm_write_signals_block();
     struct web *web = gm_mem_new(1, sizeof *web);
     if (web == NULL || pthread_mutex_init(&web->lock, NULL) != 0) {

@@ -8,7 +8,7 @@ static uint16_t nng_port(const nng_sockaddr *at)
     return (uint16_t)(port[0] << 8 | port[1]);
 }
 
-/* No two connections of a dialer's process have both ports alike. */
+/* Finds the socket by its local and remote ports, a pair that is unique in a client process. */
 gm_socket gm_socket_of(nng_stream *stream)
 {
     nng_sockaddr ours, theirs;

@@ -1,4 +1,5 @@
-/* Inside the transport: the sockets under nng's streams, for what nng has no word for. */
+/* Finds the socket under an nng stream, for socket options that nng does not offer. It is private
+   to the transport. */
 #ifndef GM_WIRE_TRANSPORT_SOCKET_H
 #define GM_WIRE_TRANSPORT_SOCKET_H
 
@@ -6,7 +7,7 @@
 
 #include "base/os/socket.h"
 
-/* Returns GM_SOCKET_NONE if it is not found. */
+/* Returns the stream's socket, or GM_SOCKET_NONE if it cannot be found. */
 gm_socket gm_socket_of(nng_stream *stream);
 
 #endif

@@ -30,7 +30,8 @@ static void tcp_move(struct gm_stream *stream, enum gm_direction direction, nng_
 {
     struct tcp *tcp = (struct tcp *)stream;
     nng_aio *aio = tcp->aios[direction];
-    (void)nng_aio_set_iov(aio, 1, &bytes); /* fails for many pieces only */
+    /* This call can fail only if it is given too many buffers. */
+    (void)nng_aio_set_iov(aio, 1, &bytes);
     (direction == GM_SEND ? nng_stream_send : nng_stream_recv)(tcp->connection, aio);
 }
 

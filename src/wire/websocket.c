@@ -6,7 +6,7 @@
 
 enum {
     FINAL = 0x80,
-    RESERVED = 0x70, /* for extensions, of which none is agreed */
+    RESERVED = 0x70, /* These bits are for extensions, and we negotiate none. */
     OPCODE = 0x0f,
     CONTROL = 0x08,
     CONTINUATION = 0,
@@ -17,7 +17,8 @@ enum {
     LENGTH_64 = 127,
 };
 
-/* `offset` is that of the first byte in its frame's payload. */
+/* XORs the bytes with the frame's masking key. `offset` is the position of bytes[0] in the frame's
+   payload. */
 static void mask_apply(uint8_t *bytes, size_t size_bytes, const uint8_t *mask, uint64_t offset)
 {
     uint8_t turned[sizeof(uint64_t)];
@@ -107,7 +108,8 @@ static enum gm_status header_take(struct gm_websocket *websocket, uint8_t byte,
     return GM_OK;
 }
 
-/* Moves as much of a frame's payload as there is to where it belongs, and returns how much. */
+/* Moves the available payload bytes to the decoded data, or to the control buffer for a control
+   frame, and returns their number. */
 static size_t payload_take(struct gm_websocket *websocket, uint8_t *bytes, size_t at,
                            size_t size_bytes, struct gm_websocket_input *out)
 {

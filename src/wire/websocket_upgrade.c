@@ -12,7 +12,8 @@ enum { ACCEPT_SIZE = GM_BASE64_SIZE(GM_SHA1_SIZE), SERVER_CHARS_MAX = 40 };
 static const char REFUSAL[] =
     "This is a Gradmill broker. Workers and buyers reach it by WebSocket, as wss://HOST.\n";
 
-/* Shows that the server has read this request, and that no cache answers in its place. */
+/* Computes Sec-WebSocket-Accept, which proves that the server itself, and not a cache, has answered
+   this request. */
 static void accept_derive(const char *key, char out[static ACCEPT_SIZE])
 {
     static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -42,7 +43,8 @@ void gm_upgrade_request(const char *address, const char *key, char out[static GM
                    host[host_chars] == '/' ? host + host_chars : "/", host_chars, host, key);
 }
 
-/* Only browsers send an Origin, and a web page must not reach a broker on its reader's network. */
+/* Requests with an Origin header are refused. Only browsers send one, and a web page must not reach
+   a broker on its visitor's network. */
 static bool request_is_valid(const char *request, const char *key)
 {
     return strncmp(request, "GET ", 4) == 0 && is_upgrade(request) &&

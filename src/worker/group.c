@@ -4,7 +4,8 @@
 
 #include "worker/worker_state.h"
 
-/* A device that the broker has rested may be faulty. */
+/* A device does not count as idle while the broker withholds work from it for its void results,
+   since it may be faulty. */
 static bool is_idle(const struct gm_worker *worker, uint64_t now_ms)
 {
     return worker->has_turn && !gm_worker_lease_held(worker) && !worker->lost &&
@@ -27,7 +28,7 @@ struct gm_group_slot gm_group_slot_make(const struct gm_worker *first,
 
 void gm_group_assign(struct gm_group_slot *slots, uint32_t count)
 {
-    uint32_t lent[GM_SLOTS_MAX + 1] = {0}; /* by lead */
+    uint32_t lent[GM_SLOTS_MAX + 1] = {0}; /* the number of helping devices, indexed by lead slot */
     assert(count <= GM_SLOTS_MAX);
     for (struct gm_group_slot *slot = slots; slot < slots + count; slot++) {
         if (slot->lead != GM_GROUP_NO_LEAD &&
@@ -46,7 +47,8 @@ void gm_group_assign(struct gm_group_slot *slots, uint32_t count)
     }
 }
 
-/* Leaving costs the running step, so a short break is awaited, and a device stays out for long. */
+/* Removing a device from its group loses the running step. So a short cooling break is waited out,
+   and a device that was removed stays out for a long time. */
 bool gm_group_breaks_note(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms)
 {
     enum { AWAITED_MS = 3000, BENCHED_MS = 300000 };

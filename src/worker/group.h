@@ -1,5 +1,6 @@
-/* Decides which of a worker's idle devices compute shards for which of its segments. Pure: the
-   runner and the simulator both ask it. */
+/* Decides which of a worker's idle devices help with which of its segments (leases of many training
+   steps) by computing shards. The code does no I/O, so that the real worker and the simulator can
+   share it. */
 #ifndef GM_WORKER_GROUP_H
 #define GM_WORKER_GROUP_H
 
@@ -8,28 +9,29 @@
 enum { GM_GROUP_NO_LEAD = GM_SLOTS_MAX };
 
 struct gm_group_slot {
-    uint64_t group;       /* as in LEASE_ASK */
-    uint32_t devices_max; /* that its running segment may use; 0: it runs none */
-    bool idle;            /* its device may be lent */
-    uint32_t lead;        /* the slot whose segment it works for, or GM_GROUP_NO_LEAD */
+    uint64_t group; /* Slots with the same group number can share a segment. 0 means no group. */
+    /* How many devices the slot's running segment may use, or 0 if it runs none. */
+    uint32_t devices_max;
+    bool idle;     /* The device is free to help with another slot's segment. */
+    uint32_t lead; /* the slot whose segment this device helps with, or GM_GROUP_NO_LEAD */
 };
 
-/* Describes a slot by the two workers that take turns at its device. */
+/* Builds a slot's description from the two worker state machines that take turns on its device. */
 struct gm_group_slot gm_group_slot_make(const struct gm_worker *first,
                                         const struct gm_worker *second, uint32_t lead,
                                         uint64_t now_ms);
-/* Updates each slot's `lead`. A device stays where it is, since it has that job's weights, unless
-   another segment has at least two devices fewer. */
+/* Updates each slot's `lead`. A helping device stays with its segment, since it has that job's
+   weights loaded, unless another segment has at least two devices fewer. */
 void gm_group_assign(struct gm_group_slot *slots, uint32_t count);
 
-/* A lent device's breaks for heat. It begins as zeros. */
+/* Tracks the cooling breaks of a device that helps with another slot's segment. Start it zeroed. */
 struct gm_group_breaks {
-    uint64_t since_ms; /* 0: it delays no step */
+    uint64_t since_ms; /* when the break began to delay a step, or 0 if it delays none */
     uint64_t benched_until_ms;
 };
 
-/* Notes whether the device's break delays a step, and returns whether it must stay out of groups.
- */
+/* Records whether the device's cooling break is delaying a step, and returns whether the device is
+   barred from helping with segments for now. */
 bool gm_group_breaks_note(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms);
 
 #endif

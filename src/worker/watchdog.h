@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A sample says what the device's thread is doing. */
+/* One sample of what the device's thread is doing. */
 struct gm_watchdog_sight {
     uint64_t now_ms;
     bool held;         /* The owner has paused the device. */

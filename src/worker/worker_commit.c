@@ -1,4 +1,5 @@
-/* A segment's commits: when one is sent, and what the broker may ask for in its answer. */
+/* Sends the COMMIT messages in which a worker commits to a segment's finished steps, and validates
+   the broker's replies, which may ask for audits. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -6,14 +7,18 @@
 #include "worker/worker_state.h"
 
 enum {
-    GROUP_MS = 1000,   /* short steps wait so long for company */
-    POLL_MS = 500,     /* for the next round of a dispute */
-    SILENT_MS = 10000, /* without a step: the broker may want the segment finished */
-    FEED_MS_MIN = 100, /* between two questions for a feed: a quarter of the wait so far */
+    GROUP_MS = 1000, /* Short steps are batched into one commit for up to this long. */
+    POLL_MS = 500,   /* how often to poll for the next round of a dispute */
+    /* Even with no new step a commit is sent this often, since the broker may want the segment to
+       end. */
+    SILENT_MS = 10000,
+    /* While the next step's input is missing, it is polled for at a quarter of the time waited so
+       far, within these bounds. */
+    FEED_MS_MIN = 100,
     FEED_MS_MAX = 2000,
     RETRY_MS = 1000,
-    ASKED_MS_MAX = 10000, /* of what the broker asks to wait */
-    ROUNDS_MAX = 16,      /* of a dispute; each costs a step */
+    ASKED_MS_MAX = 10000, /* the cap on a retry delay that the broker asks for */
+    ROUNDS_MAX = 16,      /* the most rounds of a dispute, each of which recomputes a step */
 };
 
 void gm_worker_buf_shift(struct gm_buf *buf, size_t size_bytes)
@@ -24,7 +29,7 @@ void gm_worker_buf_shift(struct gm_buf *buf, size_t size_bytes)
     memmove(buf->data, buf->data + size_bytes, buf->size_bytes);
 }
 
-/* ---- the question ---- */
+/* ---- sending a commit ---- */
 
 static bool is_due(const struct gm_worker *worker, bool urgent)
 {
@@ -41,7 +46,8 @@ static bool is_due(const struct gm_worker *worker, bool urgent)
     return passed_ms >= (segment->more && segment->ending ? POLL_MS : SILENT_MS);
 }
 
-/* It has all steps that were not acknowledged, so a lost one needs no care of its own. */
+/* Sends a commit if one is due. Each commit repeats all unacknowledged steps, so a lost message
+   needs no special handling. */
 void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
                               const struct gm_worker_event *event, struct gm_worker_actions *out)
 {
@@ -72,9 +78,9 @@ void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
     gm_worker_put(worker, out);
 }
 
-/* ---- the answer ---- */
+/* ---- handling the broker's reply ---- */
 
-/* Moves on to `count` stored steps. */
+/* Records that the broker has stored `count` steps, and drops them from the unacknowledged ones. */
 static enum gm_status steps_store(struct gm_worker_segment *segment, uint32_t count,
                                   struct gm_error *err)
 {
@@ -95,7 +101,8 @@ static enum gm_status steps_store(struct gm_worker_segment *segment, uint32_t co
     return GM_OK;
 }
 
-/* Of a query about the last stored step. */
+/* Verifies the signed challenges in a query, which must be about the last step that the broker has
+   stored. */
 static enum gm_status challenges_check(const struct gm_worker *worker, const struct gm_query *query,
                                        const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
                                        struct gm_error *err)
@@ -131,9 +138,10 @@ static bool is_drawn(const struct gm_worker_segment *segment, const struct gm_qu
     return same;
 }
 
-/* Whether the query is about a step whose input is still held, and comes in its turn: an audit or a
-   query for answers with the reply that stores its step, and a round of a dispute once the last
-   step is stored. `before` steps were stored before that reply. */
+/* Returns whether the broker's query is in order, and about a step whose input is still held. An
+   audit or a query for generated answers must come with the reply that stores its step, and a
+   dispute's round only once the last step is stored. `before` and `count` are the numbers of stored
+   steps before and after that reply. */
 static bool is_timely(const struct gm_worker_segment *segment, const struct gm_query *query,
                       uint32_t before, uint32_t count)
 {
@@ -142,7 +150,8 @@ static bool is_timely(const struct gm_worker_segment *segment, const struct gm_q
         return false;
     if (query->kind == GM_QUERY_ANSWERS)
         return gm_worker_segment_answers(segment) && after > segment->stored && after <= count;
-    if (query->kind == GM_QUERY_AUDIT) /* which may follow the query for that step's answers */
+    /* An audit may follow the query for the same step's generated answers. */
+    if (query->kind == GM_QUERY_AUDIT)
         return after > (gm_worker_segment_answers(segment) ? before : segment->stored) &&
                after >= segment->stored && after <= count;
     return segment->more && segment->terms.audit_ppm == 0 && after == count &&
@@ -211,7 +220,7 @@ static enum gm_status committed_take(struct gm_worker *worker, const struct gm_m
     return GM_OK;
 }
 
-/* An outage is mentioned once. */
+/* Schedules a retry of the commit. Only the first failure of an outage is logged. */
 static void commit_postpone(struct gm_worker *worker, uint64_t asked_ms, const char *why,
                             struct gm_worker_actions *out)
 {
@@ -245,6 +254,7 @@ void gm_worker_commit_heard(struct gm_worker *worker, const struct gm_worker_eve
     } else {
         worker->failures = 0;
         if (worker->segment.stored == stored && worker->ask.commit.steps.size_bytes > 0)
-            worker->segment.commit_retry_ms = worker->now_ms + RETRY_MS; /* it took none */
+            /* The broker stored none of the steps, so wait before resending them. */
+            worker->segment.commit_retry_ms = worker->now_ms + RETRY_MS;
     }
 }

@@ -1,5 +1,6 @@
-/* Which leases a worker takes, by its owner's policy. The log names every deal in the words in
-   which policies are written. */
+/* Decides whether a worker accepts a lease under its owner's policy. A "deal" is a lease's terms:
+   job, buyer, profile, price and duration. The log describes them in the words that policy files
+   use. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,9 +9,12 @@
 #include "worker/worker_state.h"
 
 enum {
-    REFUSAL_SHOWN_MS = 35000, /* Brokers withhold a declined job from its slot for 30 s. */
+    /* A refusal is shown a little longer than the 30 s for which a broker withholds a declined job
+       from the slot. */
+    REFUSAL_SHOWN_MS = 35000,
     TROUBLE_SHOWN_MS = 600000,
-    COMMAND_FAILURES_MIN = 3, /* The policy's program keeps failing after so many times in a row. */
+    /* After this many failures in a row, the policy's external command is reported as broken. */
+    COMMAND_FAILURES_MIN = 3,
 };
 
 static void deal_read(struct gm_worker *worker, const struct gm_msg_lease *message)
@@ -25,7 +29,7 @@ static void deal_read(struct gm_worker *worker, const struct gm_msg_lease *messa
         gm_hex_encode(deal->owner, message->owner, GM_KEY_BYTES);
 }
 
-/* "takes job ... of exact-f32/1 at 0.02 per TFLOPS-hour, owner ..." */
+/* Formats a log line like "takes job ... of exact-f32/1 at 0.02 per TFLOPS-hour, owner ...". */
 static void deal_write(const struct gm_worker *worker, const char *what, char out[GM_WIRE_TEXT_MAX])
 {
     const struct gm_policy_deal *deal = &worker->deal;
@@ -81,14 +85,15 @@ const char *gm_worker_policy_trouble(const struct gm_worker *worker)
                : "";
 }
 
-/* The minimum may have risen while the request waited. To miss a dispute would cost more. */
+/* The worker's minimum price may have risen while its request for work waited. Disputes are exempt,
+   because missing one would cost more than the low price. */
 static bool pays_too_little(const struct gm_worker *worker)
 {
     return worker->lease.price < worker->price_min && worker->chain.size == 0 &&
            !worker->turn.house && worker->segment.terms.purpose != GM_SEGMENT_DISPUTE;
 }
 
-/* Once for every job and price. */
+/* Logs the lease's terms, unless the job and price are the same as last time. */
 static void deal_mention(struct gm_worker *worker, bool unpaid, struct gm_worker_actions *out)
 {
     const struct gm_policy_deal *deal = &worker->deal;

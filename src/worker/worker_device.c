@@ -1,4 +1,5 @@
-/* When a worker closes its device for the owner, and how it opens a closed or lost one again. */
+/* Decides when a worker closes its device to give it back to the machine's owner, and how it
+   reopens a device that was closed or lost. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,12 +8,15 @@
 #include "worker/worker_state.h"
 
 enum {
-    REOPEN_TRIES = 6, /* A lost device is tried less often after so many attempts. */
+    REOPEN_TRIES = 6, /* After this many attempts, reopening a lost device is retried less often. */
     REOPEN_MS_LATER = 60000,
     REOPEN_TRIES_MAX = 60,
-    LOSSES_MAX = 20,      /* A device is given up after so many losses in a row. */
-    UNOPENED_MS = 1000,   /* This wait doubles after each attempt, up to about a minute. */
-    YIELD_MS_MAX = 55000, /* The rest of the owner's minute is for stopping and closing. */
+    LOSSES_MAX = 20, /* A device is abandoned after it has been lost this many times in a row. */
+    /* The first delay after a failed open. It doubles with each attempt, up to about a minute. */
+    UNOPENED_MS = 1000,
+    /* The owner must get the device back within a minute, and stopping and closing it takes the
+       remaining seconds. */
+    YIELD_MS_MAX = 55000,
 };
 
 /* ---- closing ---- */
@@ -30,7 +34,8 @@ void gm_worker_word_note(struct gm_worker *worker, const struct gm_worker_event 
     worker->gives_back = gives_back;
 }
 
-/* A shard may be challenged when it is attested, but a segment's audits come before that. */
+/* Returns whether the current lease still needs the device. A shard can be audited after its result
+   is attested, whereas a segment's audits come before that. */
 static bool needs_device(const struct gm_worker *worker)
 {
     if (!worker->has_turn || worker->turn.device != GM_WORKER_OPEN || !gm_worker_lease_held(worker))
@@ -50,7 +55,8 @@ bool gm_worker_yields_after_audit(const struct gm_worker *worker)
                            : gm_worker_phase_due(worker) == GM_WORKER_ANSWERING;
 }
 
-/* Only the broker's reply to a commit or an attestation tells whether that has drawn an audit. */
+/* Returns whether giving the device back must wait for the broker's reply to a commit or an
+   attestation, since only that reply tells whether an audit is due. */
 bool gm_worker_yields_after_broker(const struct gm_worker *worker)
 {
     const struct gm_worker_segment *segment = &worker->segment;
@@ -60,7 +66,8 @@ bool gm_worker_yields_after_broker(const struct gm_worker *worker)
                            : gm_worker_phase_due(worker) != GM_WORKER_UPLOADING;
 }
 
-/* A segment that only has its state to copy is about to free the device, and keeps its pay. */
+/* Abandons the lease once the owner has waited too long for the device. A segment that has only its
+   state left to copy is spared and keeps its pay, since it is about to free the device. */
 void gm_worker_yield_limit(struct gm_worker *worker, const struct gm_worker_event *event,
                            struct gm_worker_actions *out)
 {
@@ -90,10 +97,12 @@ void gm_worker_device_give_back(struct gm_worker *worker, struct gm_worker_actio
     out->close = true;
     if (!worker->has_turn || !segment->active)
         return;
-    /* A twin learns only from its receipt whether the broker wants its state. */
+    /* A twin (a second worker running the same steps) learns only from its receipt whether the
+       broker wants its state, so the state is saved in case. */
     out->saves_state = worker->phase != GM_WORKER_RUNNING && gm_worker_segment_has_steps(worker) &&
                        (segment->uploads || segment->run.count == 0);
-    segment->ending = true; /* The segment cannot go on, even if the owner leaves again. */
+    /* The segment cannot continue, even if the owner frees the device again. */
+    segment->ending = true;
     segment->more = false;
 }
 
@@ -104,7 +113,7 @@ const char *gm_worker_unopened(const struct gm_worker *worker)
     return worker->unopened;
 }
 
-/* This process will not use the device again. */
+/* Gives up on the device until the worker process is restarted. */
 static void device_leave(struct gm_worker *worker, const char *text, struct gm_worker_actions *out)
 {
     char last[GM_ERROR_TEXT_SIZE];
@@ -113,9 +122,9 @@ static void device_leave(struct gm_worker *worker, const char *text, struct gm_w
     gm_worker_end(worker, out, GM_UNAVAILABLE, last);
 }
 
-/* The broker hears hello again if the device offers something else than before. It also does after
-   a loss, since what failed may work now. A device that is lost again and again is offered later
-   and later. */
+/* Handles a device that has been opened. The worker repeats its HELLO to the broker if the device's
+   capabilities have changed, and after a loss, since what failed may work now. A device that keeps
+   getting lost is offered after longer and longer delays. */
 void gm_worker_device_opened(struct gm_worker *worker, const struct gm_worker_event *event,
                              struct gm_worker_actions *out)
 {
@@ -142,7 +151,8 @@ void gm_worker_device_opened(struct gm_worker *worker, const struct gm_worker_ev
         gm_worker_enter(worker, lost ? GM_WORKER_GREETING : GM_WORKER_ASKING, event, out);
 }
 
-/* Another program may hold the card for days, so it is never given up. */
+/* Schedules another attempt to open the device, with exponential backoff. There is no limit on
+   attempts, because another program may hold the GPU for days. */
 void gm_worker_device_await(struct gm_worker *worker, const char *why,
                             const struct gm_worker_event *event)
 {

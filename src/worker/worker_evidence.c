@@ -1,5 +1,5 @@
-/* A segment's evidence on its way to the broker, one blob after the other: it is announced,
-   uploaded, and announced again. */
+/* Sends a segment's audit evidence to the broker, one blob at a time. Each blob is announced,
+   uploaded, and then announced again as confirmation. */
 #include <assert.h>
 #include <string.h>
 
@@ -7,7 +7,9 @@
 
 enum {
     RETRY_MS = 1000,
-    KEPT_SHARE = 4, /* delivered evidence may take this part of the memory, in case it is lost */
+    /* Delivered evidence may fill a quarter of the segment's memory, in case the broker loses
+       it. */
+    KEPT_SHARE = 4,
 };
 
 static struct gm_worker_answer blob_of(const struct gm_worker_evidence *evidence, uint32_t query)
@@ -24,7 +26,7 @@ size_t gm_worker_evidence_peek(struct gm_worker_evidence *evidence)
     if (rest.size_bytes == 0)
         return 0;
     const enum gm_status status = gm_query_take(&rest, &evidence->next, NULL);
-    assert(status == GM_OK); /* we encoded it */
+    assert(status == GM_OK); /* We encoded this query ourselves, so it must decode. */
     (void)status;
     return evidence->queries.size_bytes - rest.size_bytes;
 }
@@ -55,8 +57,8 @@ static void stage_pass(struct gm_worker_evidence *evidence)
                                                               : GM_EVIDENCE_ANNOUNCE;
 }
 
-/* A broker that has restarted may have forgotten the announcement, so a retry begins with that.
-   Whether the lease is over is learnt from its answer. */
+/* Schedules a retry, which starts again with the announcement, because a restarted broker may have
+   forgotten it. The reply to the announcement also tells whether the lease has ended. */
 static void stage_fail(struct gm_worker *worker, const struct gm_worker_event *event,
                        struct gm_worker_actions *out)
 {

@@ -1,4 +1,5 @@
-/* Whether a replica will be whole before the owner's time is up, since only then is it paid. */
+/* Estimates whether a DiLoCo replica (one round of local steps) will finish before the owner takes
+   the machine back. Only a complete replica is paid. */
 #include <stdio.h>
 
 #include "worker/worker_state.h"
@@ -6,10 +7,12 @@
 enum {
     TIMED_STEPS_MIN = 3,
     TIMED_NS_MIN = 250000000,
-    /* A replica is begun with this part of its time to spare, and given up once it lacks as much,
-       so that one that only just fits is not lost to a small error in the estimate. */
+    /* A replica is started only with 1/8 of its time to spare, and abandoned only once it is 1/8
+       short. So one that barely fits is not lost to a small error in the estimate. */
     MARGIN_PART = 8,
-    /* The broker withholds only the job that a device returned last, so two could alternate. */
+    /* A device that returns two replicas within AGAIN_MS pauses for AGAIN_REST_MS. The broker
+       withholds only the job returned last, so two jobs could otherwise alternate in a busy
+       loop. */
     AGAIN_MS = 20000,
     AGAIN_REST_MS = 2000,
 };
@@ -28,7 +31,8 @@ void gm_worker_pace_guess(struct gm_worker *worker)
             segment->terms.recipe, (double)segment->opened.cost.step_flops / (double)flops_per_s};
 }
 
-/* The longest step is left out: it is the first, or one that a pause or an outage held up. */
+/* Updates the mean step time, and returns false if too little has been timed yet. The slowest step
+   is left out, since it is the first one or was delayed by a pause or an outage. */
 bool gm_worker_pace_measure(struct gm_worker *worker, uint64_t now_ns)
 {
     struct gm_worker_segment *segment = &worker->segment;
@@ -73,7 +77,8 @@ void gm_worker_pace_missed(struct gm_worker *worker, char out[static GM_WORKER_M
                    needed_s(worker), left_s(worker));
 }
 
-/* An evaluation has one step, and so may a replica, which is then judged when it is opened. */
+/* Declines a replica that would not finish in time, and returns whether it did. A lease of one step
+   may be an evaluation instead of a replica, so it is judged only once it has been opened. */
 bool gm_worker_pace_declines(struct gm_worker *worker, const struct gm_worker_event *event,
                              struct gm_worker_actions *out)
 {

@@ -1,12 +1,13 @@
-/* A worker that has a proof of capacity to give, and nothing else: it asks for the challenge, and
-   then leaves as one that drains does, with the reason if nothing was proven. */
+/* The mode in which a worker only gives a proof of capacity (a benchmark timed by the broker). It
+   asks for the challenge, runs it, and exits like a draining worker, with an error if nothing was
+   proven. */
 #include <string.h>
 
 #include "worker/worker_state.h"
 
-enum { VERDICT_MS = 300000, REPEATS_MAX = 8 /* within half a minute */ };
+enum { VERDICT_MS = 300000, REPEATS_MAX = 8 /* these retries span half a minute */ };
 
-/* Nobody is greeted, and no heartbeat is asked for. */
+/* Asks the broker for the challenge. In this mode the worker sends no HELLO and no heartbeats. */
 void gm_worker_prove(struct gm_worker *worker, const struct gm_worker_event *event,
                      struct gm_worker_actions *out)
 {
@@ -53,7 +54,7 @@ static void reply_note(struct gm_worker *worker, const struct gm_message *reply)
 
 void gm_worker_proof_note(struct gm_worker *worker, const struct gm_worker_event *event)
 {
-    if (worker->phase == GM_WORKER_RELEASING) /* the reason is there already */
+    if (worker->phase == GM_WORKER_RELEASING) /* worker->fault already holds the reason. */
         return;
     if (event->kind == GM_WORKER_REPLY)
         reply_note(worker, event->message);

@@ -1,5 +1,5 @@
-/* A lease for many steps: what the device does next, what is held in host memory, and when the
-   segment ends. */
+/* The worker's state machine for a segment, which is a lease for many training steps. It decides
+   what the device does next, what stays in host memory, and when the segment ends. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,12 +8,17 @@
 
 enum {
     RETRY_MS = 1000,
-    SHARDS_ONLY_MS = 3600000,      /* after a segment that did not fit; shards need less memory */
-    DRAIN_PATIENCE_MS = 150000,    /* by then the broker has ended the segment */
-    COMMITS_BYTES_MAX = 256 << 10, /* with one more step's they still fit a message */
+    /* After a segment did not fit in memory, the worker takes only shards, which need less, for
+       this long. */
+    SHARDS_ONLY_MS = 3600000,
+    /* A draining worker waits this long for a silent broker, which has ended the segment by
+       then. */
+    DRAIN_PATIENCE_MS = 150000,
+    /* With one more step, this many bytes of unacknowledged commits still fit in a message. */
+    COMMITS_BYTES_MAX = 256 << 10,
 };
 
-/* ---- life ---- */
+/* ---- setup, cleanup and accessors ---- */
 
 void gm_worker_segment_fini(struct gm_worker_segment *segment)
 {
@@ -167,7 +172,8 @@ void gm_worker_segment_heard(struct gm_worker *worker, const struct gm_worker_ev
         gm_worker_evidence_heard(worker, event, out);
 }
 
-/* A failed step leaves the state as it was, so the steps before it can still be delivered. */
+/* Handles a failure on the device, and returns whether the lease can continue. A failed step leaves
+   the training state unchanged, so the earlier steps can still be delivered. */
 bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker_event *event,
                                 struct gm_worker_actions *out)
 {
@@ -175,7 +181,7 @@ bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker
     if (segment->active && segment->head.count == 0 &&
         (event->status == GM_NO_MEMORY || event->status == GM_LIMIT)) {
         worker->turn.segments_from_ms = worker->now_ms + SHARDS_ONLY_MS;
-        worker->turn.greeted = false; /* so that the broker forgets the failure */
+        worker->turn.greeted = false; /* A new HELLO makes the broker forget the failure. */
     }
     if (segment->device == GM_DOES_NOTHING)
         return false;
@@ -199,7 +205,7 @@ bool gm_worker_segment_answers(const struct gm_worker_segment *segment)
            segment->terms.purpose == GM_SEGMENT_TRAIN;
 }
 
-/* The first step whose input may still be needed. */
+/* Returns the first step, counted from the segment's start, whose input an audit may still need. */
 static uint32_t first_held(const struct gm_worker_segment *segment)
 {
     const struct gm_worker_evidence *evidence = &segment->evidence;
@@ -225,7 +231,8 @@ static bool has_room(const struct gm_worker *worker, const struct gm_worker_even
            worker->turn.offer.segment_bytes;
 }
 
-/* Only evidence that is on its way will make room, so without any there is no use in waiting. */
+/* Returns whether host memory has room for more evidence. Only a pending upload can free memory, so
+   if there is none, waiting is useless and the answer is yes. */
 static bool evidence_fits(const struct gm_worker *worker, const struct gm_worker_event *event)
 {
     const struct gm_worker_evidence *evidence = &worker->segment.evidence;
@@ -233,8 +240,9 @@ static bool evidence_fits(const struct gm_worker *worker, const struct gm_worker
            has_room(worker, event, evidence->all_bytes / evidence->made);
 }
 
-/* Likewise, a worker that waits for nothing may always take one step. A step needs room for its
-   input, and for its output, which leaves the device while evidence is made. */
+/* Returns whether host memory has room for another step: for its input, and for its output, which
+   leaves the device while evidence is computed. A worker with nothing pending may always run one
+   step, since waiting would free no memory. */
 static bool step_fits(const struct gm_worker *worker, const struct gm_worker_event *event)
 {
     const struct gm_worker_segment *segment = &worker->segment;
@@ -245,10 +253,11 @@ static bool step_fits(const struct gm_worker *worker, const struct gm_worker_eve
            (owed == 0 && first_held(segment) == segment->head.count);
 }
 
-/* ---- what comes next ---- */
+/* ---- choosing the next action ---- */
 
-/* An owner who resumes within the running step does not cut the segment short. A replica counts
-   only when it is whole, so it goes on for as long as the owner lets the worker keep its lease. */
+/* Returns whether no further step should start. A suspension that the owner lifts within the
+   running step does not end the segment. A DiLoCo replica is paid only when complete, so it
+   continues for as long as the owner lets the worker keep its lease. */
 static bool is_ending(const struct gm_worker *worker)
 {
     return worker->segment.ending || worker->draining ||
@@ -293,7 +302,8 @@ struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uin
 
 enum { STEPS_CHARS = 200 };
 
-/* "8 steps of job ... from step 16". People count rounds and replicas from 1. */
+/* Formats a text like "8 steps of job ... from step 16". Rounds and replicas are shown counting
+   from 1. */
 static const char *steps_text(const struct gm_worker *worker, char out[static STEPS_CHARS])
 {
     const struct gm_worker_segment *segment = &worker->segment;
@@ -349,7 +359,8 @@ static void segment_attest(struct gm_worker *worker, const struct gm_worker_even
     }
 }
 
-/* The evidence that is owed goes first: leaving without it would look like evading an audit. */
+/* Returns an unfinished DiLoCo replica to the broker, but only after all requested evidence is
+   delivered. Leaving earlier would look like evading an audit. */
 static void replica_give_back(struct gm_worker *worker, const struct gm_worker_event *event,
                               struct gm_worker_actions *out)
 {
@@ -370,8 +381,9 @@ static void replica_give_back(struct gm_worker *worker, const struct gm_worker_e
     out->usual = reason != GM_RELEASE_FAILURE || too_slow;
 }
 
-/* The owner does not wait for the rounds of a dispute, which may take as long as a segment. YIELD
-   does not wait for the reply to a commit without steps either, which can bring no audit. */
+/* Returns whether the segment has nothing left to compute. A draining or suspended worker does not
+   wait for a dispute's rounds, which may take as long as a segment. After YIELD it does not wait
+   for the reply to a commit without steps either, since that cannot request an audit. */
 bool gm_worker_segment_is_computed(const struct gm_worker *worker)
 {
     const struct gm_worker_segment *segment = &worker->segment;
@@ -396,7 +408,8 @@ static void running_advance(struct gm_worker *worker, const struct gm_worker_eve
             segment_attest(worker, event, out);
         return;
     }
-    /* With half of the room left, the answer can come before the device must wait for it. */
+    /* Commit at once when the held states fill half of the memory, so that the broker's reply can
+       free them before the device has to wait. */
     const uint64_t held_bytes = (segment->head.count - first_held(segment)) * segment->step_bytes;
     const bool urgent = segment->device == GM_DOES_NOTHING || is_ending(worker) ||
                         !has_room(worker, event, held_bytes + 2 * segment->step_bytes);

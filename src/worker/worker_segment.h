@@ -37,14 +37,15 @@ struct gm_worker_opened {
 struct gm_worker_stepped {
     bool diverged; /* If the step has diverged, no other field is set. */
     struct gm_step_commit commit;
-    struct gm_bytes roots;   /* These hashes of 32 bytes come from gm_manifest_roots_after. */
-    struct gm_bytes results; /* The first step's results are encoded as in COMMIT. */
+    struct gm_bytes roots;   /* the 32-byte Merkle roots from gm_manifest_roots_after */
+    struct gm_bytes results; /* the first step's results, encoded as in the COMMIT message */
     uint64_t held_bytes;     /* The step's input state takes this much host memory. */
     uint64_t busy_ns;
     uint32_t device_count; /* This many devices computed the step. */
 };
 
-/* These actions are instructions to the driver. */
+/* Instructions about a segment, from the worker's state machine to the code that performs its
+   I/O. */
 struct gm_worker_segment_actions {
     bool active;     /* The lease is a segment. Once this is false, free the segment's memory. */
     uint64_t number; /* The number identifies the segment from `run` to its end. */

@@ -1,4 +1,4 @@
-"""Views, broadcasting, sums and slices, in operations that know no strides or broadcasting."""
+"""Builds views, broadcasts, sums and slices from our operations, which only take dense tensors."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def _constant(g: Graph, tensor: torch.Tensor) -> Value:
 
 
 def without_repeats(tensor: torch.Tensor) -> torch.Tensor:
-    """Shortens the axes along which a constant only repeats, as it must along the batch."""
+    """Shrinks to size 1 each axis along which a constant only repeats, such as the batch axis."""
     for axis in range(tensor.dim()):
         first = tensor.narrow(axis, 0, 1)
         if (tensor == first).all():
@@ -54,7 +54,10 @@ def without_repeats(tensor: torch.Tensor) -> torch.Tensor:
 
 
 def field(g: Graph, data: Data) -> Value:
-    """Stores Data with the samples. Its type must be uint8, float32, or int64 for a u32."""
+    """Adds an input that is precomputed and stored with each sample.
+
+    Its type must be uint8, float32, or int64, which is stored as u32.
+    """
     if not data.is_per_sample():
         raise Unsupported("with data that is computed from several rows together")
     shape = data.shape
@@ -73,7 +76,7 @@ def _size_bytes(data: Data) -> float:
 
 
 def _sources_size_bytes(g: Graph, data: Data) -> float:
-    """The least that must be stored if the graph computes this Data."""
+    """Returns the fewest bytes to store if the graph computes `data` from its sources."""
 
     def least(source: Data) -> float:
         return min(_size_bytes(source), _sources_size_bytes(g, source))
@@ -106,7 +109,7 @@ def _real_data(g: Graph, data: Data) -> Value:
 
 
 def compact(g: Graph, x: Operand) -> Value:
-    """The operand as an f32 Value, which may still need broadcasting to the operand's shape."""
+    """Returns the operand as an f32 Value, which may still need broadcasting to its full shape."""
     if isinstance(x, Value):
         return x
     if isinstance(x, Data):
@@ -117,7 +120,7 @@ def compact(g: Graph, x: Operand) -> Value:
 
 
 def real(g: Graph, x: Operand) -> Value:
-    """The operand as an f32 Value."""
+    """Returns the operand as an f32 Value of its full shape."""
     return broadcast(g, compact(g, x), shape_of(x))
 
 
@@ -131,7 +134,7 @@ def _reshaped(g: Graph, node: Node, shape: Shape) -> Node:
 
 
 def stored(g: Graph, x: Operand) -> Node:
-    """The node that has the operand in row-major order and in its own shape."""
+    """Returns a node that holds the operand in row-major order and in its own shape."""
     value = plain(g, real(g, x))
     return _reshaped(g, value.node, value.shape)
 
@@ -139,7 +142,7 @@ def stored(g: Graph, x: Operand) -> Node:
 def apply(
     g: Graph, op: str, operands: Sequence[Operand | None], attrs: Sequence[Number], shape: Shape
 ) -> Value:
-    """Adds an operation of op.def whose result has this shape. Absent operands are left out."""
+    """Adds an operation of op.def with this result shape. Operands that are None are skipped."""
     inputs = [stored(g, x) for x in operands if x is not None]
     return Value(g.add(op, inputs, attrs, shape), shape)
 
@@ -155,7 +158,7 @@ def _restored(x: Value, order: Sequence[int]) -> Value:
 
 
 def _transposed_product(g: Graph, node: Node) -> Node | None:
-    """The transpose of a product is the product in the other order, which needs no identity."""
+    """Transposes a matmul by swapping its operands, at no cost. Returns None for other nodes."""
     shape = node.shape[::-1]
     if node.op in ("scale", "scale_by"):
         inner = _transposed_product(g, node.inputs[0])
@@ -221,7 +224,7 @@ def _with_rank(g: Graph, x: Value, rank: int) -> Value:
 
 
 def _aligned(g: Graph, values: Sequence[Value]) -> tuple[list[Value], list[int]]:
-    """Permutes all values by one order so that they are plain, without moving them if it can."""
+    """Permutes all values by one order so that they are contiguous, copying only if it must."""
     for order in (x.order for x in values):
         turned = [permute(x, order) for x in values]
         if all(x.plain for x in turned):
@@ -230,18 +233,22 @@ def _aligned(g: Graph, values: Sequence[Value]) -> tuple[list[Value], list[int]]
 
 
 def _span(x: Value) -> range:
-    """The axes from the first that is longer than 1 to the last."""
+    """Returns the range of axes from the first to the last whose size is above 1."""
     long = [axis for axis, size in enumerate(x.shape) if size != 1]
     return range(long[0], long[-1] + 1) if long else range(0)
 
 
 def _gaps(x: Value, shape: Shape) -> list[int]:
-    """The axes inside its span along which x has to repeat."""
+    """Returns the axes between x's first and last long ones along which x must be broadcast."""
     return [axis for axis in _span(x) if x.shape[axis] != shape[axis]]
 
 
 def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
-    """Both are plain and have one rank, and the vector has no gaps."""
+    """Adds a vector to x with broadcasting.
+
+    Both must be contiguous and of equal rank, and the vector may need broadcasting only along
+    leading and trailing axes.
+    """
     span, size = _span(vector), prod(vector.shape)
     outer, inner = x.shape[: span.start], x.shape[span.stop :]
     if prod(inner) == 1:
@@ -333,7 +340,7 @@ def _sum_of_span(g: Graph, x: Value, start: int, stop: int) -> Value:
 
 
 def total(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
-    """Sums over the axes, or over all if there are none. They stay, with the size 1."""
+    """Sums over `axes`, or over all axes if none is given. Summed axes are kept with size 1."""
     rank = len(x.shape)
     left = {x.order.index(axis % rank) for axis in axes} if axes and rank else set(range(rank))
     y = permute(x, x.order)
@@ -430,7 +437,7 @@ def gather(g: Graph, x: Value, axis: int, ids: Sequence[int]) -> Value:
 
 
 def contract(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
-    """Multiplies one axis by a constant matrix with a row for each new position."""
+    """Applies a constant matrix (new size, old size) to one axis of x."""
     at, y = x.order.index(axis), permute(x, x.order)
     outer, (new, old), inner = prod(y.shape[:at]), matrix.shape, prod(y.shape[at + 1 :])
     if inner == 1:

@@ -26,11 +26,12 @@ from .step import Step
 
 _LOSS_TOLERANCE = 1e-4
 _GRADIENT_TOLERANCE = 0.01
-# Rounding can put a value on the other side of a kink. On small images, that moves a gradient of
-# ResNet-50 by a percent or two, as it does between PyTorch's own float32 and float64.
+# These operations have kinks in their derivative, and rounding can put a value on the other side of
+# one. On small images, that changes a gradient of ResNet-50 by a percent or two, as it does between
+# PyTorch's own float32 and float64.
 _KINKS = ("relu", "max_pool2d")
 _KINKED_GRADIENT_TOLERANCE = 0.1
-# Some gradients, such as that of the keys' bias, are zero but for rounding.
+# Some gradients, such as that of attention's key bias, are zero apart from rounding noise.
 _NOISE_TOLERANCE = 1e-5
 
 
@@ -62,7 +63,10 @@ class _HookWatch(TorchFunctionMode):  # type: ignore[misc,unused-ignore]
 
 
 def _custom_gradient(loss: torch.Tensor, weights: Mapping[str, torch.Tensor]) -> str | None:
-    """Names one, since what clips or masks a gradient may do nothing on the compared rows."""
+    """Names a gradient hook or custom backward function of the model, or returns None.
+
+    The comparison alone could miss one, since clipping or masking may do nothing on its few rows.
+    """
     for name, tensor in weights.items():
         if tensor._backward_hooks or getattr(tensor, "_post_accumulate_grad_hooks", None):
             return f"a hook on {name}"
@@ -71,7 +75,7 @@ def _custom_gradient(loss: torch.Tensor, weights: Mapping[str, torch.Tensor]) ->
 
 
 def _refuse_strangers(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> None:
-    """torch.export takes a tensor outside the model for a constant, which would never learn."""
+    """Refuses a trainable tensor outside the model, which torch.export would make a constant."""
     known = set(map(id, weights))
     for function in _backward_functions(loss):
         leaf = getattr(function, "variable", None)
@@ -113,7 +117,7 @@ class Reference:
 
     def __init__(self, step: Step, batch: Batch) -> None:
         self._step, self._batch = step, batch
-        # A tensor that starts at zero, as half of LoRA does, would hide the gradients before it.
+        # Randomize all-zero weights, such as LoRA's B, which would zero the gradients before them.
         generator = torch.Generator().manual_seed(0)
         names = [name for name in step.weights if name in step.trained]
         self._changed = {
@@ -150,14 +154,14 @@ class Reference:
         return not _close(self._loss(self._batch, training=False), self.loss)
 
     def _filled(self, document: Document, before: int) -> Batch:
-        """Repeats rows until there are as many as the fields were traced for."""
+        """Repeats the rows to fill a batch of the size that the graph was traced with."""
         count, samples = len(self._batch.indices), document.translation.graph.samples
         return self._batch.select([(at - before) % count for at in range(samples)])
 
     def couples_samples(self, document: Document) -> bool:
-        """Whether the loss is other than the mean of its samples' losses.
+        """Returns whether the batch's loss differs from the mean of its samples' separate losses.
 
-        Each sample is given twice, since some models squeeze a batch of one away.
+        Each sample is passed twice, since some models squeeze away a batch dimension of one.
         """
         made, positions = document.translation, range(len(self._batch.indices))
         if document.divides_by_batch:
@@ -169,7 +173,7 @@ class Reference:
         return not _close(sum(alone) / sum(counts), self.loss)
 
     def compare(self, document: Document, folder: Path, progress: Progress) -> None:
-        """Runs the graph as training will, from a scratch folder, and raises if it differs."""
+        """Runs the graph as training will, in a scratch folder, and raises if PyTorch differs."""
         count = len(self._batch.indices)
         files.write_model(
             folder, document.graph, document.tensors(self._step.weights | self._changed)

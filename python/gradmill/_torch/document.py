@@ -1,4 +1,7 @@
-"""Makes graph.json of the translations for two batch sizes. See docs/internals/format-graph.md."""
+"""Merges the graphs traced for two batch sizes into one graph.json that suits any batch size.
+
+See docs/internals/format-graph.md.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,11 @@ def _line(values: Sequence[float], sizes: Sequence[int]) -> list[float]:
 
 
 def _number(node: Node, values: Sequence[Number], sizes: Sequence[int]) -> Any:
-    """A float that falls with the batch is taken for a mean's factor, which `check` tests."""
+    """Expresses an attribute or a dimension as a function of the batch size, from two values.
+
+    It is constant or linear, except that a float which shrinks with the batch is assumed to be a
+    mean's factor 1/n. The module `check` tests that assumption.
+    """
     if values[0] == values[1]:
         return values[0]
     if isinstance(values[0], float):
@@ -57,7 +64,7 @@ def _check_same(small: Translation, large: Translation) -> None:
         shape = node.shape[1:] if node.op == "fields" else len(node.shape)
         return node.op, node.name, shape, [numbers[each] for each in node.inputs]
 
-    # Both lists end with the loss, so lists of different lengths differ before that.
+    # Both node lists end with the loss, so if their lengths differ, this loop finds a mismatch.
     for a, b in zip(small.nodes, large.nodes):
         if outline(a) != outline(b) or (a.op == "constants" and not a.content.equal(b.content)):
             raise _varies(a)
@@ -81,7 +88,7 @@ def _divides_by_batch(small: Translation, large: Translation) -> bool:
 
 
 class Document:
-    """`graph` is the JSON, and `arrays` has the type and the fields of "x" and of "y"."""
+    """An exported graph. `graph` is its JSON, and `arrays` has the dtype and fields of x and y."""
 
     def __init__(self, small: Translation, large: Translation) -> None:
         _check_same(small, large)
@@ -107,7 +114,7 @@ class Document:
         }
 
     def _arrays(self) -> dict[str, tuple[str, list[Node]]]:
-        """Fields of one type share an array, and there are two arrays."""
+        """Assigns the per-sample inputs to the two data arrays "x" and "y", one dtype in each."""
         by_type: dict[str, list[Node]] = {}
         for node in self._sources["fields"]:
             by_type.setdefault(_TYPES[node.content.example.dtype], []).append(node)
@@ -121,7 +128,7 @@ class Document:
         return dict(zip(("x", "y"), [*by_type.items(), ("u8", [])]))
 
     def _tensor_names(self) -> dict[Node, str]:
-        """A name that the format does not allow is replaced, and `load_into` is told."""
+        """Names the tensors. A name that the format forbids is replaced until `load_into`."""
         names = {}
         for at, node in enumerate(node for op in _TENSORS for node in self._sources[op]):
             fits = 0 < len(node.name.encode()) <= _NAME_BYTES_MAX
@@ -154,15 +161,15 @@ class Document:
         return [op for op in _NEWER_OPERATIONS if any(n.op == op for n in self.translation.nodes)]
 
     def trained(self) -> dict[str, str]:
-        """Gives the name in the model for each trained parameter's name in the files."""
+        """Maps each trained parameter's name in our files to its name in the PyTorch model."""
         return {self._names[node]: node.name for node in self._sources["parameters"]}
 
     def frozen(self) -> list[str]:
-        """The names in the model of the parameters that the graph uses and does not train."""
+        """Returns the PyTorch names of the parameters that the graph uses but does not train."""
         return [node.name for node in self._sources["frozen"]]
 
     def tensors(self, weights: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
-        """The content of model.safetensors."""
+        """Returns the tensors to write to model.safetensors, by name."""
         return {
             name: (weights[node.name] if node.name else node.content).detach().reshape(node.shape)
             for node, name in self._names.items()

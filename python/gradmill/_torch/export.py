@@ -1,4 +1,4 @@
-"""The steps of `gradmill.export`."""
+"""Implements `gradmill.export`: traces the model, checks the graph, and writes the job's files."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ from .rows import Batch, Rows
 from .step import Loss, Step
 from .translate import Trace, translate
 
-# Tracing computes nothing, so large batches cost no more than small ones. Primes are seldom
-# mistaken for another dimension.
+# The two batch sizes to trace with. Tracing computes nothing, so their size costs nothing, and
+# primes are seldom mistaken for another dimension.
 _TRACED_SAMPLES = (11, 13)
 _CHECKED_SAMPLES = 3
 _BATCH = 32
@@ -42,7 +42,7 @@ _COUPLED = (
 
 
 def _checked_rows(rows: Rows) -> Batch:
-    """They are spread over the dataset, and are none of the traced rows if there are enough."""
+    """Picks the rows to compare with PyTorch: spread out, and not the traced ones if possible."""
     first = max(_TRACED_SAMPLES) + 1
     first = first if rows.count >= first + _CHECKED_SAMPLES else 0
     stride = max(1, (rows.count - first) // _CHECKED_SAMPLES)
@@ -50,7 +50,7 @@ def _checked_rows(rows: Rows) -> Batch:
 
 
 def _inner(model: torch.nn.Module) -> torch.nn.Module:
-    """PEFT's wrapper passes its arguments on to this."""
+    """Unwraps a PEFT model, whose forward only passes its arguments on to the base model."""
     return model.get_base_model() if _data._is_a(model, "peft", "PeftModel") else model
 
 
@@ -178,7 +178,8 @@ def export(
     step = Step(model, loss, rows.columns)
     step.federated = federated
     reference = Reference(step, _checked_rows(rows))
-    step.trained = set(reference.gradients)  # PyTorch's optimizers skip the others too.
+    # Parameters without a gradient are not trained, as in PyTorch's optimizers.
+    step.trained = set(reference.gradients)
     document = _document(step, rows, reference, copies, precision)
     document.graph["source"] = type(_inner(model)).__name__
     document.graph["pytorch"]["untrained"] = checksums(model, document.frozen())

@@ -23,7 +23,7 @@ _NUMPY_TYPES = {"u8": "|u1", "u32": "<u4", "f32": "<f4"}
 
 
 def _packed(fields: Sequence[Node], batch: Batch) -> torch.Tensor:
-    """The fields side by side. An array without fields has one column of zeros."""
+    """Concatenates the fields into one row per sample. Without fields, a row is a single zero."""
     samples = len(batch.indices)
     parts = [node.content.on(batch).reshape(samples, -1) for node in fields]
     rows = torch.cat(parts or [torch.zeros(samples, 1)], 1)
@@ -36,7 +36,7 @@ def _packed(fields: Sequence[Node], batch: Batch) -> torch.Tensor:
 def write_arrays(
     folder: Path, prefix: str, document: Document, batches: Iterable[tuple[Batch, int]], count: int
 ) -> None:
-    """Streams `count` samples into two .npy files. The batches are those of `Rows.batches`."""
+    """Streams `count` samples into x.npy and y.npy. `batches` comes from `Rows.batches`."""
     with contextlib.ExitStack() as stack:
         files = {}
         for array, (dtype, fields) in document.arrays.items():
@@ -48,7 +48,8 @@ def write_arrays(
         for batch, new in batches:
             for array, (dtype, fields) in document.arrays.items():
                 rows = _packed(fields, batch)
-                # The translation has seen only the first rows, which may have agreed by chance.
+                # Each batch repeats the previous one's last row, which must give the same values.
+                # Tracing checked this only on the first rows, which may have agreed by chance.
                 if not agree(rows[0], last.get(array, rows[0])):
                     raise batch.error(0, "what the model derives from it depends on the other rows")
                 last[array] = rows[new]
@@ -63,7 +64,7 @@ def write_model(folder: Path, graph: Record, tensors: Mapping[str, torch.Tensor]
     except RuntimeError as cause:
         message = f"parameters may share memory only by being one Parameter: {cause}"
         raise error("UNSUPPORTED", message) from None
-    # The library writes a file that only its owner can read.
+    # safetensors creates a file that only its owner can read.
     shutil.copymode(folder / "graph.json", folder / "model.safetensors")
 
 

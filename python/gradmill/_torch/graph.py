@@ -1,8 +1,8 @@
-"""The graph that is being built for one batch size, and the kinds of values that rules work on.
+"""The graph being built for one batch size, and the kinds of operands that translation rules use.
 
-An operand is a `Value` if the graph computes it, `Data` if it depends on the rows alone, and
-otherwise a constant tensor or number. PyTorch computes Data while the dataset is written, so masks,
-positions and shifted labels need no operation of ours.
+An operand is a `Value` if the graph computes it, `Data` if it depends only on the dataset's rows,
+and otherwise a constant tensor or number. PyTorch precomputes Data while the dataset is written, so
+masks, positions and shifted labels need no operation of ours.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _T = TypeVar("_T")
 
 
 class Unsupported(Exception):
-    """The message continues a sentence that begins with the name of PyTorch's operation."""
+    """An operation cannot be exported. The message is appended to the operation's name."""
 
 
 class BadRow(Exception):
@@ -35,14 +35,14 @@ class BadRow(Exception):
 
 
 def require_rows(good: torch.Tensor, message: str) -> None:
-    """`good` has the same number of flags for each row of a batch, in its first dimension."""
+    """Raises BadRow for the first row with a false flag. `good` has the batch as its first axis."""
     if not good.all():
         raise BadRow(int((~good).nonzero()[0, 0]), message)
 
 
 @dataclass(frozen=True)
 class Place:
-    """Where the model calls an operation."""
+    """The module and source line at which the model calls an operation, for error messages."""
 
     operation: str = ""
     module: str = ""
@@ -51,8 +51,10 @@ class Place:
 
 @dataclass(eq=False)
 class Node:
-    """An operation of op.def, or one of the sources "parameters", "frozen", "constants" and
-    "fields". The operation "refused" stands in for one that could not be translated.
+    """A node of the graph: an operation of op.def, or an input.
+
+    The inputs' `op` is "parameters", "frozen", "constants" or "fields" (per-sample data). The op
+    "refused" stands in for an operation that could not be translated.
     """
 
     op: str
@@ -60,10 +62,10 @@ class Node:
     attrs: Sequence[Number]
     shape: tuple[int, ...]
     place: Place
-    trained: bool  # It depends on a trained parameter.
-    note: str = ""  # It says how the node differs from PyTorch's, or why it is refused.
-    name: str = ""  # Parameters have one.
-    content: Any = None  # A constant has its tensor, and a field its Data.
+    trained: bool  # The node depends on a trained parameter.
+    note: str = ""  # how the node differs from PyTorch's operation, or why it is refused
+    name: str = ""  # a parameter's name in the model, or empty
+    content: Any = None  # a constant's tensor, or a field's Data
 
     @property
     def origin(self) -> Node:
@@ -71,9 +73,9 @@ class Node:
 
 
 class Value:
-    """A node's elements, seen in another shape. `order` lists the axes as they are stored.
+    """A view of a node's elements in another shape. `order` lists the axes in storage order.
 
-    Views and permutations only make a new Value, so those around attention cancel at no cost.
+    Views and permutations only create a new Value, so those around attention cancel at no cost.
     """
 
     def __init__(self, node: Node, shape: Shape, order: Iterable[int] = ()) -> None:
@@ -136,9 +138,9 @@ class Data:
         return replace(self.then(function), reading=reading)
 
     def is_per_sample(self) -> bool:
-        """Whether it has a part for each row that moves with the row, and so can be stored.
+        """Returns whether the value splits into one part per row, so that it can be stored by row.
 
-        The second probe is the first without its first row, and with a new last one.
+        The second probe batch is the first shifted by one row, so the parts must shift likewise.
         """
         first, second = (self.on(batch) for batch in self.probes)
         rows = len(self.probes[0].indices)
@@ -148,7 +150,7 @@ class Data:
 
 
 def agree(a: torch.Tensor, b: torch.Tensor) -> bool:
-    """PyTorch may round a row differently at another position in the batch."""
+    """Compares tensors, with a tolerance for floats since rounding may vary with batch position."""
     if a.is_floating_point():
         return bool(torch.allclose(a, b, rtol=1e-4, atol=1e-5, equal_nan=True))
     return bool(torch.equal(a, b))
@@ -158,7 +160,7 @@ Operand = Union[Value, Data, torch.Tensor, Number]
 
 
 def then(x: Operand, function: Callable[[torch.Tensor], torch.Tensor]) -> Any:
-    """Lets PyTorch apply a function to Data or a constant, and returns the same kind."""
+    """Applies a PyTorch function to Data or to a constant, and returns the same kind of operand."""
     if isinstance(x, Value):
         raise Unsupported("with indices or a mask that depend on the weights")
     return x.then(function) if isinstance(x, Data) else function(torch.as_tensor(x))
@@ -172,7 +174,7 @@ class Graph:
     nodes: list[Node] = field(default_factory=list)
     place: Place = Place()
     federated: bool = False  # Sites run no PyTorch code, so the graph computes all that it can.
-    # A mean cross-entropy has here the node of its sum, and the node that counts its labels.
+    # Maps a mean cross-entropy's node to the node of its sum and the node that counts its labels.
     means: dict[Node, tuple[Node, Node]] = field(default_factory=dict)
     _made: dict[Hashable, Any] = field(default_factory=dict)
 
@@ -197,7 +199,7 @@ class Graph:
         return self.nodes[-1]
 
     def needed(self, outputs: Iterable[Node]) -> list[Node]:
-        """The nodes that the outputs depend on, in their order."""
+        """Returns the nodes that the outputs depend on, in graph order."""
         found = set(outputs)
         for node in reversed(self.nodes):
             if node in found:

@@ -1,4 +1,4 @@
-"""The rules for the layers of networks."""
+"""Rules that translate PyTorch's layers: linear, embedding, norms, convolution and attention."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def _linear(g: Graph, x: Operand, weight: Operand, bias: Operand | None, result:
 
 
 def indices(g: Graph, data: Data, limit: int, what: str, ignored: int | None = None) -> Value:
-    """A field of u32 that are below the limit. The index `ignored` becomes 0xffffffff."""
+    """Stores indices as u32, checking that they are below `limit`. `ignored` becomes 0xffffffff."""
 
     def checked(ids: torch.Tensor) -> torch.Tensor:
         ids = ids.long()
@@ -74,7 +74,7 @@ def _channel_dropout(g: Graph, x: Operand, p: float, train: bool, result: Shape)
 
 @rule("bernoulli")
 def _bernoulli(g: Graph, _x: Operand, result: Shape, p: Operand | None = None) -> Value:
-    """This is how timm and torchvision drop a residual branch."""
+    """Translates bernoulli as dropout. timm and torchvision use it to drop residual branches."""
     if not isinstance(p, float):
         raise Unsupported("with a tensor of probabilities")
     return algebra.scale(g, dropout(g, fill(g, 1, result), 1 - p), p)
@@ -83,7 +83,7 @@ def _bernoulli(g: Graph, _x: Operand, result: Shape, p: Operand | None = None) -
 def _norm(
     g: Graph, x: Operand, size: int, weight: Operand, bias: Operand | None, eps: float
 ) -> Value:
-    """Normalizes rows of this size. Without a bias it is an RMS norm."""
+    """Normalizes rows of `size` elements: an RMS norm if `bias` is None, and else a layer norm."""
     value = real(g, x)
     rows = value if value.shape[-1] == size else view(g, value, [prod(value.shape) // size, size])
     given = [each for each in (weight, bias) if each is not None]
@@ -121,7 +121,7 @@ def direction(g: Graph, x: Value, axis: int, eps: float) -> Value:
 
 @rule("linalg_vector_norm")
 def _length(g: Graph, x: Operand, dim: Shape | None, keepdim: bool, result: Shape) -> Value:
-    """A length is the product of a vector with its direction, which an RMS norm gives."""
+    """Computes a vector's L2 norm as its dot product with its unit vector, from an RMS norm."""
     if dim is None or len(dim) != 1:
         raise Unsupported("over several dimensions")
     products = binary(g, "mul", direction(g, real(g, x), dim[0], 1e-12), x)
@@ -173,7 +173,7 @@ def _prelu(g: Graph, x: Operand, weight: Operand) -> Value:
 
 
 def _pair(sizes: Shape) -> list[int]:
-    """ATen lets one number stand for both sides."""
+    """Expands sizes to [height, width], since ATen lets one number stand for both."""
     return [sizes[0], sizes[-1]]
 
 
@@ -265,7 +265,10 @@ def _resampled(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
 def _resample(
     g: Graph, x: Operand, result: Shape, call: Callable[..., torch.Tensor], **_: Any
 ) -> Value:
-    """These are a constant matrix along each side. PyTorch shows it on images of one line each."""
+    """Translates pooling and resizing as a constant matrix for each image axis.
+
+    The matrices are found by running PyTorch's operation on images that have a single line of ones.
+    """
     y = real(g, x)
     if len(result) != 4:
         raise Unsupported("without a batch dimension")
@@ -274,5 +277,6 @@ def _resample(
     cols = call(torch.eye(width).view(width, 1, 1, width).repeat(1, 1, height, 1))[:, 0, 0, :].T
     if list(result[2:]) == [1, 1] and (rows == rows[0, 0]).all() and (cols == cols[0, 0]).all():
         return algebra.scale(g, algebra.total(g, y, [2, 3]), float(rows[0, 0]) / width)
-    # Each matrix includes the sum of the other's first row, which padding can make less than 1.
+    # Each probed matrix is scaled by the sum of the other's first row, which padding can make less
+    # than 1, so divide that out.
     return _resampled(g, _resampled(g, y, 3, cols / cols[0].sum()), 2, rows)

@@ -13,7 +13,7 @@ import torch
 from .._errors import error
 from .._library import logger
 
-# These types round to the same bfloat16, so a model may be loaded in any of them.
+# These dtypes round to the same bfloat16 checksum, so a model may be loaded in any of them.
 _COMPARABLE = (torch.float64, torch.float32, torch.bfloat16)
 
 
@@ -28,7 +28,7 @@ def _comparable(model: torch.nn.Module) -> dict[str, torch.Tensor]:
 
 
 def checksums(model: torch.nn.Module, frozen: Iterable[str]) -> dict[str, int]:
-    """Describes what a result relies on and lacks: frozen parameters, and the saved buffers."""
+    """Checksums the frozen parameters and saved buffers, which a result needs but does not hold."""
     saved = model.state_dict().keys()
     names = {*frozen, *(name for name, _ in model.named_buffers() if name in saved)}
     return {name: _checksum(each) for name, each in _comparable(model).items() if name in names}
@@ -50,7 +50,7 @@ def _compare_untrained(model: torch.nn.Module, exported: dict[str, int]) -> None
 
 
 def load_into(folder: Path, model: torch.nn.Module) -> None:
-    """Changes nothing unless the model has every trained parameter, in its shape."""
+    """Loads the trained weights, after checking that the model has each one in the right shape."""
     if not folder.is_dir():
         raise error("NOT_FOUND", f"{folder}: no such folder")
     config = folder / "config.json"

@@ -1,4 +1,4 @@
-"""The rules for loss functions."""
+"""Rules that translate PyTorch's loss functions."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ def _iota(g: Graph, modulus: int, shape: Shape) -> Value:
 
 
 def _labels(g: Graph, target: Operand, classes: int, ignore_index: int) -> Value:
-    """The constant labels of a contrastive loss are all 0, or they count the rows."""
+    """Translates class labels. Constant ones, as in a contrastive loss, must be zeros or arange."""
     if isinstance(target, Data):
         return indices(g, target, classes, "a label", ignore_index)
     flat = then(target, torch.flatten)
@@ -148,7 +148,11 @@ def _labels(g: Graph, target: Operand, classes: int, ignore_index: int) -> Value
 
 
 def _label_weights(g: Graph, target: Operand, weight: Operand, ignore_index: int) -> Value:
-    """The graph looks the weights up, since a field of f32 could keep images from being bytes."""
+    """Returns each label's class weight, looked up by the graph.
+
+    Storing the weights with the samples would add an f32 field, which could force images to be
+    stored as f32 too.
+    """
     classes, shape = shape_of(weight)[0], shape_of(target)
     if not isinstance(target, Data):
         raise Unsupported("with constant labels, and weights or label smoothing")
@@ -183,7 +187,7 @@ def _token_losses(g: Graph, x: Value, labels: Value) -> Value:
 
 
 def _uniform_losses(g: Graph, x: Value) -> Value:
-    """The loss of uniform labels differs from that of class 0 by a linear term."""
+    """Returns the cross-entropy against uniform labels: that of class 0, plus a linear term."""
     first = _token_losses(g, x, _iota(g, 1, x.shape[:-1]))
     linear = binary(g, "sub", algebra.narrow(g, x, -1, 0, 1), algebra.mean(g, x, [-1]))
     return binary(g, "add", first, view(g, linear, first.shape))

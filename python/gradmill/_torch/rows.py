@@ -14,13 +14,13 @@ from .. import _data
 from .._errors import Error, error
 from .._library import logger
 
-# Trainer's collator gives these columns to a model of transformers as `labels`.
+# The data collator of transformers' Trainer passes these columns to the model as `labels`.
 _LABEL_COLUMNS = ("label", "label_ids")
 
 
 @dataclass
 class Column:
-    """`key` selects it in a row. The model gets it as `keyword`, or else by position."""
+    """A dataset's column. `key` finds it in a row, and `keyword` (or position) passes it on."""
 
     key: str | int
     keyword: str | None
@@ -29,7 +29,7 @@ class Column:
 
 @dataclass
 class Batch:
-    """Some rows of a dataset. `computed` remembers what has been derived from them."""
+    """Some rows of a dataset. `computed` caches the values derived from them."""
 
     what: str
     indices: Sequence[int]
@@ -45,7 +45,7 @@ class Batch:
 
 
 def _tensor(value: Any) -> torch.Tensor | None:
-    """Returns None for a value that is not made of numbers, such as text."""
+    """Converts a cell to a tensor, or returns None if it is not numeric, such as text."""
     if _data._is_a(value, "PIL.Image", "Image"):
         return torch.from_numpy(numpy.atleast_3d(numpy.array(value))).permute(2, 0, 1)
     try:
@@ -65,10 +65,10 @@ def _entries(row: Any) -> Mapping[Any, Any]:
 def _keywords(
     row: Mapping[str, Any], function: Callable[..., Any], is_loss: bool
 ) -> dict[str, str]:
-    """Says under which keyword the function gets each column that it takes."""
+    """Maps each column that the function accepts to the keyword that it is passed as."""
     parameters = list(inspect.signature(function).parameters.values())[int(is_loss) :]
     named = {p.name: p for p in parameters if p.kind not in (p.VAR_KEYWORD, p.VAR_POSITIONAL)}
-    # Every model of transformers has **kwargs, but few know what to do with them.
+    # Every transformers model accepts **kwargs, but few can handle extra columns there.
     takes_all = any(p.kind == p.VAR_KEYWORD for p in parameters) and (is_loss or not named)
     numeric = [name for name, value in row.items() if _tensor(value) is not None]
     keywords = {name: name for name in row if name in named or (takes_all and name in numeric)}
@@ -106,7 +106,7 @@ class Rows:
         self._dataset = dataset
 
     def choose_columns(self, function: Callable[..., Any], is_loss: bool) -> None:
-        """Takes the columns that the function asks for, with the shapes of the first row."""
+        """Selects the columns that the function accepts. The first row fixes their shapes."""
         row = self._dataset[0]
         entries = _entries(row)
         keywords: Mapping[Any, str | None] = dict.fromkeys(entries)
@@ -143,14 +143,15 @@ class Rows:
         return Batch(self.what, indices, [torch.stack(cells) for cells in zip(*rows)])
 
     def batch(self, indices: Sequence[int]) -> Batch:
-        """The indices go on from the first row after the last."""
+        """Returns these rows as a batch. Indices past the end wrap around."""
         indices = [index % self.count for index in indices]
         return self._stacked(indices, [self._row(index) for index in indices])
 
     def batches(self, size: int, total: int) -> Iterator[tuple[Batch, int]]:
-        """Reads `total` rows in order, in full batches, each with the number of its new rows.
+        """Reads `total` rows in order, and yields full batches, each with its number of new rows.
 
-        The new rows follow one repeated row, which is the last of the batch before, if any.
+        A batch starts with one repeated row, which is the last of the previous batch if there is
+        one.
         """
         indices, rows = [0], [self._row(0)]
         for start in range(0, total, size - 1):
@@ -163,7 +164,10 @@ class Rows:
             )
 
     def is_augmented(self) -> bool:
-        """A flip changes only every other draw, so several rows are read twice."""
+        """Returns whether reading rows twice gives different values.
+
+        Several rows are tried, since a random flip changes only half of them.
+        """
         first, second = self.batch(range(16)), self.batch(range(16))
         pairs = zip(first.columns, second.columns)
         return not all(torch.equal(a.nan_to_num(), b.nan_to_num()) for a, b in pairs)

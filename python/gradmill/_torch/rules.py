@@ -1,10 +1,10 @@
-"""The table of rules, and the rules for shapes and arithmetic.
+"""The table of rules that translate PyTorch's operations, and the rules for shapes and arithmetic.
 
-To translate another operation of ATen, write a function under `@rule("name")`. It gets the graph,
-the operation's first argument, and those of the others that it names as the operation's schema
-does. An argument that it does not name must have its default, or the operation is refused, unless
-the rule takes `**_`. A rule may also ask for `result`, which is the shape of the result or a list
-of shapes, and for `call`, which runs the operation in PyTorch on another first argument.
+To translate another ATen operation, write a function under `@rule("name")`. It gets the graph, the
+operation's first argument, and any other arguments that it declares under their names in the
+operation's schema. An undeclared argument must have its default value, or the operation is refused,
+unless the rule takes `**_`. A rule may also declare `result`, which is the result's shape or a list
+of shapes, and `call`, which runs the operation in PyTorch on another first argument.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _Rule = TypeVar("_Rule", bound=Callable[..., Any])
 _LOGARITHM_STEPS = (47, 23.3, 11.3, 5.2, 2, 2, 2, 2)
 
 RULES: dict[str, Callable[..., Any]] = {}
-# These give the same numbers for integers and flags as for the f32 values that the graph has.
+# The operations that give the same numbers on f32, which the graph uses, as on integers and bools.
 EXACT: set[str] = set()
 
 
@@ -47,7 +47,7 @@ def _same(g: Graph, x: Operand, **_: Any) -> Value:
 
 @rule("detach")
 def detach(g: Graph, x: Operand) -> Value:
-    """`padding` stops the gradient of the rows whose id is its attribute, and all ids are 0."""
+    """Stops the gradient with the operation `padding`, by marking every row as padding (id 0)."""
     value = real(g, x)
     if not value.node.trained:
         return value
@@ -81,7 +81,7 @@ def _repeat(g: Graph, x: Operand, repeats: Shape, result: Shape) -> Value:
 
 @rule("permute transpose swapaxes movedim t numpy_T mT", exact=True)
 def _permute(g: Graph, x: Operand, call: Callable[..., torch.Tensor], **_: Any) -> Value:
-    """PyTorch shows the order on a tensor whose axes have the sizes 2, 3 and so on."""
+    """Finds the permutation by running the operation on a tensor whose axes have sizes 2, 3, ..."""
     marked = torch.empty([axis + 2 for axis in range(len(shape_of(x)))], device="meta")
     return algebra.permute(real(g, x), [size - 2 for size in call(marked).shape])
 
@@ -347,7 +347,7 @@ def _mean(g: Graph, x: Operand, result: Shape, dim: Shape | None = None, **_: An
 
 
 def _is_flipped(x: Value) -> bool:
-    """Whether its matrices are stored transposed, which matmul can read as they are."""
+    """Returns whether x's matrices are stored transposed, which matmul can read without a copy."""
     return not x.plain and _flip(x).plain
 
 

@@ -1,7 +1,7 @@
-"""Leaves out work on tokens that nothing reads.
+"""An optimization pass that removes the work on tokens whose results are never read.
 
-A classifier takes the first token of the last layer, so what follows that layer's attention is
-needed for this token alone. That is a seventh of MiniLM's products.
+A classifier reads only the first token of the last layer, so everything after that layer's
+attention is needed for that token alone. This saves a seventh of MiniLM's matmul work.
 """
 
 from __future__ import annotations
@@ -10,7 +10,8 @@ from collections.abc import Mapping, Sequence
 
 from .graph import Graph, Node
 
-# A row of the result depends on the same row of so many first operands, and on no other row.
+# These operations work token by token. The number says how many of their first operands have a row
+# for each token.
 _ROW_OPERANDS = {
     **dict.fromkeys(("add", "sub", "mul", "div"), 2),
     **dict.fromkeys(("matmul", "layernorm", "rmsnorm", "add_row", "scale", "dropout"), 1),
@@ -24,7 +25,10 @@ def _works_by_rows(node: Node) -> bool:
 
 
 def _tokens(g: Graph, node: Node, start: int, size: int) -> Node:
-    """Unlike `algebra.narrow`, this reuses no node, which could come too late in the order."""
+    """Slices a range of tokens out of a node.
+
+    Unlike `algebra.narrow`, it never reuses a cached node, which might come too late in the graph.
+    """
     samples, length, width = node.shape
     flat = g.add("reshape", [node], [], [samples, length * width])
     cut = g.add("slice_cols", [flat], [start * width, size * width], [samples, size * width])
@@ -32,7 +36,7 @@ def _tokens(g: Graph, node: Node, start: int, size: int) -> Node:
 
 
 def _move_up(g: Graph, cut: Node, nodes: Sequence[Node], users: Mapping[Node, set[Node]]) -> None:
-    """Moves a slice of tokens before the nodes whose other tokens nothing reads."""
+    """Hoists a slice of tokens above the nodes that compute other tokens only for it to discard."""
     flat, whole = cut.inputs[0], cut.inputs[0].origin
     if not _works_by_rows(whole) or users[flat] != {cut} or users[whole] != {flat}:
         return

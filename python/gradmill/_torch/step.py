@@ -32,7 +32,10 @@ class _WithoutDropout(TorchDispatchMode):  # type: ignore[misc,unused-ignore]
 
 
 def _named_forward(loss: Loss) -> Loss:
-    """torch.export notes the lines only of functions that are called `forward`."""
+    """Returns a copy of the loss function that is named `forward`.
+
+    torch.export records source lines, which errors cite, only for functions with that name.
+    """
     if not isinstance(loss, types.FunctionType):
         return loss
     code = loss.__code__.replace(co_name="forward")
@@ -54,7 +57,7 @@ class _Module(torch.nn.Module):  # type: ignore[misc,unused-ignore]
         super().__init__()
         self.model = model
         self.keywords = [column.keyword for column in columns if column.keyword is not None]
-        # A loss that is a module must not become a part of this one.
+        # The partial keeps a loss that is a Module from being registered as a submodule.
         function = _named_forward(loss or (lambda model, *args, **named: model(*args, **named)))
         self.call = functools.partial(function, model)
         self.missing = (
@@ -73,9 +76,10 @@ class _Module(torch.nn.Module):  # type: ignore[misc,unused-ignore]
 
 
 class Step:
-    """`weights` has the parameters by name, and `trained` the names of those with a gradient.
+    """The model and its loss, ready to be run or traced.
 
-    `changed_buffers` names those to which PyTorch has given other values while `running`.
+    `weights` has the parameters by name, and `trained` the names of those with a gradient.
+    `changed_buffers` names the buffers that the model modified inside `running`.
     """
 
     def __init__(
@@ -96,7 +100,7 @@ class Step:
                 )
 
     def name_of(self, path: str) -> str:
-        """Tied weights have several paths in the traced module, and one name."""
+        """Returns a parameter's name from its path in the traced module. Tied weights share one."""
         return self._names[id(self._module.get_parameter(path))]
 
     @contextlib.contextmanager
@@ -114,7 +118,10 @@ class Step:
 
     @contextlib.contextmanager
     def _buffers_kept(self) -> Iterator[None]:
-        """A buffer that gets another shape is taken for a cache, and may stay as it becomes."""
+        """Notes and restores the buffers that the model modifies.
+
+        A buffer whose shape changes is assumed to be a cache, and is left as it is.
+        """
         model = self._module.model
         before = {
             name: (buffer, buffer.detach().clone())
@@ -134,9 +141,9 @@ class Step:
 
     @contextlib.contextmanager
     def running(self, changed: Mapping[str, torch.Tensor], training: bool = True) -> Iterator[None]:
-        """Lets PyTorch run without dropout, and with other values for some weights.
+        """Lets PyTorch run without dropout, and with the weights in `changed` temporarily replaced.
 
-        The backward pass belongs inside too, since with checkpointing it runs the layers again.
+        Run the backward pass inside too, since gradient checkpointing reruns the layers.
         """
         before = {name: self.weights[name].data for name in changed}
         try:

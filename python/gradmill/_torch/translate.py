@@ -23,7 +23,7 @@ from .rules import EXACT, RULES, detach
 from .shorten import shorten
 from .step import Step
 
-# These arguments do not change the numbers. The type of each result is checked instead.
+# Rules may ignore these arguments, which change no value. Each result's dtype is checked instead.
 _IGNORED = ("dtype", "layout", "device", "memory_format", "cudnn_enable", "cudnn_enabled")
 _VIEWS = "alias clone contiguous view view_as _unsafe_view reshape flatten squeeze unsqueeze"
 _OWN_FOLDERS = tuple(os.path.dirname(path) + os.sep for path in (torch.__file__, __file__))
@@ -31,17 +31,17 @@ _OWN_FOLDERS = tuple(os.path.dirname(path) + os.sep for path in (torch.__file__,
 
 @dataclass
 class Translation:
-    """`loss` is the sum over a batch. Without `count`, the number of samples divides it."""
+    """A translated graph. `loss` is a batch's sum, to be divided by `count` or the batch size."""
 
     graph: Graph
     nodes: list[Node]
     loss: Node
     count: Node | None
-    classifier: Node | None  # This cross-entropy has the logits and labels for an accuracy.
+    classifier: Node | None  # the cross-entropy whose logits and labels give the accuracy
 
 
 def _name(target: Any) -> str:
-    """Overloads share a rule, and so do the forms that work in place."""
+    """Returns an operation's name without its overload or in-place suffix, as rules are keyed."""
     name = str(getattr(getattr(target, "overloadpacket", target), "__name__", target))
     return name if name.endswith("__") else name.removesuffix("_")
 
@@ -145,7 +145,7 @@ def _has_infinity(x: Any) -> bool:
 
 
 def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
-    """Replaces an argument of which the operation reads only the shape and the type."""
+    """Replaces an argument by a constant if only its shape and dtype are read, as in zeros_like."""
     name = _name(node.target)
     at = int(name.endswith("_as"))
     is_like = name.startswith("new_") or name.endswith(("_like", "_as"))
@@ -211,7 +211,10 @@ class _Walk:
     def _write(
         self, node: torch.fx.Node, aliases: list[torch.fx.Node], values: dict[torch.fx.Node, Any]
     ) -> None:
-        """A rule returns a new value, which is right only if nobody reads the old memory again."""
+        """Refuses an in-place operation whose effect could be seen through another tensor.
+
+        A rule returns a new value, which is correct only if the old memory is never read again.
+        """
         is_read = any(user > node for alias in aliases for user in alias.users)
         if _storage(node) in self._state:
             reason = "that changes a parameter or a buffer"
@@ -262,7 +265,7 @@ class _Walk:
                 raise Unsupported(f"with a result of {others.pop()}")
             return result
         except Unsupported as reason:
-            # The walk goes on with a stand-in, so that one message lists all that is missing.
+            # Continue with a placeholder, so that one error can list all unsupported operations.
             inputs = [value.node for value in _leaves((args, kwargs), Value)]
             refused = self.graph.add("refused", inputs, [], [1], note=str(reason))
 
@@ -273,7 +276,7 @@ class _Walk:
             return map_aggregate(node.meta.get("val"), stand_in)
 
     def _data(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Data:
-        # A later operation may change a constant in place before this one is computed.
+        # Clone the constants, since a later operation may modify one before `compute` runs.
         args, kwargs = map_aggregate(
             (args, kwargs), lambda x: x.clone() if torch.is_tensor(x) else x
         )
@@ -313,7 +316,7 @@ def _refuse(refused: Sequence[Node]) -> None:
 
 
 def _classifier(nodes: Sequence[Node], logits: Any) -> Node | None:
-    """This is the one cross-entropy with labels from the data, or the one over the given logits."""
+    """Finds the only cross-entropy with labels from the data, or else the one over `logits`."""
     found = [node for node in nodes if node.op in ("cross_entropy", "token_losses")]
     found = [node for node in found if node.inputs[1].origin.op == "fields"]
     if len(found) > 1 and isinstance(logits, Value):

@@ -1,4 +1,4 @@
-"""Chat completions, to try a result: one model is loaded, and answers one request at a time."""
+"""Serves chat completions, for trying a result. One model is loaded, and requests take turns."""
 
 from __future__ import annotations
 
@@ -21,11 +21,12 @@ from ._requests import ChatRequest
 from ._store import Record
 
 _TOKENS_DEFAULT = 1024
-NO_ROOM = ("NO_MEMORY", "LIMIT")  # the library's statuses for what does not fit
+# the library's statuses for a model or job that does not fit in memory
+NO_ROOM = ("NO_MEMORY", "LIMIT")
 
 
 class Reasoning(str):
-    """A piece of text that is no part of the content."""
+    """Marks a piece of generated text as the model's reasoning, which is not part of its reply."""
 
 
 class StopFilter:
@@ -68,7 +69,7 @@ class Chat:
 
     @contextlib.contextmanager
     def barred(self) -> Iterator[None]:
-        """Leaves all memory to training."""
+        """Keeps any chat model unloaded inside the block, so that training has all memory."""
         self._barred = True
         try:
             self.unload()
@@ -79,7 +80,7 @@ class Chat:
     def _model(self, source: str, cancel: threading.Event) -> gradmill.Model:
         if self._barred:
             raise gradmill.Error("training needs all of it", "NO_MEMORY")
-        # A recheck replaces the weights in their folder.
+        # The mtimes are part of the cache key, since a recheck replaces a job's weights in place.
         version = source, [path.stat().st_mtime_ns for path in Path(source).glob("*.safetensors")]
         if self._loaded is None or self._loaded[0] != version:
             self._unload()
@@ -141,7 +142,7 @@ class Chat:
     async def _pieces(
         self, source: str, asked: ChatRequest, request: Request
     ) -> AsyncGenerator[str | Record, None]:
-        """The text in pieces, and then how it ended. Generation stops when the client leaves."""
+        """Yields pieces of text, then a record of how it ended. A disconnect stops generation."""
         loop, cancel = asyncio.get_running_loop(), threading.Event()
         queue: asyncio.Queue[str | None] = asyncio.Queue()
 
@@ -152,7 +153,8 @@ class Chat:
         def ended(task: asyncio.Future[Record]) -> None:
             queue.put_nowait(None)
             if not task.cancelled():
-                task.exception()  # or asyncio would log the error of a client that has left
+                # Retrieve the exception, or asyncio would log it when the client has disconnected.
+                task.exception()
 
         answer = loop.run_in_executor(None, self._answer, source, asked, emit, cancel)
         answer.add_done_callback(ended)
@@ -174,7 +176,9 @@ class Chat:
             "model": asked.model,
         }
         pieces = self._pieces(source, asked, request)
-        first = await pieces.__anext__()  # until now, an error can still be the HTTP status
+        # Await the first piece before responding, so that an early error can still set the HTTP
+        # status.
+        first = await pieces.__anext__()
         if asked.stream:
             events = _stream(head, first, pieces, bool(asked.stream_options.include_usage))
             return StreamingResponse(events, media_type="text/event-stream")

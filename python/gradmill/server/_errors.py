@@ -1,4 +1,4 @@
-"""Errors in OpenAI's form."""
+"""Errors in the JSON format of OpenAI's API."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from starlette.responses import JSONResponse
 
 
 class ApiError(HTTPException):
-    """The answer to a request that fails, or the reason why a job does."""
+    """The error response to a failed request. It also describes why a job has failed."""
 
     def __init__(self, status: int, code: str, message: str, param: str | None = None) -> None:
-        # A message may quote a request, whose JSON can hold half of a surrogate pair.
+        # A message may quote the request, whose JSON can hold an unpaired surrogate.
         super().__init__(status, _encodable(message))
         self.fields = {"code": code, "message": self.detail, "param": param and _encodable(param)}
 
@@ -34,7 +34,10 @@ def invalid(param: str, message: str) -> ApiError:
 
 
 def no_credits(account: dict[str, Any], need: str = "") -> ApiError:
-    """`account` is the broker's answer about an account, a quote or a refused job."""
+    """Returns the HTTP error 402 for a lack of credits.
+
+    `account` is the broker's reply about an account, a quote or a refused job.
+    """
     message = (
         f"Not enough credits: {need}the balance at the broker is {account.get('balance', 'lower')}. "
         f"To get credits: {account.get('credits_help') or 'ask its operator.'}"

@@ -1,4 +1,4 @@
-"""Decides who may ask, and how much they may send, before a request's body is read."""
+"""Middleware that authenticates a request and limits its size before its body is read."""
 
 from __future__ import annotations
 
@@ -27,11 +27,12 @@ def _digest(text: str) -> bytes:
 def _refusal(headers: Headers, token: str | None) -> ApiError | None:
     if token is not None:
         scheme, _, key = headers.get("authorization", "").partition(" ")
-        # Digests have one length, so the time does not reveal the token's either.
+        # Comparing digests takes constant time, and so does not reveal even the token's length.
         if hmac.compare_digest(_digest(key), _digest(token)) and scheme.lower() == "bearer":
             return None
         return ApiError(401, "invalid_api_key", "The API key is not this server's token.")
-    # Any web page can send requests to the loopback, or point a name of its own at it.
+    # Without a token, check Host and Origin: any web page can send requests to the loopback, or
+    # point its own DNS name at it.
     host = headers.get("host", "")
     if not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]").lower()):
         return ApiError(403, "foreign_host", "Without a token, the host must be the loopback.")

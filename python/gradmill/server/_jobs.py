@@ -24,8 +24,8 @@ from ._store import FILE, JOB, MODEL, Record, Row, Store, new_id, sync
 from ._trainers import Local, Market
 
 _UNFINISHED_MAX = 100
-_RETRY_WINDOW_S = 30 * 60  # the client's three attempts may wait ten minutes each
-_PAUSE_MAX_S = 60  # between attempts on a full disk
+_RETRY_WINDOW_S = 30 * 60  # OpenAI's client makes three attempts, and each may wait ten minutes.
+_PAUSE_MAX_S = 60  # the longest wait between attempts, as on a full disk
 _REVIEW_EVERY_S = 10
 _REVIEW_WAIT_S = 0.5
 _log = logging.getLogger("gradmill.server")
@@ -62,7 +62,8 @@ class Jobs:
         self._creating = threading.Lock()
         self._closing = threading.Event()
         self._active: dict[str, tuple[threading.Thread, threading.Event]] = {}
-        self._reviewed: dict[str, float] = {}  # when; infinite while a review runs
+        # When each job was last checked at the broker, or infinity while a check is running.
+        self._reviewed: dict[str, float] = {}
         self._replacing: set[str] = set()
         self._reviewing = threading.Lock()
         self._unfinished = store.rows(JOB, "NOT json_extract(private, '$.released')")
@@ -78,7 +79,7 @@ class Jobs:
             self._start(job["id"])
 
     def close(self) -> None:
-        """Local training saves its state, and a broker's jobs go on."""
+        """Stops all job threads. Local training saves its state, and a broker's jobs run on."""
         self._closing.set()
         active = list(self._active.values())
         for _, stop in active:
@@ -95,7 +96,7 @@ class Jobs:
     def _train(self, journal: Journal, stop: threading.Event) -> None:
         try:
             self._trainer.run(journal, stop)
-        except Exception as failure:  # whatever it is, the client must hear of it
+        except Exception as failure:  # Any exception must reach the client as the job's failure.
             if _is_disk_trouble(failure):
                 raise
             if isinstance(failure, gradmill.Error) and failure.result.get("state") == "cancelled":
@@ -115,11 +116,12 @@ class Jobs:
             journal.update({}, released=True)
 
     def _attend(self, id: str, stop: threading.Event) -> None:
-        """Ends only when the job is released, or when the server closes."""
+        """Runs a job, retrying after errors, until it is cleaned up or the server shuts down."""
         journal, warning, pause_s = Journal(self._store, id), "", 1
         while not self._closing.is_set():
             try:
-                if warning:  # a full disk may not have taken it when it happened
+                # Record the last error only now, since a full disk may have prevented it earlier.
+                if warning:
                     journal.say(warning, "warn", key="trouble")
                 self._finish(journal, stop)
                 break
@@ -167,7 +169,10 @@ class Jobs:
         return thread
 
     def retrieve(self, id: str) -> Record:
-        """Fraud may come to light after a job, or one that it started from, has succeeded."""
+        """Returns a job, after briefly asking the broker about it and the jobs that it builds on.
+
+        A worker's fraud may be discovered after any of them has succeeded.
+        """
         line = [id]
         while parent := self._store.get(JOB, line[-1]).private.get("parent"):
             line.append(parent)
@@ -177,7 +182,7 @@ class Jobs:
         return self._store.get(JOB, id).public
 
     def model(self, name: str) -> Row:
-        """A fine-tuned model or a checkpoint."""
+        """Looks up a fine-tuned model or a checkpoint by name, or raises the error 404."""
         for row in self._store.rows(MODEL, "id = ?", name):
             return row
         message = (
@@ -187,7 +192,7 @@ class Jobs:
         raise ApiError(404, "model_not_found", message, "model")
 
     def _earlier(self, digest: str, key: str | None, is_retry: bool) -> Record | None:
-        """The job that an earlier attempt of this request has made."""
+        """Returns the job that an earlier attempt of this same request created, if there is one."""
         if key is not None:
             for job, private in self._store.rows(JOB, "json_extract(private, '$.key') = ?", key):
                 if private["digest"] != digest:
@@ -200,7 +205,7 @@ class Jobs:
         return None
 
     def _origin(self, model: str) -> Record:
-        """What a job starts from: one of the operator's bases, or a result of an earlier job."""
+        """Describes the model that a job starts from: a base, or an earlier job's result."""
         if model in self._models:
             return {"base": self._models[model], "name": model, "version": self._version}
         private = self.model(model).private
@@ -220,7 +225,7 @@ class Jobs:
             raise ApiError(409, "model_in_use", "Its rechecked weights are being fetched.")
 
     def _write(self, journal: Journal, request: JobRequest, origin: Record) -> None:
-        """The job links to its data, so that the client may delete the uploads at once."""
+        """Creates the job's folder, with links to its data so that uploads can be deleted."""
         uploads = {
             param: self._store.folder / self._store.get(FILE, id, param).private["path"]
             for param in ("training_file", "validation_file")
@@ -244,7 +249,8 @@ class Jobs:
     def create(self, request: JobRequest, key: str | None, is_retry: bool) -> Record:
         canonical = json.dumps(request.model_dump(mode="json", exclude_unset=True), sort_keys=True)
         digest = hashlib.sha256(canonical.encode()).hexdigest()
-        with self._creating:  # a retry may arrive while the first attempt is still here
+        # A client's retry may arrive while its first attempt is still being handled.
+        with self._creating:
             if earlier := self._earlier(digest, key, is_retry):
                 return earlier
             if len(self._active) >= _UNFINISHED_MAX:
@@ -289,7 +295,7 @@ class Jobs:
         return job
 
     def _user_of(self, id: str) -> str | None:
-        """An unfinished job that needs this job's weights, or an adapter on top of them."""
+        """Returns the id of any unfinished job or adapter that needs this job's weights."""
         for other in (Journal(self._store, active) for active in list(self._active)):
             uses_it = other.id == id or id in json.dumps(other.settings())
             if uses_it and other.row().public["status"] not in ENDED:
@@ -301,7 +307,7 @@ class Jobs:
         return None
 
     def delete_model(self, name: str) -> None:
-        """Removes all weights of the job that made it."""
+        """Deletes a fine-tuned model, along with all other weights of the job that produced it."""
         if name in self._models:
             raise invalid("model", "a base model cannot be deleted")
         with self._creating:

@@ -1,4 +1,4 @@
-"""Records what becomes of one job: its status, events, checkpoints and models."""
+"""Records one job's status, events, checkpoints and models in the server's database."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from ._store import CHECKPOINT, EVENT, FILE, JOB, MODEL, Record, Row, Store, new
 from ._terms import in_request
 
 ENDED = ("succeeded", "failed", "cancelled")
-_METRICS_MAX = 1000  # of steps, and again of evaluations
-_EVENTS_MAX = 2500  # beyond this, only metrics and changes of status are recorded
+_METRICS_MAX = 1000  # the most metric events for steps, and separately for evaluations
+_EVENTS_MAX = 2500  # After this many events, only metrics and status changes are recorded.
 
 
 class Journal:
-    """After a restart the same things are recorded again, so each has an id that repeats."""
+    """Writes one job's records. Ids are deterministic, so a restart creates no duplicates."""
 
     def __init__(self, store: Store, id: str) -> None:
         self.id = id
@@ -36,13 +36,16 @@ class Journal:
         self._store.update(self.id, fields, **private)
 
     def note(self, **facts: object) -> None:
-        """Changes the job's field "gradmill". None removes a fact."""
+        """Updates the job's extension field "gradmill". A value of None removes its key."""
         with self._store.transaction():
             known = self.row().public["gradmill"] | facts
             self.update({"gradmill": {k: v for k, v in known.items() if v is not None}})
 
     def doubt(self, **steps: int) -> None:
-        """Records the doubtful steps, `own` or `inherited`, and passes them on to later jobs."""
+        """Records how many steps a cheating worker may have corrupted, as `own` or `inherited`.
+
+        The count is passed on to the jobs that started from this job's weights.
+        """
         with self._store.transaction():
             job, private = self.row()
             doubts, params = private.get("doubts", {}) | steps, job["gradmill"].get("params")
@@ -66,7 +69,7 @@ class Journal:
                 )
 
     def reworded(self, text: str) -> str:
-        """Names the request's fields in place of the server's files."""
+        """Rewords a message to name the request's fields instead of the server's files."""
         text = re.sub(rf"{re.escape(str(self.job_file))}(:\d+)*: ", "", text)
         text = text.replace(f"{self.folder}/", "").replace(f"{self._store.folder}/", "")
         text = in_request(text)
@@ -86,12 +89,12 @@ class Journal:
         self._store.add(EVENT, new_id(EVENT, self.id, key), fields, self.id)
 
     def say(self, message: str, level: str = "info", key: str = "") -> None:
-        """Records a message once, or only the first of those with one key."""
+        """Adds a message event, unless one with the same key or, without a key, text exists."""
         if self._store.count(EVENT, self.id) < _EVENTS_MAX:
             self._event(key or message, self.reworded(message), level)
 
     def advance(self, status: str, message: str, **fields: object) -> None:
-        """A job that has ended stays as it is."""
+        """Changes the job's status and adds an event, unless the job has already ended."""
         with self._store.transaction():
             if self.row().public["status"] in (*ENDED, status):
                 return
@@ -101,7 +104,7 @@ class Journal:
             self._event(status, message, "error" if status == "failed" else "info")
 
     def hear(self, event: Record) -> None:
-        """Takes the library's events."""
+        """Records an event from the training library."""
         kind = event["event"]
         if kind == "log" and event["level"] != "debug":
             self.say(event["text"], "info" if event["level"] == "info" else "warn")
@@ -147,7 +150,7 @@ class Journal:
         self._store.add(MODEL, name, {"owned_by": "user"}, self.id, path=path)
 
     def checkpoint(self, step: int, folder: Path) -> list[str]:
-        """Offers a folder as a model and as files, the weights first. Returns the files' ids."""
+        """Publishes a checkpoint as a model and as files. Returns the file ids, weights first."""
         paths = [p for p in folder.iterdir() if p.is_file() and not p.name.startswith((".", "job"))]
         paths.sort(key=lambda path: (path.suffix != ".safetensors", path.name))
         files = [new_id(FILE, self.id, step, folder.name, path.name) for path in paths]
@@ -163,10 +166,12 @@ class Journal:
         with self._store.transaction():
             for file, path in zip(files, paths):
                 self._store.add_file(file, path, path.name, self.id)
-                self._store.update(file, {"bytes": path.stat().st_size})  # after a recheck
+                # A recheck may have replaced the file, so refresh its size.
+                self._store.update(file, {"bytes": path.stat().st_size})
             self._model(name, folder)
             self._store.add(CHECKPOINT, id, fields, self.id)
-            # The step may be known from another folder, such as checkpoint-N before best.
+            # The same step may have been published from another folder, such as checkpoint-N before
+            # best, so drop those files.
             self._forget(set(self._store.get(CHECKPOINT, id).public["result_files"]) - set(files))
             self._store.update(id, {"result_files": files}, path=str(relative))
             self._store.update(name, {}, path=str(relative))
@@ -178,7 +183,7 @@ class Journal:
             self._store.delete(id)
 
     def _forget_removed(self) -> None:
-        """Training keeps only its newest checkpoints."""
+        """Drops the records of deleted checkpoints, since training keeps only the newest."""
         for shown, private in self._store.rows(CHECKPOINT, "job = ?", self.id):
             if not (self._store.folder / private["path"]).is_dir():
                 name = shown["fine_tuned_model_checkpoint"]
@@ -207,7 +212,7 @@ class Journal:
             )
 
     def remove_data(self) -> None:
-        """What an ended job no longer needs, so that deleting an upload frees its space."""
+        """Deletes an ended job's data and state, so that deleting an upload frees its space."""
         for path in self.folder.glob("*_file.*"):
             path.unlink()
         shutil.rmtree(self.out / "state", ignore_errors=True)

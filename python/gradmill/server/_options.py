@@ -1,4 +1,4 @@
-"""The operator's options."""
+"""Parses the command line of `gradmill-server`."""
 
 from __future__ import annotations
 
@@ -15,23 +15,25 @@ _HUB_NAME = re.compile(r"\w[\w.-]*/\w[\w.-]*(@[\w./-]+)?")
 
 
 class StartError(Exception):
-    """Why the server cannot start."""
+    """The server cannot start, for the reason in the message."""
 
 
 @dataclasses.dataclass(frozen=True)
 class Options:
     folder: Path
-    models: dict[str, str]  # the name that clients use, and the folder or the name on the Hub
+    # Maps the name that clients use for a base model to its folder or its name on the Hub.
+    models: dict[str, str]
     host: str
     port: int
     token: str | None
     max_upload_bytes: int
-    broker: str | None  # "" is the broker that `gradmill join` chose
+    broker: str | None  # None trains locally, and "" uses the broker that `gradmill join` saved.
     key: str | None
     max_budget: Decimal
     device: dict[str, Any]
-    adapter: str  # how chat loads one
-    job_version: int | None  # of jobs that begin with a base and name none
+    adapter: str  # how chat loads an adapter: "auto", "merged" or "unmerged"
+    # The job file version for jobs that start from a base model and do not request one.
+    job_version: int | None
 
 
 def is_loopback(host: str) -> bool:

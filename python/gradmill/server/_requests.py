@@ -1,4 +1,7 @@
-"""What a client may ask for, and the job file that it means. No field here is a path."""
+"""The schemas of clients' requests, and their translation to a job file.
+
+No field of a request is ever a path.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,8 @@ Positive = Annotated[float, Field(gt=0)]
 NotNegative = Annotated[float, Field(ge=0)]
 Text = Annotated[str, Field(max_length=512)]
 
-# The job file's defaults, by method and LoRA. The multiplier needs them as numbers.
+# The job file's default learning rates, by method and use of LoRA. They are repeated here because
+# learning_rate_multiplier needs a number to multiply.
 _LEARNING_RATES = {
     ("supervised", True): 5e-4,
     ("supervised", False): 5e-5,
@@ -26,7 +30,7 @@ _LEARNING_RATES = {
 
 
 class Strict(BaseModel):
-    """An unknown field is refused, so that no setting is silently ignored. Null is the default."""
+    """Rejects unknown fields, so that no setting is silently ignored. Null selects the default."""
 
     model_config = ConfigDict(extra="forbid", allow_inf_nan=False)
 
@@ -44,7 +48,7 @@ class Hyperparameters(Strict):
     batch_size: Count | None = None
     learning_rate_multiplier: Positive = 1
     beta: Positive | None = None
-    # The rest are Nebius' names.
+    # The remaining fields follow the names in Nebius' fine-tuning API.
     learning_rate: Positive | None = None
     lora: bool | None = None
     lora_r: Count | None = None
@@ -98,7 +102,7 @@ class JobRequest(Strict):
     gradmill: Extra = Extra()
 
     def chosen(self) -> Hyperparameters:
-        """Those of the method, over those in the older field."""
+        """Returns the hyperparameters. Those under `method` override the older top-level field."""
         kind = self.method.type
         if self.method.dpo if kind == "supervised" else self.method.supervised:
             raise invalid("method", f'its type is "{kind}", but its settings are for another')
@@ -128,7 +132,11 @@ def _adapter(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record
 
 
 def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str]) -> Record:
-    """`origin` has the "base" and the "version", and perhaps an "adapter" with its "quantize"."""
+    """Builds the job file for a request.
+
+    `origin` describes the starting model: its "base" and job file "version", and optionally an
+    "adapter" with its "quantize" setting.
+    """
     chosen, extra, kind = request.chosen(), request.gradmill, request.method.type
     adapter = _adapter(chosen, extra, origin.get("adapter"))
     rate = chosen.learning_rate or _LEARNING_RATES[kind, adapter is not None]
@@ -161,7 +169,7 @@ def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str
 
 
 def shown_method(kind: str, hyperparameters: Record) -> Record:
-    """The two fields of a job that show its hyperparameters."""
+    """Returns the job's fields "hyperparameters" and "method", which both show the settings."""
     method = {"type": kind, kind: {"hyperparameters": hyperparameters}}
     return {"hyperparameters": hyperparameters, "method": method}
 
@@ -183,7 +191,8 @@ class ChatRequest(Strict):
     stop: Text | Annotated[list[Text], Field(max_length=16)] = []
     stream: bool = False
     stream_options: StreamOptions = StreamOptions()
-    # Frameworks send these by habit. Each is accepted with the value that changes nothing.
+    # Client frameworks send these fields by default. Each is accepted only with a value that has no
+    # effect.
     n: int = 1
     frequency_penalty: float = 0
     presence_penalty: float = 0
@@ -191,7 +200,8 @@ class ChatRequest(Strict):
     store: bool = False
     response_format: dict[Literal["type"], Literal["text"]] | None = None
     tools: list[Any] = []
-    tool_choice: Literal["none", "auto"] = "none"  # the same without tools
+    # Both values mean the same, since there are no tools.
+    tool_choice: Literal["none", "auto"] = "none"
     parallel_tool_calls: bool | None = None
     logit_bias: dict[str, float] = {}
     user: str | None = None

@@ -23,7 +23,10 @@ Limit = Annotated[int, Query(ge=1, le=10000)]
 
 
 def _suffix(filename: str) -> str:
-    """All that a path takes from a client's name. A damaged JSONL must not pass as plain text."""
+    """Returns an upload's file suffix, the only part of the client's name that reaches a path.
+
+    The default is .jsonl, so that a damaged JSONL file is not accepted as plain text.
+    """
     found = re.search(r"(\.csv|\.tsv|\.txt)(\.gz)?\Z", filename.lower())
     return found[1] if found else ".jsonl"
 

@@ -72,7 +72,8 @@ def _app(store: Store, options: Options) -> FastAPI:
 
 def serve(options: Options) -> None:
     store = Store(options.folder)
-    # Uploads and a base on its way to the broker are large, and a crash leaves them behind.
+    # Keep temporary files in our own folder, which is cleaned at startup. Uploads and base models
+    # are large, and a crash would leave them behind.
     tempfile.tempdir = os.environ["TMPDIR"] = str(store.folder / "tmp")
     config = uvicorn.Config(
         Guard(_app(store, options), options),

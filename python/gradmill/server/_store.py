@@ -1,4 +1,4 @@
-"""The server's folder: a database of the API's objects, and the files that they stand for."""
+"""The server's storage: an SQLite database of the API's objects, and their files on disk."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ CHECKPOINT = "fine_tuning.job.checkpoint"
 MODEL = "model"
 _PREFIXES = {FILE: "file-", JOB: "ftjob-", EVENT: "ftevent-", CHECKPOINT: "ftckpt_"}
 
-# A deleted object keeps its row, because a client that deletes while it pages sends it as `after`.
+# A deleted object keeps its row, because a client that deletes while it paginates may send its id
+# as the cursor `after`.
 _SCHEMA = """
 PRAGMA journal_mode = WAL;
 PRAGMA synchronous = FULL;
@@ -47,18 +48,21 @@ PRAGMA user_version = 1;
 
 
 class Row(NamedTuple):
-    public: Record  # what clients get
+    public: Record  # the JSON object that clients see
     private: Record
 
 
 def new_id(kind: str, *identity: object) -> str:
-    """With an identity the id is the same each time, so that work can be repeated after a crash."""
+    """Returns a new random id.
+
+    With `identity` it is deterministic instead, so that work can be repeated after a crash.
+    """
     digits = hashlib.sha256(json.dumps(identity).encode()).hexdigest()
     return _PREFIXES[kind] + (digits[:24] if identity else secrets.token_hex(12))
 
 
 def sync(*paths: Path) -> None:
-    """Puts files and folders on the disk, before the database says that they are there."""
+    """Flushes files and folders to disk. Call it before the database refers to them."""
     for path in paths:
         descriptor = os.open(path, os.O_RDONLY)
         try:
@@ -68,7 +72,7 @@ def sync(*paths: Path) -> None:
 
 
 class Store:
-    """Any thread may use it. Only one process can open a folder."""
+    """The server's database and folder. It is thread-safe, and locks out other processes."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -104,7 +108,7 @@ class Store:
             return self._db.execute(statement, values).fetchall()
 
     def add(self, kind: str, id: str, fields: Record, job: str = "", **private: Any) -> Record:
-        """If the id exists, that object stays as it is."""
+        """Adds an object. If the id already exists, the stored fields are left unchanged."""
         created = "created" if kind == MODEL else "created_at"
         public = {"id": id, "object": kind, created: int(time.time()), **fields}
         self._run(
@@ -125,7 +129,7 @@ class Store:
         return self.add(FILE, id, fields, job, path=str(path.relative_to(self.folder)))
 
     def rows(self, kind: str, where: str = "1", *values: object, order: str = "") -> list[Row]:
-        """`where` and `order` are SQL, and never a client's text."""
+        """Selects objects of one kind. `where` and `order` are raw SQL, never client input."""
         found = self._run(
             f"SELECT public, private FROM objects WHERE kind = ? AND NOT deleted AND ({where}) "
             f"ORDER BY number {order}",

@@ -1,4 +1,4 @@
-"""The library's messages name fields of job files. Here they become those of a request."""
+"""Rewords the library's messages to name the fields of an API request instead of a job file's."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _NAMES = {
     "validation": "validation_file",
     **{name: name for name in ("beta", "packing", "weight_decay")},
 }
-# What TRL and job files call the fields of a request.
+# Maps the names used by TRL and by job files to the request's fields, for suggestions.
 _SYNONYMS = {
     **_NAMES,
     **dict.fromkeys(("max_seq_length", "max_length"), "context_length"),
@@ -31,7 +31,7 @@ _SYNONYMS = {
     "target_modules": "gradmill.modules",
     "modules_to_save": "gradmill.modules",
 }
-# Advice that a client has to follow in another way, or cannot follow.
+# Advice in the library's messages that an API client must follow differently, or cannot follow.
 _PHRASES = {
     r'"objective": "dpo"(?: in the job)?|the objective "dpo"': 'the method "dpo"',
     r"the job's objective is": "the job's method is",
@@ -45,8 +45,8 @@ _PHRASES = {
     ),
 }
 _SECTION = r"(?:model|adapter|objective|data|train)"
-# A path before a colon or in quotes, or a quoted name with a value or its section. Any other quoted
-# name may be a field of the client's records.
+# Matches a job field: a dotted path before a colon or in quotes, or a quoted name with a value or
+# its section. Any other quoted name is left alone, since it may be a column of the client's data.
 _FIELD = re.compile(
     rf'(?<![\w/.])"?{_SECTION}(?:\.[a-z_]+)*\.([a-z_]+)(?:"|(?=[:,]))'
     rf'|"(seq|columns|shards|batch|quantize)"|"(\w+)"(?=(?:: (?:\{{[^{{}}]*\}}|\S+))? in "{_SECTION}")'

@@ -1,4 +1,4 @@
-"""Takes a job to its end, here or at a broker, from wherever an earlier process left it."""
+"""Runs a job to completion, locally or at a broker, resuming where an earlier process stopped."""
 
 from __future__ import annotations
 
@@ -20,14 +20,15 @@ from ._requests import shown_method
 from ._store import Record
 
 _Result = TypeVar("_Result")
-_CHECKPOINTS_KEPT = 5  # by a broker
+_CHECKPOINTS_KEPT = 5  # A broker keeps this many of a job's latest checkpoints.
 _RETRY_S = 2
-_QUOTA_RETRY_S = 300  # other keys and the operator can make room too
+# Retry this often even if none of our jobs ends, since other keys or the operator can free quota.
+_QUOTA_RETRY_S = 300
 _ACCOUNT_TIMEOUT_S = 5
 
 
 class Turns:
-    """Lets one job at a time do something, the oldest of those that wait first."""
+    """A lock that jobs take in turn, with the oldest waiting job going first."""
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
@@ -56,7 +57,7 @@ class Turns:
 
 
 def _plan(journal: Journal, stop: threading.Event, reading: Turns, device: Record) -> None:
-    """Reads the data, which finds its faults and settles what the request has left open."""
+    """Validates the data with a dry run, which also fixes the settings that were left open."""
     job, private = journal.row()
     if "steps" in private:
         return
@@ -68,7 +69,8 @@ def _plan(journal: Journal, stop: threading.Event, reading: Turns, device: Recor
     except gradmill.Error as failure:
         if failure.result.get("fits") is not False:
             raise
-        plan = failure.result  # what counts is the memory when and where the job is trained
+        # Ignore a lack of memory here, since the job is trained later and perhaps elsewhere.
+        plan = failure.result
     chosen = job["hyperparameters"] | {"batch_size": plan["batch"], "context_length": plan["seq"]}
     fields = shown_method(job["method"]["type"], chosen)
     journal.update(fields, steps=plan["steps"], tokens=plan["tokens"])
@@ -84,10 +86,11 @@ class Local:
         self._training = Turns()
 
     def admit(self, budget: Decimal | None) -> None:
-        """Every job is welcome."""
+        """Accepts every job, since local training needs no budget."""
 
     def _train(self, journal: Journal, stop: threading.Event) -> gradmill.Run:
-        # After a crash between the last step and its record, train would refuse the folder.
+        # Delete any final weights. After a crash just before success was recorded, train would
+        # refuse the folder.
         for weights in journal.out.glob("*.safetensors*"):
             weights.unlink()
         control: Record = {"progress": False, "cancel": stop, "on_event": journal.hear}
@@ -117,11 +120,11 @@ class Local:
         journal.succeed(run.step, run.params, run.result.get("best_step"))
 
     def release(self, journal: Journal, stop: threading.Event) -> None:
-        """Nothing runs once `run` has returned."""
+        """Does nothing, since a local job has already stopped when `run` returns."""
 
 
 def _budget(quote: Record, asked: Decimal | None, most: Decimal) -> Decimal:
-    """The client's budget or one from the quote, within the operator's limit. 0 if it is free."""
+    """Returns the client's budget or one based on the quote, within `most`. A free job gets 0."""
     if Decimal(quote["price"]) == 0:
         return Decimal(0)
     suggested, balance = Decimal(quote["budget"]), Decimal(quote["balance"])
@@ -132,7 +135,7 @@ def _budget(quote: Record, asked: Decimal | None, most: Decimal) -> Decimal:
         raise ApiError(402, "budget_exceeded", message)
     if least > balance:
         raise no_credits(quote, f"the job needs a budget of {least:f}, and ")
-    # A client cannot add to a budget, and what is not spent comes back.
+    # Be generous, since a client cannot add to the budget later, and the rest is refunded.
     return asked or min(2 * suggested, most, balance)
 
 
@@ -153,7 +156,7 @@ def _stopped_by_fraud(status: Record) -> ApiError:
 
 
 def _version(status: Record) -> list[object]:
-    """A status does not name the weights, but a recheck that replaces them changes one of these."""
+    """Fingerprints a job's weights by the status fields that a recheck would change."""
     return [status.get(name) for name in ("cost", "rewinds", "loss_last")]
 
 
@@ -163,7 +166,7 @@ def _pause(stop: threading.Event) -> None:
 
 
 class Market:
-    """A job's id is also its name at the broker, and the id of the request that submits it."""
+    """Trains jobs at a broker. A job's id is also its name and its idempotency key there."""
 
     def __init__(self, options: Options) -> None:
         self._broker = gradmill.Broker(options.broker or None, key=options.key)
@@ -176,7 +179,7 @@ class Market:
         self.place = f"the broker {info['broker_key']} with the key {info['public']}"
 
     def admit(self, budget: Decimal | None) -> None:
-        """Refuses a job that is sure to lack credits. A slow broker does not delay the answer."""
+        """Refuses a job that is sure to lack credits. A slow broker is not waited for."""
         if budget is not None and budget > self._max_budget:
             raise invalid("gradmill.budget", f"this server allows up to {self._max_budget:f}")
         account: Record = {}
@@ -196,7 +199,7 @@ class Market:
     def _patiently(
         self, journal: Journal, stop: threading.Event, action: Callable[[], _Result]
     ) -> _Result:
-        """A job that is paid for must outlast a broker's absence."""
+        """Retries `action` while the broker is unreachable, so that an outage loses no paid job."""
         while True:
             try:
                 return action()
@@ -211,7 +214,8 @@ class Market:
         job, private = journal.row()
         if "broker_job" in job["gradmill"]:
             return self._broker.job(job["gradmill"]["broker_job"])
-        # The budget is stored before the submission, whose answer may have been lost.
+        # A stored budget means that the job may have been submitted and the reply lost, so look for
+        # it by name.
         for status in self._broker.jobs() if "budget" in private else []:
             if status["name"] == journal.id:
                 return self._broker.job(status["job"])
@@ -234,7 +238,9 @@ class Market:
             except gradmill.Error as refusal:
                 if refusal.result.get("needs_credits"):
                     raise no_credits(refusal.result, f"the job needs {amount}, and ") from None
-                if refusal.status == "NO_SPACE":  # it may never fit, and nothing is paid yet
+                # Fail instead of retrying, since the job may never fit and nothing has been paid
+                # yet.
+                if refusal.status == "NO_SPACE":
                     raise ApiError(507, "no_space", journal.reworded(refusal.message)) from None
                 raise
 
@@ -242,7 +248,11 @@ class Market:
         return sum(status["state"] == "running" for status in self._broker.jobs())
 
     def _submit_in_quota(self, journal: Journal, stop: threading.Event) -> gradmill.Job:
-        """A submission reads all data, so only the oldest job tries again, when another ends."""
+        """Submits a job, waiting if the broker's quota of jobs is full.
+
+        A submission reads all the data, so only the oldest waiting job retries, when another one
+        ends.
+        """
 
         def attempt() -> gradmill.Job | None:
             try:
@@ -278,7 +288,8 @@ class Market:
                     raise _stopped_by_fraud(event)
                 if event.get("waits"):
                     reason = re.sub(r"^.*?(?=waits for|paused:)", "", event["text"])
-                    reason = re.sub(r" since [^:]*", "", reason)  # or each second has its event
+                    # Drop the elapsed time, or every second would add a new event.
+                    reason = re.sub(r" since [^:]*", "", reason)
                     journal.say(f"The broker says: {reason}", "warn", key=reason.split(":")[0])
             journal.hear(event)
 
@@ -325,7 +336,7 @@ class Market:
         journal.succeed(run.step, run.params, run.result.get("best_step"))
 
     def review(self, journal: Journal) -> Record | None:
-        """Notes what has become of a finished job. Returns its status if it may have new weights."""
+        """Updates a finished job from the broker. Returns its status if it may have new weights."""
         shown, private = journal.row()
         status = self._broker.job(shown["gradmill"]["broker_job"]).status()
         self._note_cost(journal, status)
@@ -355,7 +366,8 @@ class Market:
         """Makes sure that a job that failed or was cancelled spends nothing more."""
 
         def cancel() -> None:
-            # A broker that removes or bans a key cancels its jobs itself.
+            # These errors are harmless, since a broker that removes or bans a key cancels its jobs
+            # itself.
             with contextlib.suppress(gradmill.NotFoundError, gradmill.RefusedError):
                 job = self._find(journal)
                 if job is not None:

@@ -43,7 +43,8 @@ _MINT_TO, _BURN, _CLOSE, _FREEZE, _THAW, _TRANSFER_CHECKED = 7, 8, 9, 10, 11, 12
 _INITIALIZE_ACCOUNT, _INITIALIZE_MULTISIG, _INITIALIZE_MINT = 18, 19, 20
 _TRANSFER_CHECKED_WITH_FEE, _CREATE_IDEMPOTENT = bytes([26, 1]), bytes([1])
 
-# Token-2022's extensions of a mint, and the bytes of the extension that each adds to its accounts.
+# The type numbers of Token-2022's mint extensions, and how many bytes of extension data each
+# requires in the mint's token accounts.
 _TRANSFER_FEE, _DEFAULT_STATE, _NON_TRANSFERABLE, _TRANSFER_HOOK, _PAUSABLE = 1, 6, 9, 14, 26
 _ADDED_BYTES = {_TRANSFER_FEE: 8, _NON_TRANSFERABLE: 0, _TRANSFER_HOOK: 1, _PAUSABLE: 0}
 _HEADER = struct.Struct("<HH")  # an extension's type and length
@@ -87,9 +88,9 @@ class Token:
     @property
     def obstacle(self) -> str:
         """Says why a payment to a new provider would fail, or is "" if it would not."""
-        # The newer of its two fees comes last, as a maximum and a rate.
+        # The fee extension ends with the newer of its two fees: a maximum, and then a rate.
         fee = self.extensions.get(_TRANSFER_FEE, b"")
-        # An authority's key precedes the hook's program, and the flag of a pause.
+        # The hook and pause extensions begin with an authority's 32-byte key, which is skipped.
         obstacles = {
             "has a transfer fee": any(fee[-10:-2]) and any(fee[-2:]),
             "is not transferable": _NON_TRANSFERABLE in self.extensions,
@@ -101,7 +102,10 @@ class Token:
 
     @property
     def account_bytes(self) -> int:
-        """Under Token-2022, each associated account has a type and the extension ImmutableOwner."""
+        """Returns the size of an associated token account.
+
+        Under Token-2022 it includes a type byte and the extension ImmutableOwner.
+        """
         if self.program == TOKEN:
             return ACCOUNT_BYTES
         added = [0, *(size for kind, size in _ADDED_BYTES.items() if kind in self.extensions)]
@@ -120,7 +124,11 @@ class Seeded:
         self.address = Pubkey.create_with_seed(base, self.seed, TOKEN)
 
     def create(self, payer: Pubkey, size_bytes: int, lamports: int) -> list[Instruction]:
-        """Fails if the account exists. CreateAccountWithSeed would also fail after a deposit."""
+        """Returns instructions that create the account, and that fail if it exists.
+
+        CreateAccountWithSeed is avoided, since it would fail once anybody had sent SOL to the
+        address.
+        """
         return [
             system_program.transfer(
                 {"from_pubkey": payer, "to_pubkey": self.address, "lamports": lamports}
@@ -150,10 +158,15 @@ def _record_fields(record: Record) -> list[Pubkey]:
 
 
 def record_create(record: Record, token: Token, rent: dict[int, int]) -> list[Instruction]:
-    """The record poses as the signers of a multisig, which nobody can change or close."""
+    """Returns the instructions that store the payout record and create the counter mint.
+
+    The record's fields are stored as a multisig account's signers, which nobody can change or
+    close.
+    """
     payer, fields = record.payer, _record_fields(record)
     stored, mint = record_account(record), counter_mint(payer, record.broker, record.mint)
-    authorities = bytes(payer) + b"\1" + bytes(payer)  # the payer mints and freezes
+    # The payer is both the mint authority and the freeze authority.
+    authorities = bytes(payer) + b"\1" + bytes(payer)
     return [
         *stored.create(payer, MULTISIG_BYTES, rent[MULTISIG_BYTES]),
         Instruction(TOKEN, bytes([_INITIALIZE_MULTISIG, len(fields)]),
@@ -198,8 +211,8 @@ def payment(
     assert 0 <= paid < total
     seeded, payer = counter(record, wallet), _write(record.payer, is_signer=True)
     account, mint = _write(seeded.address), _write(record.counter_mint)
-    # Burning fails if the counter has less, and closing if it has more. A first payment needs
-    # neither, because creating the counter fails if there is one.
+    # The compare step: burning `paid` fails if the counter holds less, and closing fails if it
+    # holds more. A first payment needs neither, because creating the counter fails if it exists.
     compare = [
         Instruction(TOKEN, bytes([_THAW]), [account, mint, payer]),
         Instruction(TOKEN, struct.pack("<BQ", _BURN, paid), [account, mint, payer]),
@@ -218,11 +231,12 @@ def _transfer(token: Token, payer: AccountMeta, wallet: Pubkey, amount: int) -> 
     source, target = _write(token.account(payer.pubkey)), _write(token.account(wallet))
     if token.program == TOKEN:
         data = struct.pack("<BQB", _TRANSFER_CHECKED, amount, token.decimals)
-    else:  # Insisting on a fee of 0 keeps the counter equal to what has arrived.
+    else:  # Requiring a transfer fee of 0 keeps the counter equal to what the wallet has received.
         data = _TRANSFER_CHECKED_WITH_FEE + struct.pack("<QBQ", amount, token.decimals, 0)
     named = map(_read, (wallet, token.mint, system_program.ID, token.program))
     return [
         Instruction(_ASSOCIATED, _CREATE_IDEMPOTENT, [payer, target, *named]),
-        Instruction(_MEMO, b"Gradmill payout", []),  # some accounts take no transfer without one
+        # Some token accounts refuse transfers that have no memo.
+        Instruction(_MEMO, b"Gradmill payout", []),
         Instruction(token.program, data, [source, _read(token.mint), target, payer]),
     ]

@@ -1,4 +1,4 @@
-"""Why the command ends, with the codes of docs/reference/exit-codes.md."""
+"""The command's exception, with the exit codes of docs/reference/exit-codes.md."""
 
 INVALID, NO_FILE, NO_FUNDS, PEER, REFUSED, CANCELLED = 3, 4, 5, 6, 7, 9
 

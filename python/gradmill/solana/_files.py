@@ -1,4 +1,4 @@
-"""What the payout reads outside the chain: keys, the transparency log, claims and the record."""
+"""Reads the payout's off-chain inputs: keys, the transparency log, claims and the record file."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def payer_read(path: Path) -> Keypair:
 
 
 def broker_read(path: Path) -> Keypair:
-    """Gradmill's keys are Ed25519 keys, as Solana's are."""
+    """Reads the broker's secret key as a Solana keypair, since both are Ed25519."""
     if path.is_file() and path.read_bytes().startswith(b"gradmill-public-key-"):
         raise Failure(INVALID, f"{path} is a public key: --key takes the broker's secret key")
     try:
@@ -55,7 +55,7 @@ def broker_read(path: Path) -> Keypair:
 
 def log_verify(log: str, vkey: str | None, first_day: str) -> Any:
     """Returns the JSON of `gradmill log verify`, which has checked every hash and balance."""
-    # pip puts the program beside this command, in a folder that need not be on the PATH.
+    # pip installs `gradmill` beside this command, in a folder that need not be on the PATH.
     folders = [sysconfig.get_path("scripts"), os.path.dirname(sys.argv[0]), *os.get_exec_path()]
     program = shutil.which("gradmill", path=os.pathsep.join(filter(None, folders)))
     if program is None:
@@ -71,7 +71,7 @@ def log_verify(log: str, vkey: str | None, first_day: str) -> Any:
 
 @dataclass(frozen=True)
 class Claim:
-    """What one settlement has added for one address, as `gradmill settle` wrote it."""
+    """The amount that one day's settlement added for one address, as `gradmill settle` wrote it."""
 
     day: str
     root: str
@@ -97,14 +97,14 @@ def claims_read(folder: Path, mint: Pubkey, before_day: str) -> list[Claim]:
 
 @dataclass(frozen=True)
 class Record:
-    """What must never change between two payouts. The chain holds the hash of its text."""
+    """The payout settings that must never change. The hash of their text is stored on the chain."""
 
     broker: Pubkey
     payer: Pubkey
     mint: Pubkey
     counter_mint: Pubkey
     first_day: str
-    before: dict[str, int]  # each address's total before that day, in the token's smallest unit
+    before: dict[str, int]  # Each address's total before first_day, in the token's smallest unit.
 
     def text(self) -> str:
         fields = {**vars(self), "format": _FORMAT, "broker": bytes(self.broker).hex()}

@@ -1,4 +1,4 @@
-"""What each address is owed, and the rounds of sending that bring its counter to that total."""
+"""Computes what each address is owed, and sends payments until its on-chain total matches."""
 
 from __future__ import annotations
 
@@ -16,17 +16,18 @@ from ._files import Claim, Record
 from ._rpc import Node, Outcome
 
 ROUNDS = 3
-_BATCH = 20  # few enough to pass a rate-limited node within one blockhash's life
+_BATCH = 20  # A batch this small gets through a rate-limited node before its blockhash expires.
 
 
 @dataclass
 class Debt:
-    """Amounts are in the token's smallest unit, and count from the record's first day."""
+    """One wallet's totals since the record's first day, in the token's smallest unit."""
 
     wallet: Pubkey
     settled: int
     paid: int = 0
-    earlier: int = 0  # what was settled before that day, and is left to distributors
+    # The amount settled before the first day, which is paid by Merkle distributors instead.
+    earlier: int = 0
 
     @property
     def due(self) -> int:
@@ -38,7 +39,10 @@ def log_rows(log: Any, token: Token) -> list[Any]:
 
 
 def log_amounts(log: Any, token: Token, field: str) -> dict[str, int]:
-    """Totals are rounded down as in the settlements' trees, so fractions carry over."""
+    """Returns each address's total from the log, in the token's smallest unit.
+
+    It is rounded down as in the settlements' Merkle trees, so fractions carry over.
+    """
     return {
         row["address"]: row[field] * 10**token.decimals // 10**9
         for row in log_rows(log, token)
@@ -50,8 +54,9 @@ def debts_list(record: Record, token: Token, log: Any) -> list[Debt]:
     before = log_amounts(log, token, "before_nano")
     debts = []
     for address, total in log_amounts(log, token, "total_nano").items():
-        # A failover can lose a settlement that a distributor has paid, and the broker then repeats
-        # it on a later day. The record still has it among the earlier ones.
+        # A broker failover can lose a settlement that a Merkle distributor has already paid, and
+        # the broker then repeats it on a later day. The record still counts it as earlier, so take
+        # the larger total.
         earlier = max(before.get(address, 0), record.before.get(address, 0))
         debts.append(Debt(Pubkey.from_string(address), max(total - earlier, 0), earlier=earlier))
     return debts
@@ -63,10 +68,11 @@ def claims_lost(claims: list[Claim], token: Token, log: Any) -> list[Claim]:
 
 
 def overpaid(record: Record, token: Token, log: Any, debts: list[Debt], supply: int) -> int:
-    """Returns what the payer and the distributors have paid beyond each address's total.
+    """Returns how much has been paid beyond the addresses' totals in the log.
 
-    The counter mint's supply includes addresses that the log has forgotten. What is still due to
-    one address explains no payment to another.
+    This covers both the payer and the Merkle distributors. The counter mint's supply includes
+    payments to addresses that the log has lost. An amount still due to one address does not offset
+    an overpayment to another.
     """
     totals = log_amounts(log, token, "total_nano")
     distributed = sum(max(n - totals.get(address, 0), 0) for address, n in record.before.items())
@@ -88,13 +94,14 @@ class Payout:
                     f"the counter {address} was thawed or replaced with the payer's key: give it "
                     f"the total that {debt.wallet} was paid, and freeze it again",
                 )
-            # A lagging node must not make a payment larger than the one that was shown.
+            # Never lower `paid`, or a lagging node could make a payment larger than the one shown
+            # to the user.
             debt.paid = max(debt.paid, _chain.balance(account))
 
     def send(
         self, debts: list[Debt], payer: Keypair, rent: int, priority_lamports: int
     ) -> Iterator[tuple[Debt, Outcome]]:
-        """Yields each debt with its last transaction. One that fails holds up no other."""
+        """Pays the debts, and yields each with its last outcome. One failure blocks no other."""
         for at in range(0, len(debts), _BATCH):
             batch = debts[at : at + _BATCH]
             for rounds_left in reversed(range(ROUNDS)):

@@ -1,7 +1,8 @@
 """A client for Solana's JSON-RPC.
 
-No answer of a node can cause a second payment (see _chain.py), so every request may be repeated.
-The commitment "confirmed" is enough, since a block that is rolled back takes its counters along.
+No answer from a node can cause a second payment (see _chain.py), so every request may be retried.
+The commitment level "confirmed" is enough, since rolling back a block undoes both a payment and the
+on-chain counter that records it.
 """
 
 from __future__ import annotations
@@ -30,11 +31,12 @@ from ._errors import PEER, Failure
 T = TypeVar("T")
 
 _CONFIRMED = {"commitment": "confirmed"}
-_PAUSES_S = (0, 1, 2, 4, 8, 16)  # before each try of a request
-_POLLS = 180  # one a second; a blockhash expires after about a minute
+_PAUSES_S = (0, 1, 2, 4, 8, 16)  # the delay before each attempt of a request
+_POLLS = 180  # We poll once a second, and a blockhash expires after about a minute.
 _RESEND_POLLS = 4
 _ACCOUNTS_MAX = 100  # the limit of getMultipleAccounts; some providers allow fewer
-_TOO_MANY = (-32602, -32615)  # what Solana's validator and QuickNode then answer
+# the error codes of Solana's validator and of QuickNode for too many accounts
+_TOO_MANY = (-32602, -32615)
 _PREFLIGHT_FAILED = -32002
 _UNKNOWN_BLOCKHASH = '"BlockhashNotFound"'
 _COMPUTE_UNITS = 200_000
@@ -44,12 +46,14 @@ _COMPUTE_UNITS = 200_000
 class Outcome:
     signature: str
     confirmed: bool = False
-    refusal: str = ""  # why it failed; with neither, its fate is unknown
-    rejection: str = ""  # the node's latest objection, if it has forwarded no copy
+    # Why it failed. If this is empty and it is not confirmed, the outcome is unknown.
+    refusal: str = ""
+    # The node's latest preflight error, unless it has forwarded the transaction at least once.
+    rejection: str = ""
 
     @property
     def reason(self) -> str:
-        """Says why it is not confirmed."""
+        """Explains why the transaction is not confirmed."""
         if self.rejection == _UNKNOWN_BLOCKHASH and not self.refusal:
             return "the node lags behind (BlockhashNotFound); another --rpc may help"
         late = "it was not confirmed in time; a --priority-fee may help"
@@ -57,11 +61,11 @@ class Outcome:
 
 
 class _TooLarge(Failure):
-    """The node may accept a smaller request."""
+    """The node rejected a request as too large, and may accept a smaller one."""
 
 
 class _Rejected(Exception):
-    """The node simulated a transaction, and did not forward it. The arguments are err and logs."""
+    """A transaction failed the node's simulation and was not forwarded. Holds err and logs."""
 
 
 def _account(value: Any) -> Account:
@@ -88,7 +92,7 @@ def _explanation(cause: urllib.error.HTTPError) -> str:
 
 class Node:
     def __init__(self, url: str) -> None:
-        self._url = url  # It often holds an API key, so no message names it.
+        self._url = url  # The URL often holds an API key, so no message may quote it.
         self._accounts_max = _ACCOUNTS_MAX
 
     def _call(self, method: str, parse: Callable[[Any], T], *params: object) -> T:
@@ -123,7 +127,7 @@ class Node:
         raise Failure(PEER, f"{method}: {why}. It is safe to run the command again")
 
     def accounts(self, addresses: list[Pubkey]) -> list[Account]:
-        """An account that does not exist has no data and no lamports."""
+        """Fetches the accounts. One that does not exist comes back with no data and no lamports."""
         found: list[Account] = []
         while batch := addresses[len(found) : len(found) + self._accounts_max]:
             try:
@@ -151,7 +155,10 @@ class Node:
     def send(
         self, transactions: list[list[Instruction]], keys: list[Keypair], priority_lamports: int
     ) -> list[Outcome]:
-        """Waits until each transaction is confirmed, refused or expired. The first key pays."""
+        """Sends transactions, and waits until each is confirmed, refused or expired.
+
+        The first key pays the fees.
+        """
         blockhash, last_height = self._call(
             "getLatestBlockhash",
             lambda result: (Hash.from_string(result["value"]["blockhash"]),
@@ -171,7 +178,10 @@ class Node:
         return [outcome for _, outcome in sent]
 
     def _await(self, sent: list[tuple[Transaction, Outcome]], last_height: int) -> None:
-        """A node may drop a transaction, or not know its blockhash yet, so it is sent again."""
+        """Polls for confirmations.
+
+        Transactions are resent meanwhile, since a node may drop one or not know its blockhash yet.
+        """
         resends = True
         for poll in range(1, _POLLS + 1):
             # This pause comes first so that a lagging node can catch up after a refusal.
@@ -190,12 +200,12 @@ class Node:
                 return
 
     def _resend(self, transaction: Transaction, outcome: Outcome) -> bool:
-        """Returns whether the node still takes copies. The earlier ones may land in any case."""
+        """Resends a transaction. Returns False if the node fails; earlier copies may still land."""
         try:
             rejection = self._submit(transaction)
         except Failure:
             return False
-        # Once a copy is under way, only the chain can tell its fate.
+        # Once any copy has been forwarded, a later rejection says nothing about the outcome.
         outcome.rejection = outcome.rejection and rejection
         return True
 
@@ -208,7 +218,7 @@ class Node:
         except _Rejected as rejected:
             error, logs = rejected.args
             if error != "AlreadyProcessed":
-                # The program that failed has explained itself in the last line that was logged.
+                # The failing program's last log line usually explains the error.
                 said = [line for line in logs if line.startswith("Program log: ")]
                 return " ".join(map(json.dumps, [error, *said[-1:]]))
         return ""

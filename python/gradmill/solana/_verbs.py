@@ -1,4 +1,4 @@
-"""The verbs init, pay and status: what they check, show and ask."""
+"""Implements the subcommands init, pay and status of `gradmill-solana`."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _final_check(log: Any, first_day: str) -> None:
 
 
 def _before(options: Namespace, token: Token, log: Any) -> tuple[dict[str, int], list[str]]:
-    """Returns the totals before the first day, and the lost days that they do not include."""
+    """Returns the totals before the first day, and the days that the log lost and they omit."""
     folder, before = options.record.parent, log_amounts(log, token, "before_nano")
     claims = claims_read(folder, token.mint, options.first_day)
     if before and not claims:
@@ -108,12 +108,14 @@ def init(options: Namespace) -> None:
     options.record.parent.mkdir(parents=True, exist_ok=True)
     _warn(f"fund no distributor for {first_day} or a later day: it would be paid twice")
 
-    # The chain comes first, so a file without a record on the chain always means a wrong cluster.
+    # The record goes on the chain before it goes into the file. So a file without an on-chain
+    # record always means that --rpc names the wrong cluster.
     (stored,) = node.accounts([address])
     if not stored.data and not options.record.exists():
         if token.obstacle:
             raise Failure(REFUSED, f"payments in {mint} would fail: the token {token.obstacle}")
-        if lost_days:  # Only the operator knows which distributors were funded.
+        # Only the operator knows whether those days' Merkle distributors were funded.
+        if lost_days:
             raise Failure(
                 REFUSED,
                 f"{options.record.parent} has settlements that the log has lost, which could be "
@@ -149,7 +151,9 @@ class _Books:
     payout: Payout
     log: Any
     debts: list[Debt]
-    supply: int  # read before the log and the counters, so another payer cannot put it ahead
+    # The counter mint's supply, which is all that was ever paid. It is read before the log and the
+    # counters, so a concurrent payout cannot put it ahead of them.
+    supply: int
 
     def overpaid(self, supply: int) -> int:
         return overpaid(self.payout.record, self.payout.token, self.log, self.debts, supply)
@@ -183,11 +187,11 @@ def _open(options: Namespace, only: Pubkey | None = None) -> _Books:
 def _overpaid_check(books: _Books, acknowledged: Decimal) -> None:
     payout = books.payout
     if books.overpaid(books.supply):
-        payout.counters_read(books.debts)  # They may have come from a node that lags.
+        payout.counters_read(books.debts)  # Read the counters again, in case the node was lagging.
     least = books.overpaid(books.supply)
     if not least:
         return
-    # The two bounds are equal unless another payer has paid since the supply was first read.
+    # `least` and `most` are equal unless a concurrent payout has run since the supply was read.
     most = books.overpaid(_chain.supply(*payout.node.accounts([payout.record.counter_mint])))
     if not least <= acknowledged.scaleb(payout.token.decimals) <= max(least, most):
         amount = _text(least, payout.token.decimals)
@@ -201,7 +205,7 @@ def _overpaid_check(books: _Books, acknowledged: Decimal) -> None:
 
 
 def _payable(node: Node, debts: list[Debt], token: Token) -> list[Debt]:
-    """Returns the debts that are due, and warns of those whose tokens would be stranded."""
+    """Returns the due debts, skipping with a warning any address where tokens would be stranded."""
     due, payable = [debt for debt in debts if debt.due], []
     for debt, account in zip(due, node.accounts([debt.wallet for debt in due])):
         if _chain.is_token_owned(account):
@@ -254,7 +258,7 @@ def pay(options: Namespace) -> None:
         debt.wallet: (0 if debt.paid else rent) + (0 if target.data else token_rent)
         for debt, target in zip(debts, targets)
     }
-    # A recipient can close a token account and keep its rent, so dust must not open accounts.
+    # Tiny payments must not open accounts, since a recipient can close one and keep its rent.
     minimum = options.minimum.scaleb(token.decimals)
     chosen = [debt for debt in debts if debt.due >= minimum or not rents[debt.wallet]]
     _show(chosen, token)

@@ -1,5 +1,5 @@
-/* A token opened for reading: its claims as a list of names and values, and in words what they
-   prove. What people and programs see of a token comes from this list. */
+/* Decodes a signed token for display: its claims become a list of names and values, with a
+   description of what they prove. Both the text and the JSON output use this list. */
 #ifndef GM_VERIFY_TOKEN_TOKEN_TEXT_H
 #define GM_VERIFY_TOKEN_TOKEN_TEXT_H
 
@@ -15,25 +15,27 @@ struct gm_token_fact {
     const char *name;
     bool is_number;
     uint64_t number;
-    char text[GM_TOKEN_FACT_SIZE]; /* also of a number; no control characters */
+    /* The value as text without control characters. It is set for numbers too. */
+    char text[GM_TOKEN_FACT_SIZE];
 };
 
 struct gm_token_text {
     enum gm_token_kind kind;
     struct gm_key_public signer;
-    struct gm_hash name; /* by which other tokens refer to this one */
+    struct gm_hash name; /* the token's hash, by which other tokens refer to it */
     size_t fact_count;
     struct gm_token_fact facts[GM_TOKEN_FACTS_MAX];
 };
 
-/* Opens a token of any kind. GM_INVALID: not strictly encoded; GM_UNTRUSTED: the signature is not
-   by the key it carries. */
+/* Verifies and decodes a signed token of any kind. Returns GM_INVALID if it is not strictly
+   encoded, and GM_UNTRUSTED if its signature was not made by the key that it carries. */
 enum gm_status gm_token_text_open(struct gm_token_text *out, struct gm_bytes token,
                                   struct gm_error *err) GM_MUST_USE;
 
-/* A paragraph. */
+/* Returns a paragraph that tells the user what a token of this kind proves. */
 const char *gm_token_text_proves(enum gm_token_kind kind);
-/* `trusted`: the signer's key was named. NULL without memory. */
+/* Returns the token as a JSON object, or NULL if memory runs out. `trusted` says that the caller
+   trusts the signer's key, for example because the user named it. */
 json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted);
 
 #endif

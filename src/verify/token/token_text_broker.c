@@ -1,4 +1,5 @@
-/* What a broker signs: leases, receipts, challenges, verdicts, postings and terms. */
+/* Lists the claims of the tokens that a broker signs: leases, receipts, challenges, verdicts,
+   ledger postings and terms. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,7 +28,7 @@ enum gm_status gm_token_text_lease(struct gm_token_text *out, struct gm_bytes to
     gm_fact_hash(out, "program", &lease.program);
     gm_fact_hash(out, "inputs_root", &lease.inputs_root);
     gm_fact_number(out, "iterations", lease.iterations);
-    /* All 64 bits are used: more than a JSON number can be trusted with. */
+    /* The seed is given as text, because JSON readers may round a 64-bit number. */
     (void)snprintf(seed, sizeof seed, "%" PRIu64, lease.seed);
     gm_fact_text(out, "seed", seed);
     gm_fact_text(out, "profile", lease.profile);

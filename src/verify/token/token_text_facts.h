@@ -1,20 +1,23 @@
-/* Facts of a token, added one by one. Names are texts of the program; values are the signer's. */
+/* Builds the list of a signed token's facts, which are pairs of a name and a value. The names are
+   our own string constants, while the values come from the signer. */
 #ifndef GM_VERIFY_TOKEN_TOKEN_TEXT_FACTS_H
 #define GM_VERIFY_TOKEN_TOKEN_TEXT_FACTS_H
 
 #include "verify/token/token_text.h"
 
-/* Control characters become '?': a signer may have put anything into a text, and a terminal must
-   not obey it. */
+/* Adds a text value, with control characters replaced by '?'. The signer may have put escape
+   sequences into it, which must not reach a terminal. */
 void gm_fact_text(struct gm_token_text *out, const char *name, const char *text);
 void gm_fact_number(struct gm_token_text *out, const char *name, uint64_t number);
 void gm_fact_bytes(struct gm_token_text *out, const char *name, const uint8_t *bytes,
                    size_t size_bytes);
 void gm_fact_hash(struct gm_token_text *out, const char *name, const struct gm_hash *hash);
-/* "2026-01-01T00:00:00Z"; a year that no calendar holds stays a number. */
+/* Adds a time in the form "2026-01-01T00:00:00Z", or as plain seconds if it is too large for a
+   calendar date. */
 void gm_fact_time(struct gm_token_text *out, const char *name, uint64_t unix_s);
 
-/* One function per kind of token: opens it, adds what it says, names its signer. */
+/* Each of these functions verifies one kind of token, adds its claims to `out`, and sets
+   out->signer. */
 enum gm_status gm_token_text_attestation(struct gm_token_text *out, struct gm_bytes token,
                                          struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_token_text_answer(struct gm_token_text *out, struct gm_bytes token,

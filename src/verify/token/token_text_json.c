@@ -1,4 +1,4 @@
-/* A token as one JSON object. */
+/* Converts a decoded signed token to one JSON object. */
 #include <string.h>
 
 #include "verify/token/token_text.h"
@@ -21,7 +21,7 @@ json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted)
         json_decref(says);
         return NULL;
     }
-    /* pack takes what it is given also when it fails. */
+    /* json_pack takes ownership of its "o" arguments even when it fails. */
     return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:s}", "kind",
                      gm_token_kind_name(token->kind), "valid", 1, "trusted", trusted ? 1 : 0,
                      "token", gm_json_hex(token->name.bytes, sizeof token->name.bytes), "signer",

@@ -1,4 +1,5 @@
-/* What a worker signs: attestations, answers and payouts. */
+/* Lists the claims of the tokens that a worker signs: attestations of results, answers to
+   challenges, and payout addresses. */
 #include <inttypes.h>
 #include <stdio.h>
 

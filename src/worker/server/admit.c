@@ -1,5 +1,5 @@
-/* Under a cap on traffic, a lease begins only if all that it would download and upload fits. A
-   base that it lacks then comes from the Hub, if it can. */
+/* Admission control: under a monthly traffic cap, a lease begins only if all its downloads and
+   uploads fit. A missing base model is then fetched from the Hugging Face Hub, where possible. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -9,21 +9,24 @@
 #include "worker/server/state.h"
 
 enum {
-    ANSWER_BYTES = 8 << 20, /* for an audit's answer, unless a larger one was seen */
-    SPARE_BYTES = 2 << 20,  /* for messages and programs */
+    /* the assumed size of an audit's answer, unless a larger one has been seen */
+    ANSWER_BYTES = 8 << 20,
+    SPARE_BYTES = 2 << 20, /* an allowance for protocol messages and programs */
 };
 
 struct need {
     struct gm_slot *slot;
     uint64_t fetch_bytes, send_bytes;
-    uint64_t audit_count;          /* that it cannot end without, beyond the first */
-    uint64_t model_bytes;          /* frozen weights that are neither on the device nor cached... */
-    const struct gm_input *weight; /* ...and the first of them */
+    /* the expected number of audits that the lease must answer, besides the first */
+    uint64_t audit_count;
+    /* the size of the frozen weights that are neither on the device nor cached */
+    uint64_t model_bytes;
+    const struct gm_input *weight; /* the first of those missing weights */
     const struct gm_hash *weight_root;
-    struct gm_hash data; /* the dataset that was counted last */
+    struct gm_hash data; /* the dataset that was counted last, to avoid counting it twice */
 };
 
-/* ---- what a lease needs ---- */
+/* ---- the traffic that a lease needs ---- */
 
 static void tensor_count(struct need *need, const struct gm_input *input,
                          const struct gm_hash *root)
@@ -58,7 +61,8 @@ static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data
     return GM_OK;
 }
 
-/* A model is in the owner's folders as a whole, or not at all. */
+/* Returns how much of the base model must be downloaded. The owner's model folders hold either all
+   of a model or none of it, so probing one weight is enough. */
 static uint64_t base_bytes(const struct need *need)
 {
     const struct gm_source_models *models = &need->slot->source.models;
@@ -68,9 +72,9 @@ static uint64_t base_bytes(const struct need *need)
     return local ? 0 : need->model_bytes;
 }
 
-/* ---- whether it fits ---- */
+/* ---- checking against the traffic cap ---- */
 
-/* Under the runner's lock. */
+/* Returns the traffic reserved by all other leases. The caller holds the runner's lock. */
 static uint64_t others_bytes(const struct gm_hand *own)
 {
     const struct gm_runner *runner = own->slot->runner;
@@ -82,19 +86,21 @@ static uint64_t others_bytes(const struct gm_hand *own)
     return bytes;
 }
 
-/* Under the runner's lock. */
+/* Returns the expected size of an audit's answer. The caller holds the runner's lock. */
 static uint64_t answer_bytes(const struct gm_runner *runner)
 {
     return runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES;
 }
 
-/* Under the runner's lock. Twice the spare bytes, so that a lease is not at once too much. */
+/* Returns the traffic that any lease needs. SPARE_BYTES counts twice, so that a lease just admitted
+   does not hit the cap at once. The caller holds the runner's lock. */
 static uint64_t least_bytes(const struct gm_runner *runner)
 {
     return answer_bytes(runner) + 2 * (uint64_t)SPARE_BYTES;
 }
 
-/* *spare_bytes: what the cap leaves besides. */
+/* Reserves the lease's traffic, or returns GM_REFUSED if it would exceed the cap. *spare_bytes
+   receives what remains under the cap. */
 static enum gm_status cap_check(const struct need *need, uint64_t fetch_bytes,
                                 uint64_t *spare_bytes, struct gm_error *err)
 {
@@ -142,7 +148,8 @@ static enum gm_status admit(const struct need *need, struct gm_error *err)
     return gm_slot_base_fetch(need->slot, lacking_bytes, missing_bytes + spare_bytes, err);
 }
 
-/* Programs of a job take turns, and fetching one again would be traffic of its own. */
+/* Returns a program from a small LRU cache, or downloads it. A job alternates between its programs,
+   and downloading them again would itself use traffic. */
 static enum gm_status program_find(struct gm_slot *slot, const struct gm_hash *name,
                                    const struct gm_program **out, struct gm_error *err)
 {
@@ -175,7 +182,8 @@ enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *ta
     if (slot->source.chain.size != 0 || !needs_admission(slot))
         return GM_OK;
     GM_TRY(program_find(slot, &task->program, &program, err));
-    /* The answer to an audit of a large task is about as large as its result. */
+    /* The upload is doubled, since the answer to an audit of a large task is about as large as its
+       result. */
     struct need need = {.slot = slot, .send_bytes = 2 * gm_task_outputs_bytes(program)};
     for (uint32_t i = 0; i < task->input_count && i < program->input_count; i++) {
         const struct gm_task_input *input = &task->inputs[i];
@@ -187,8 +195,9 @@ enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *ta
     return admit(&need, err);
 }
 
-/* A replica counts only when it is whole, so the evidence of the audits to be expected has to fit,
-   too. Should the updates not lead to the weights, the cap ends the lease. */
+/* Estimates the traffic of a lease in a DiLoCo round. A replica is paid only when complete, so the
+   evidence for all expected audits must fit too. If applying the downloaded updates fails to give
+   the round's weights, the estimate is too low and the cap ends the lease. */
 static enum gm_status round_count(struct need *need, struct gm_error *err)
 {
     struct gm_slot_segment *segment = &need->slot->segment;
@@ -217,8 +226,8 @@ static enum gm_status round_count(struct need *need, struct gm_error *err)
     return GM_OK;
 }
 
-/* It can end after any step, so its last state and the evidence of one audit are all that it must
-   be able to send. */
+/* A segment can end after any step, so it only has to be able to upload its last state and the
+   evidence for one audit. */
 enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
 {
     const struct gm_slot_segment *segment = &slot->segment;
@@ -241,7 +250,8 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     }
     for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS && gm_recipe_has_data(recipe); i++) {
         struct gm_slice train = recipe->train[i];
-        train.count = train.samples_total; /* the recipe leaves it to each task */
+        /* The recipe leaves the count to each task, so assume the whole dataset. */
+        train.count = train.samples_total;
         struct gm_slice evaluation = recipe->evaluate[i];
         evaluation.count *= gm_evaluation_task_count(recipe);
         slice_count(&need, &train);
@@ -250,7 +260,7 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     return admit(&need, err);
 }
 
-/* ---- while it runs ---- */
+/* ---- accounting while a lease runs ---- */
 
 void gm_hand_fetched(struct gm_hand *hand)
 {
@@ -271,8 +281,9 @@ void gm_hand_sent(struct gm_hand *hand, uint64_t result_bytes, uint64_t audit_by
     (void)pthread_mutex_unlock(&runner->lock);
 }
 
-/* Only a running segment can still be cut short: the uploads of the others are on their way, and
-   partly counted already. */
+/* Updates how much traffic must remain under the cap for work to continue. Pending uploads are
+   added only while a segment runs, which can still be cut short. Other leases' uploads are already
+   under way, and partly counted. */
 void gm_runner_demand_note(struct gm_runner *runner)
 {
     struct gm_traffic_demand *demand = &runner->look.demand;

@@ -1,4 +1,5 @@
-/* A job's base: from the Hub where the owner allows that, and which ones the cache holds. */
+/* Downloads a job's base model from the Hugging Face Hub, if the owner allows that, and tracks
+   which base models this worker has. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,7 +10,7 @@
 
 enum { NAP_MS = 50, REFUSED_REST_MS = 600000 };
 
-/* ---- from the Hub ---- */
+/* ---- downloading from the Hub ---- */
 
 struct fetch {
     struct gm_slot *slot;
@@ -17,7 +18,7 @@ struct fetch {
     uint64_t download_bytes_max;
 };
 
-/* An empty text says that the wait is over. */
+/* Logs and records why the download is waiting. An empty `why` means that the wait is over. */
 static void download_waits(void *ctx, const char *why)
 {
     struct gm_runner *runner = ((struct fetch *)ctx)->slot->runner;
@@ -77,7 +78,9 @@ static enum gm_status blob_keep(void *ctx, const struct gm_hash *root, struct gm
     return gm_data_sets_add(&((struct fetch *)ctx)->slot->runner->data, root, err);
 }
 
-/* The manifest may list more than the job reads, so what the job lacks bounds the download too. */
+/* Downloads the model that a manifest names, and converts it to blobs. The manifest may list more
+   than the job reads, so `lacking_bytes`, the size of what the job is missing, also limits the
+   download. */
 static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *root,
                                   uint64_t lacking_bytes, struct gm_error *err)
 {
@@ -118,7 +121,8 @@ static enum gm_status base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
     struct fetch fetch = {.slot = slot, .download_bytes_max = download_bytes_max};
     const struct gm_hash *manifest = &slot->base.manifest;
     enum gm_status status = GM_OK;
-    while (pthread_mutex_trylock(&bases->fetching) != 0) { /* perhaps the same, for another slot */
+    /* Wait for another slot's download, which may be of the same model. */
+    while (pthread_mutex_trylock(&bases->fetching) != 0) {
         if (is_stopped(&fetch))
             return gm_error_set(err, GM_CANCELLED, "stopped");
         gm_clock_wait_ms(NAP_MS);
@@ -156,7 +160,7 @@ void gm_runner_download_drop(struct gm_runner *runner)
     (void)pthread_mutex_unlock(&runner->bases.fetching);
 }
 
-/* ---- those that are here ---- */
+/* ---- the base models that this worker has ---- */
 
 static bool path_make(const struct gm_runner *runner, char out[static GM_PATH_MAX])
 {
@@ -189,7 +193,7 @@ void gm_slot_base_note(struct gm_slot *slot)
     size_t at = 0;
     if (gm_hash_equal(&first, &none))
         return;
-    slot->base.first = none; /* once for a lease */
+    slot->base.first = none; /* Clearing this records the base only once per lease. */
     const bool cached = gm_data_sets_have(&runner->data, &first);
     (void)pthread_mutex_lock(&runner->lock);
     while (at + 1 < GM_MODELS_MAX && !gm_hash_equal(&bases->used[at], &first))
@@ -201,11 +205,13 @@ void gm_slot_base_note(struct gm_slot *slot)
     bases->elsewhere[0] = !cached;
     memcpy(used, bases->used, sizeof used);
     (void)pthread_mutex_unlock(&runner->lock);
-    if (!known && path_make(runner, path)) /* without it the broker only schedules less well */
+    /* A failed write is ignored, since the list only helps the broker to schedule. */
+    if (!known && path_make(runner, path))
         (void)!gm_file_write(path, 0644, (struct gm_bytes){used[0].bytes, sizeof used}, NULL);
 }
 
-/* The cache evicts a base's first tensor before its others. */
+/* Lists the base models that are still available, each by the root of its first tensor. Checking
+   that tensor is enough, because the cache evicts it before the others. */
 size_t gm_runner_bases_held(struct gm_runner *runner, struct gm_hash out[static GM_MODELS_MAX])
 {
     const struct gm_runner_bases *bases = &runner->bases;

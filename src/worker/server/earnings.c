@@ -14,7 +14,7 @@ static struct gm_earnings_lease *lease_find(struct gm_earnings *earnings, const 
     return NULL;
 }
 
-/* Its entry; a new one takes the place of the oldest. */
+/* Returns the lease's entry, creating it in place of the oldest one if there is none. */
 static struct gm_earnings_lease *lease_get(struct gm_earnings *earnings, const uint8_t *lease)
 {
     struct gm_earnings_lease *open = lease_find(earnings, lease);

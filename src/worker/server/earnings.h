@@ -13,7 +13,7 @@
 
 enum { GM_EARNINGS_OPEN_MAX = 1024 };
 
-/* An entry of the ring describes one recent lease. */
+/* One entry in the ring buffer of recent leases. */
 struct gm_earnings_lease {
     uint8_t lease[GM_TOKEN_ID_BYTES];
     uint64_t operations, busy_ns;
@@ -22,10 +22,10 @@ struct gm_earnings_lease {
 
 struct gm_earnings_sum {
     uint64_t accepted; /* This many leases were accepted. */
-    /* This many of the accepted leases were not in the ring, as after a restart. They add no
-       operations or time. */
+    /* This many of the accepted leases were no longer among the recent ones, as after a restart.
+       They add no operations or time. */
     uint64_t earlier;
-    uint64_t operations, busy_ns; /* These sum the accepted operations and device time. */
+    uint64_t operations, busy_ns; /* the total operations and device time of the accepted leases */
 };
 
 struct gm_earnings {

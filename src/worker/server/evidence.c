@@ -1,5 +1,5 @@
-/* A segment's evidence in memory. One thread makes it, another sends it, and a third frees it, even
-   in the middle of an upload whose lease is lost. */
+/* Holds a segment's audit evidence in memory. One thread computes it, another uploads it, and a
+   third frees it, possibly in mid-upload if the lease is lost. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -60,7 +60,8 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
     return found ? GM_OK : gm_error_set(err, GM_CANCELLED, "the evidence is no longer held");
 }
 
-/* It does not wait for the line, as a state's upload may take minutes. */
+/* Uploads the evidence for one query. It does not queue behind the slot's other uploads, because
+   uploading a training state may take minutes. */
 enum gm_status gm_evidence_send(struct gm_hand *hand, const uint8_t *lease, uint32_t query,
                                 struct gm_error *err)
 {

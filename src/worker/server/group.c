@@ -17,7 +17,8 @@ static struct gm_device_info info_of(const struct gm_device *device)
     return info;
 }
 
-/* They must also have passed the same start-up tests. */
+/* Returns whether two devices can share a segment: they must be of the same model and have passed
+   the same start-up tests. */
 static bool are_equal(const struct gm_device *a, const struct gm_device *b)
 {
     if (a == NULL || b == NULL)
@@ -27,9 +28,10 @@ static bool are_equal(const struct gm_device *a, const struct gm_device *b)
            memcmp(a->profiles, b->profiles, sizeof a->profiles) == 0;
 }
 
-/* ---- the deciding thread ---- */
+/* ---- on the thread of the worker's state machine ---- */
 
-/* A group's number comes from its first device, so it differs between machines that share a key. */
+/* Puts identical devices into groups. A group's number is derived from its first device's identity,
+   so it differs between machines that share a key. */
 void gm_runner_groups_init(struct gm_runner *runner)
 {
     const struct gm_runner_config *config = &runner->config;
@@ -85,7 +87,8 @@ void gm_runner_groups_update(struct gm_runner *runner)
         const bool benched =
             gm_group_breaks_note(&slot->group.breaks, delays && !is_paused(slot), now_ms);
         if (is_paused(slot) || benched)
-            gm_slot_recall(slot); /* or its paused shard would hold the others up */
+            /* Take the device back, or its paused shard would stall the other devices. */
+            gm_slot_recall(slot);
         slots[i] = gm_group_slot_make(slot->hands[0].worker, slot->hands[1].worker,
                                       atomic_load(&slot->group.lead), now_ms);
         slots[i].idle &= !benched && !atomic_load(&runner->groups_failed);
@@ -95,7 +98,8 @@ void gm_runner_groups_update(struct gm_runner *runner)
         atomic_store(&runner->slots[i].group.lead, slots[i].lead);
 }
 
-/* A borrower clears the flag and then reads the lead, so one of the two stores reaches it. */
+/* A borrowing slot clears `recalled` and then reads `lead`, so it cannot miss both of these
+   stores. */
 void gm_slot_recall(struct gm_slot *slot)
 {
     atomic_store(&slot->group.lead, GM_GROUP_NO_LEAD);
@@ -117,7 +121,7 @@ uint32_t gm_slot_user(const struct gm_slot *slot)
     return borrower != GM_GROUP_NO_LEAD ? borrower : slot->number;
 }
 
-/* ---- a lead's job ---- */
+/* ---- the slot that holds the segment (the lead) ---- */
 
 uint32_t gm_slot_group_size(const struct gm_slot *lead)
 {
@@ -153,9 +157,10 @@ void gm_slot_group_drop(struct gm_slot *slot)
     slot->source.fetches_no_base = false;
 }
 
-/* ---- members ---- */
+/* ---- borrowed devices ---- */
 
-/* A card with less free memory than the lead's, as when it drives a display, needs its own plan. */
+/* Plans a borrowed device's memory. It reuses the lead's plan unless it has less free memory, as
+   when it drives a display. */
 static enum gm_status member_plan(const struct gm_slot *lead, struct gm_slot *slot,
                                   struct gm_error *err)
 {
@@ -197,7 +202,8 @@ static enum gm_status member_join(const struct gm_slot *lead, struct gm_slot *sl
     return GM_OK;
 }
 
-/* A lost device is opened again by its own slot. Nothing that it has given out has the number 0. */
+/* Excludes a failed device from the rest of the segment. If the device was lost, its own slot is
+   told to reopen it, by an event with the number 0, which matches no pending action. */
 static void member_bar(struct gm_slot *lead, struct gm_slot *slot, const struct gm_error *why)
 {
     const struct gm_runner_config *config = &lead->runner->config;
@@ -214,7 +220,8 @@ static bool is_assigned(const struct gm_slot *lead, const struct gm_slot *slot)
     return atomic_load(&slot->group.lead) == lead->number && !lead->group.barred[slot->number];
 }
 
-/* The caller holds the slot's lock. */
+/* Readies a slot's device to work for `lead`, and returns whether it can. The caller holds the
+   slot's lock. */
 static bool member_prepare(struct gm_slot *lead, struct gm_slot *slot)
 {
     struct gm_slot_group *group = &slot->group;
@@ -244,7 +251,8 @@ void gm_slot_group_borrow(struct gm_slot *lead)
     uint32_t wanted = 1, count = 1;
     if (group->all == NULL)
         return;
-    gm_guest_wait(&lead->hand->abandon); /* a lead that may not compute borrows nothing */
+    /* Wait out a pause first, so that a paused slot holds no borrowed devices. */
+    gm_guest_wait(&lead->hand->abandon);
     for (uint32_t i = 0; group->has_base && i < config->slot_count; i++)
         wanted += is_assigned(lead, &slots[i]);
     wanted = gm_group_trim(lead->segment.recipe.shard_count, wanted);
@@ -284,7 +292,7 @@ bool gm_slot_group_return(struct gm_slot *lead, enum gm_status status)
     return lost && status != GM_OK;
 }
 
-/* From now on each device answers for itself, so that the faulty one is found. */
+/* After a wrong result every device works alone, so that the faulty one can be identified. */
 void gm_slot_group_fault(struct gm_slot *lead)
 {
     if (lead->group.count_max > 1 && !atomic_exchange(&lead->runner->groups_failed, true))

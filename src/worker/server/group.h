@@ -1,8 +1,10 @@
-/* A segment on several of the worker's devices. Internal to this folder.
+/* Runs one segment (a lease of many training steps) on several of the worker's devices. This header
+   is private to its folder.
 
-   The slot that holds the lease is the lead. For each step, its work lane borrows the executors of
-   the idle slots that worker/group.h has assigned to it. A slot that needs its device back, for a
-   lease or for its owner, stops the shard that runs there, and the lead repeats the step. */
+   The slot that holds the lease is the lead. For each step, its compute thread (the work lane)
+   borrows the executors of the idle slots that worker/group.h has assigned to it. A slot that needs
+   its device back, for a lease or for its owner, stops the shard that runs there, and the lead
+   repeats the step. */
 #ifndef GM_WORKER_SERVER_GROUP_H
 #define GM_WORKER_SERVER_GROUP_H
 
@@ -15,58 +17,68 @@ struct gm_runner;
 struct gm_slot;
 
 struct gm_slot_group {
-    uint64_t number;           /* as in LEASE_ASK; it never changes */
-    _Atomic uint32_t lead;     /* written by the deciding thread */
-    _Atomic uint32_t borrower; /* the lead that has its device now, or GM_GROUP_NO_LEAD */
-    atomic_bool recalled;      /* stops what the borrower runs there */
+    uint64_t number; /* Slots with the same number can share a segment. It never changes. */
+    /* The slot that this one is assigned to help. Only the state machine's thread writes it. */
+    _Atomic uint32_t lead;
+    /* the slot that is using this one's device now, or GM_GROUP_NO_LEAD */
+    _Atomic uint32_t borrower;
+    atomic_bool recalled; /* Setting this stops the borrower's work on this device. */
 
-    struct gm_group_breaks breaks; /* belongs to the deciding thread */
+    struct gm_group_breaks breaks; /* used only by the state machine's thread */
 
-    /* Its work lane holds this during each job, and a borrower during each step. It guards all that
-           is said to be the work lane's, and what follows. */
+    /* The slot's compute thread holds this lock during each job, and a borrowing slot holds it
+       during each step. It guards the fields below, and all of the slot that belongs to the compute
+       thread. */
     pthread_mutex_t lock;
-    struct gm_parallel_member member; /* without an executor while it is in no group */
-    struct gm_hash job;               /* the recipe for which it was last lent */
-    struct gm_local_memory memory;    /* its plan for that */
+    struct gm_parallel_member member; /* Its executor is NULL while the slot is in no group. */
+    struct gm_hash job; /* the hash of the recipe that the device was last borrowed for */
+    struct gm_local_memory memory; /* the device's memory plan for that recipe */
 
-    /* As a lead. */
-    struct gm_data_parallel *all; /* NULL: its job runs on one device */
-    bool has_base;                /* a step has run, so the others need not download anything */
-    bool barred[GM_SLOTS_MAX];    /* these have failed in this segment */
-    uint32_t count;               /* of devices at work now, or in the last step */
-    uint32_t count_max;           /* the most in this segment */
+    /* The fields below are used while this slot holds the segment and borrows other devices. */
+    struct gm_data_parallel *all; /* NULL if the job runs on one device */
+    /* A step has run, so the base model is here and the other devices need not download it. */
+    bool has_base;
+    /* the slots that have failed in this segment, and are not borrowed again */
+    bool barred[GM_SLOTS_MAX];
+    uint32_t count;     /* the number of devices working now, or in the last step */
+    uint32_t count_max; /* the most devices that any step of this segment has used */
 };
 
-/* ---- the deciding thread ---- */
+/* ---- called on the thread of the worker's state machine ---- */
 
-/* Before any slot's lanes start. */
+/* Call this before any slot's threads start. */
 void gm_runner_groups_init(struct gm_runner *runner);
 void gm_runner_groups_update(struct gm_runner *runner);
-/* Takes the device back from any lead. Due before its work lane gets a job. */
+/* Takes the slot's device back from any slot that has borrowed it. Call this before giving the
+   slot's compute thread a job. */
 void gm_slot_recall(struct gm_slot *slot);
-/* Whether a paused lead has the device in mid-step, so that it could not begin a lease. */
+/* Returns whether another slot has borrowed the device and is paused in mid-step, so that this slot
+   could not begin a lease. */
 bool gm_slot_is_stranded(const struct gm_slot *slot);
-/* Whether the slot stands still in mid-step with a borrowed device that must yield. */
+/* Returns whether `lead` is paused in mid-step while holding a borrowed device that must be given
+   back to the machine's owner. */
 bool gm_slot_delays_yield(const struct gm_slot *lead);
 /* Stops what runs on the devices that the slot has borrowed. */
 void gm_slot_group_stop(struct gm_slot *lead);
-/* The slot whose step runs on this one's device, or the slot itself. */
+/* Returns the number of the slot that has borrowed this slot's device, or else its own number. */
 uint32_t gm_slot_user(const struct gm_slot *slot);
 
-/* ---- the work lane ---- */
+/* ---- called on the slot's compute thread ---- */
 
-/* The devices that could share the steps of the slot's job, its own included. */
+/* Returns how many devices could share the steps of the slot's job, including its own. */
 uint32_t gm_slot_group_size(const struct gm_slot *lead);
-/* Prepares to lead a new segment, once its job's memory is planned. */
+/* Prepares the slot to spread a new segment over several devices. Call it after the job's memory is
+   planned. */
 enum gm_status gm_slot_group_open(struct gm_slot *lead, struct gm_error *err) GM_MUST_USE;
-/* Frees what the slot holds as a lead or as a member. */
+/* Frees what the slot holds for sharing segments, whether as the borrower or as a lender. */
 void gm_slot_group_drop(struct gm_slot *slot);
 
 void gm_slot_group_borrow(struct gm_slot *lead);
-/* Returns whether the work, which has ended with `status`, is to be repeated because it lost one of
-   the borrowed devices. */
+/* Gives the borrowed devices back after work that ended with `status`. Returns whether that work
+   must be repeated because it lost one of them. */
 bool gm_slot_group_return(struct gm_slot *lead, enum gm_status status);
-/* The segment has a wrong result, which any of its devices may have caused. */
+/* Reports a wrong result in the segment. If several devices shared it, any may be at fault, so no
+   more groups are formed until the worker restarts. */
 void gm_slot_group_fault(struct gm_slot *lead);
 
 #endif

@@ -1,5 +1,6 @@
-/* What keeps a worker from working, or needs its owner's attention: a hung device, the cache, the
-   clock, a cloned key. The owner sees it in the look, and the operator hears of it by TROUBLE. */
+/* Detects problems that stop a worker or need its owner's attention: a hung device, a full cache, a
+   wrong clock, a cloned key. The owner sees them in the worker's status, and the broker's operator
+   gets them in a TROUBLE message. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +20,7 @@ enum {
 const char gm_slot_hung_text[] = "the device does not respond; it is opened again when it does, "
                                  "and may need a reset or a reboot";
 
-/* ---- the deciding thread's ---- */
+/* ---- on the thread of the worker's state machine ---- */
 
 static bool slot_hangs(struct gm_slot *slot, uint64_t now_ms)
 {
@@ -35,9 +36,9 @@ static bool slot_hangs(struct gm_slot *slot, uint64_t now_ms)
     return gm_watchdog_look(&slot->watchdog, &sight);
 }
 
-/* A hung device is a lost one: its lease goes back, and the job that opens it again waits for the
-   thread that is stuck. So do the devices that share its step. Nothing that the worker has given
-   out has the number 0. */
+/* Checks for hung devices, and schedules the periodic health check. A hung device is treated as
+   lost, and so are all devices that share its step: the lease is returned, and reopening waits for
+   the stuck thread. The failure event has the number 0, which matches no pending action. */
 void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms)
 {
     struct gm_error hung;
@@ -95,7 +96,7 @@ void gm_runner_health_note(struct gm_runner *runner)
         text_add(look->warning, "", "the monthly traffic cap does not leave what a task needs");
 }
 
-/* ---- on the slot's thread ---- */
+/* ---- on the health check's own thread ---- */
 
 static void cache_check(struct gm_runner *runner, uint64_t *room_bytes, struct gm_error *err)
 {
@@ -114,7 +115,8 @@ static void cache_check(struct gm_runner *runner, uint64_t *room_bytes, struct g
                            "the cache has no room: free the disk or raise --disk");
 }
 
-/* Under the runner's lock. The broker's clock goes on as our monotonic one does. */
+/* Warns if our clock is far from the broker's, which is extrapolated from its greeting with our
+   monotonic clock. The caller holds the runner's lock. */
 static void clock_check(struct gm_runner_health *health, uint64_t now_ms)
 {
     char time[GM_TEXT_SIZE_CHARS];
@@ -154,7 +156,8 @@ void gm_runner_health_check(void *ctx, struct gm_lane_job *job)
     (void)job;
     gm_runner_download_drop(runner);
     cache_check(runner, &room_bytes, &cache);
-    atomic_store(&health->room_bytes, room_bytes > 0 ? room_bytes : 1); /* 0 would be "unknown" */
+    /* Store at least 1, since 0 means "unknown". */
+    atomic_store(&health->room_bytes, room_bytes > 0 ? room_bytes : 1);
     (void)pthread_mutex_lock(&runner->lock);
     const bool cache_known = health->cache[0] != '\0', clock_known = health->clock[0] != '\0';
     memcpy(health->cache, cache.text, sizeof health->cache);

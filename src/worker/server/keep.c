@@ -1,14 +1,15 @@
-/* What a worker keeps on the disk besides datasets: the tokens that prove what was promised and
-   taken. None is ever deleted. When the owner's quota or the disk is full datasets go first, and
-   then the worker rests, for it does nothing that it could not prove. */
+/* Stores the worker's receipts on disk: the signed tokens that prove what the broker promised and
+   accepted. None is ever deleted. When the owner's quota or the disk is full, cached datasets are
+   evicted first. Then the worker stops taking tasks, since it does no work that it could not
+   prove. */
 
 #include "base/os/clock.h"
 #include "base/scratch.h"
 #include "worker/server/state.h"
 
 enum {
-    TASKS_BYTES = 1 << 14, /* more than the tokens of a slot's two tasks */
-    LOOK_S = 10,           /* between two looks whether there is room again */
+    TASKS_BYTES = 1 << 14, /* more than enough disk for the signed tokens of a slot's two leases */
+    LOOK_S = 10,           /* how often a full disk is checked for free space */
 };
 
 static uint64_t reserve_bytes(const struct gm_runner *runner)
@@ -66,7 +67,8 @@ void gm_keep_tick(struct gm_runner *runner)
 {
     if (!runner->full || gm_clock_monotonic_ns() - runner->looked_ns < LOOK_S * 1000000000ull)
         return;
-    runner->kept_bytes = gm_tree_bytes(runner->config.receipts); /* the owner may have moved some */
+    /* Count again, since the owner may have moved receipts elsewhere. */
+    runner->kept_bytes = gm_tree_bytes(runner->config.receipts);
     room_look(runner);
 }
 

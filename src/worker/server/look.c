@@ -4,7 +4,8 @@
 #include "base/os/clock.h"
 #include "worker/server/state.h"
 
-/* Notes what the hand's lease took when it is over, and how long the oldest has lasted. */
+/* Records in the status snapshot how long a lease took once it ends, and when the oldest open lease
+   began. */
 static void hand_note(struct gm_runner_look *look, struct gm_hand *hand)
 {
     const bool held = gm_worker_lease_held(hand->worker);
@@ -19,8 +20,9 @@ static void hand_note(struct gm_runner_look *look, struct gm_hand *hand)
         look->leased_ns = hand->leased_ns;
 }
 
-/* A segment can end after any step, so all that the owner's limits must allow time for is one
-   step and the upload that follows. A replica needs time for all its steps. */
+/* Records a finished step. A segment can end after any step, so the owner's schedule need only
+   allow time for one step and the upload after it. A DiLoCo replica needs time for all its
+   steps. */
 void gm_hand_step_note(struct gm_hand *hand)
 {
     const uint64_t now_ns = gm_clock_monotonic_ns();
@@ -30,7 +32,7 @@ void gm_hand_step_note(struct gm_hand *hand)
     hand->stepped_ns = now_ns;
 }
 
-/* Of two who take turns, the one that is at the device. */
+/* A slot has two worker state machines that take turns. Returns the one that has the device. */
 const struct gm_worker *gm_slot_worker(const struct gm_slot *slot)
 {
     const enum gm_worker_phase first = gm_worker_phase(slot->hands[0].worker);
@@ -39,7 +41,8 @@ const struct gm_worker *gm_slot_worker(const struct gm_slot *slot)
     return slot->hands[waits && second != GM_WORKER_WAITING].worker;
 }
 
-/* Void work counts as idle time, or --exit-when-idle would never end a broken card. */
+/* Records when the slot last did useful work. Work that the broker voids counts as idle time, or
+   --exit-when-idle would never stop a worker with a broken GPU. */
 static void work_note(struct gm_runner_look *look, struct gm_slot *slot)
 {
     const uint64_t void_ns = gm_worker_void_since_ms(gm_slot_worker(slot)) * 1000000;
@@ -51,7 +54,8 @@ static void work_note(struct gm_runner_look *look, struct gm_slot *slot)
     look->workless_ns = gm_u64_max(look->workless_ns, slot->worked_ns);
 }
 
-/* Only the hand that has the turn has anything to say about the device. */
+/* Copies the device's state into the status snapshot. Both of the slot's state machines are asked,
+   but only the one that has the device reports anything. */
 static void device_note(struct gm_runner_look *look, const struct gm_slot *slot)
 {
     const struct gm_worker *first = slot->hands[0].worker, *second = slot->hands[1].worker;

@@ -1,4 +1,4 @@
-/* Which of several brokers that share a market the worker asks for work. */
+/* Chooses which partition the worker asks for work, when several brokers share a market. */
 #include "base/os/clock.h"
 #include "worker/server/state.h"
 
@@ -13,7 +13,8 @@ static bool is_engaged(const struct gm_runner *runner)
     return runner->unsettled.size_bytes > 0;
 }
 
-/* A worker may lack what the tasks there need, so it stays longer after each move in vain. */
+/* Moves to the partition that is said to have work, unless a lease is open here. The worker may not
+   qualify for the tasks there, so it waits longer after each move that brought none. */
 bool gm_runner_partition_change(struct gm_runner *runner)
 {
     const uint32_t partition = runner->partition;

@@ -10,7 +10,9 @@
 enum {
     CHANGE_MS = 500,
     WORKING_MS = 5000,
-    HALTED_MS = 15000, /* a pause may last for weeks, and a traffic cap may be its reason */
+    /* A paused worker reports less often, since a pause may last for weeks and may be due to a
+       traffic cap. */
+    HALTED_MS = 15000,
     SLACK_MS = 2000,
     ANSWER_MS = 10000,
 };
@@ -26,7 +28,7 @@ static const enum gm_activity halts[] = {[GM_LIMITS_FOR_OWNER] = GM_ACTIVITY_PAU
                                          [GM_LIMITS_FOR_HOURS] = GM_ACTIVITY_OFF_HOURS,
                                          [GM_LIMITS_FOR_BREAK] = GM_ACTIVITY_RESTING};
 
-/* ---- what the devices do ---- */
+/* ---- each device's activity ---- */
 
 void gm_runner_halt_note(struct gm_runner *runner, uint32_t slot,
                          const struct gm_limits_order *order)
@@ -77,7 +79,8 @@ void gm_runner_activities_note(struct gm_runner *runner)
 
 /* ---- reports ---- */
 
-/* The broker knows the leases, so a device that begins or ends one is no news. */
+/* Builds the heartbeat message. A computing device is reported as idle, because the broker already
+   knows the leases, and starting or ending one should not trigger a report. */
 static struct gm_msg_presence report_make(const struct gm_runner_config *config,
                                           const struct gm_runner_look *look,
                                           const struct gm_limits_order *order)
@@ -109,7 +112,7 @@ void gm_presence_tick(struct gm_presence *presence, struct gm_runner *runner,
     if (runner != NULL)
         gm_runner_look(runner, &look);
     if (look.now_ns == 0 && presence->sent_ms == 0 && !order->still)
-        return; /* an ordinary start is announced once the devices have passed their tests */
+        return; /* A normal start is announced only once the devices have passed their tests. */
     const struct gm_message message = {.type = GM_MESSAGE_PRESENCE,
                                        .presence = report_make(presence->config, &look, order)};
     const bool changed = memcmp(presence->sent, message.presence.slots, sizeof presence->sent) != 0;
@@ -125,7 +128,8 @@ void gm_presence_tick(struct gm_presence *presence, struct gm_runner *runner,
         gm_buf_fini(&job.bytes);
 }
 
-/* The next report makes up for a lost one, and the client sends none to an older broker. */
+/* Sends a heartbeat and ignores errors, since the next one replaces a lost one. The client sends
+   none to an older broker. */
 static void report_send(void *client, struct gm_lane_job *job)
 {
     struct gm_message message;

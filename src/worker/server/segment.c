@@ -1,5 +1,5 @@
-/* What a slot's work thread does for a segment: fetches the job, runs steps, holds their inputs,
-   and makes evidence. */
+/* Runs a segment (a lease of many training steps) on a slot's compute thread. It fetches the job,
+   runs the steps, keeps their inputs, and computes evidence for audits. */
 #include <assert.h>
 #include <string.h>
 
@@ -43,7 +43,8 @@ struct gm_memory_request gm_slot_memory_request(const struct gm_slot *slot,
     return request;
 }
 
-/* A lead has a block for the parameters, and one for a result that its device has no room for. */
+/* Reserves host memory for sharing steps with other devices: one block for the parameters, and a
+   second for a shard's result if this device has no spare room for it. */
 static void group_room_take(struct gm_slot *slot)
 {
     struct gm_slot_segment *segment = &slot->segment;
@@ -60,9 +61,10 @@ static void group_room_take(struct gm_slot *slot)
     }
 }
 
-/* Tasks share the host's memory with the held states, and `need_bytes` is their part. If they
-   cannot leave room for the states, they are planned for the whole limit. On a CPU only a gradient
-   task with two states beside it counts then, since the rest of a step is brief. */
+/* Plans the job's memory. Tasks share host memory with the states kept for audits, and *need_bytes
+   receives the tasks' part. If they do not fit beside those states, they are planned for the whole
+   limit. On a CPU the need is then counted as a gradient task plus two states, since the rest of a
+   step is brief. */
 static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_info *info,
                                   uint64_t state_bytes, uint64_t held_bytes, uint64_t *need_bytes,
                                   struct gm_error *err)
@@ -80,7 +82,8 @@ static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_i
     return GM_OK;
 }
 
-/* The job's tasks come first: what they need of the owner's limit is not there for held states. */
+/* Checks that the owner's memory limit leaves room for the states kept for audits, after what the
+   job's tasks need. */
 static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
 {
     struct gm_slot_segment *segment = &slot->segment;
@@ -167,7 +170,7 @@ static uint64_t room_beside(struct gm_slot *slot, const struct gm_task *task)
         return 0;
     device->ops->info(device, &info);
     const uint64_t limit_bytes = info.discrete ? info.host_memory_bytes : info.memory_bytes;
-    const uint64_t need_bytes = memory.output_bytes + /* their copy for the upload */
+    const uint64_t need_bytes = memory.output_bytes + /* The outputs are copied for the upload. */
                                 (info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory));
     return limit_bytes > need_bytes ? limit_bytes - need_bytes : 0;
 }
@@ -292,7 +295,8 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
     GM_TRY(job_load(slot, err));
     outer_review(slot);
     GM_TRY(gm_slot_segment_admit(slot, err));
-    /* Other jobs' weights get half of what is spare; the rest lets this one run further ahead. */
+    /* Other jobs' cached weights may use half of the spare memory. The rest holds this job's
+       states, so that it can run further ahead of the audits. */
     const uint64_t others_bytes =
         gm_kept_weights_trim(&segment->weights, &segment->name, segment->spare_bytes / 2);
     GM_TRY(engine_make(slot, gm_buf_view(&job->lease_token), err));
@@ -395,7 +399,8 @@ enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane
 {
     struct gm_slot_segment *segment = &slot->segment;
     steps_free(segment, job->segment.keep_step);
-    /* A twin's next segment begins from this state, even if it does not upload it. */
+    /* A twin (a second worker repeating the same steps) starts its next segment from this state, so
+       it keeps a copy even without an upload. */
     const bool twin = segment->terms.purpose == GM_SEGMENT_REPLAY && segment->terms.untraced &&
                       !gm_diloco_is_inner(&segment->recipe);
     if ((job->segment.state || twin) && segment->last == NULL && segment->engine != NULL)
