@@ -1,8 +1,11 @@
 #!/bin/sh
-# Runs a compiler, or copies what it made of the same sources before. nvcc and clang take minutes for our kernels, and
-# ccache handles neither PTX, nor a fatbin, nor OpenCL C. With an empty CACHE, nothing is kept.
+# Runs a compiler, or copies its cached output for the same sources. nvcc and clang take minutes for
+# our kernels, and ccache handles neither PTX, nor fatbins, nor OpenCL C. If CACHE is an empty
+# string, nothing is cached.
 #
-#   compile-cached.sh CACHE OUTPUT COMPILER PHASE ARGUMENT...    PHASE is such as "-fatbin" or "-S -emit-llvm"
+#   compile-cached.sh CACHE OUTPUT COMPILER PHASE ARGUMENT...
+#
+# PHASE holds options such as "-fatbin" or "-S -emit-llvm".
 # shellcheck disable=SC2086 # a phase may be several options
 set -eu
 cache=$1 output=$2 compiler=$3 phase=$4
@@ -27,6 +30,6 @@ if [ -f "$kept" ]; then
 fi
 echo kernel_miss >>"${CCACHE_STATSLOG:-/dev/null}"
 "$compiler" $phase "$@" -o "$output"
-# A cache that cannot be written costs only time.
+# Failing to write the cache is not an error, since it only slows down the next build.
 { mkdir -p "$cache/kernels" && cp "$output" "$kept.$$" && mv "$kept.$$" "$kept"; } || rm -f "$kept.$$" || true
 find "$cache/kernels" -type f -mtime +14 -delete || true

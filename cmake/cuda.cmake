@@ -1,4 +1,5 @@
-# Sets GM_NVCC, unless the user has. A build for this machine takes one that suits its driver and cards.
+# Sets GM_NVCC, unless the user has set it. A build for this machine prefers an nvcc that suits the
+# installed driver and GPUs.
 function(gm_nvcc_find)
   if(NOT GM_NVCC AND NOT GM_PORTABLE AND NOT WIN32 AND NOT GM_CUDA STREQUAL "OFF")
     execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here --nvcc
@@ -10,7 +11,8 @@ function(gm_nvcc_find)
   mark_as_advanced(GM_NVCC)
 endfunction()
 
-# Sets GM_NVCC_FLAGS to the flags that every compilation takes, and with which scripts/nvcc.sh tries an nvcc.
+# Sets GM_NVCC_FLAGS to the flags for every nvcc run. They are read from scripts/nvcc.sh, which
+# tests an nvcc with the same flags.
 function(gm_nvcc_flags_read)
   set(script ${PROJECT_SOURCE_DIR}/scripts/nvcc.sh)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})

@@ -1,5 +1,6 @@
-# cmake --install: the program, its manual page, the documents that the page names, and the library. The
-# page is made of what the program says of itself, so it is written when there is one: at the installation.
+# `cmake --install` installs the program, its manual page, the documents that the page refers to,
+# and the library. The page is generated from the built program's help output, so it is written at
+# install time.
 include(GNUInstallDirs)
 install(TARGETS gradmill)
 install(CODE "
@@ -12,7 +13,7 @@ install(FILES LICENSE README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR}
 install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN "*.npy" EXCLUDE)
 install(DIRECTORY bench/results DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench)
-# What `gradmill demo` trains on where Debian's texts are not.
+# `gradmill demo` trains on this text on systems that lack Debian's licence texts.
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR}/licences)
 
 # The component "library" is also what packaging/pack takes. Its files name no absolute path, so the

@@ -1,5 +1,5 @@
-/* What Jansson 2.14 added, for Ubuntu 22.04, which has 2.13. Keys hold no NUL there. The build puts
-   this file before every source that may use Jansson. */
+/* Supplies the functions that Jansson 2.14 added, for Ubuntu 22.04, which has 2.13. Keys cannot
+   contain NUL there. The build includes this file before every source that may use Jansson. */
 #ifndef GM_JANSSON_2_13_H
 #define GM_JANSSON_2_13_H
 
@@ -10,7 +10,8 @@
 
 #if JANSSON_VERSION_HEX < 0x020e00
 
-/* NULL, which Jansson refuses as a key, if it cannot be terminated. */
+/* Returns a NUL-terminated copy of `key`, which the caller frees. If the key contains a NUL or
+   memory runs out, it returns NULL, which Jansson refuses as a key. */
 static inline char *gm_jansson_key(const char *key, size_t size_bytes)
 {
     char *copy = memchr(key, '\0', size_bytes) == NULL ? calloc(1, size_bytes + 1) : NULL;

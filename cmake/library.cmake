@@ -12,14 +12,16 @@ set_target_properties(gradmill_shared PROPERTIES
   EXPORT_NAME gradmill
   LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/src/api
   LINK_DEPENDS ${exports})
-# A wheel cannot hold symbolic links, and nothing is linked against its copy.
+# The wheel's library has no version suffix, since a wheel cannot hold symbolic links and nothing is
+# linked against that copy.
 if(NOT SKBUILD)
   set_target_properties(gradmill_shared PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION 0)
 endif()
 # nodelete: nng's threads outlive our calls, so dlclose must not unmap their code.
 target_link_options(gradmill_shared PRIVATE
   LINKER:--version-script=${exports} LINKER:--gc-sections LINKER:-z,nodelete)
-# clang leaves a sanitizer's runtime to the program.
+# Sanitizer builds must allow undefined symbols, since clang links a sanitizer's runtime only into
+# the executable.
 if(NOT GM_SANITIZE)
   target_link_options(gradmill_shared PRIVATE LINKER:-z,defs)
 endif()

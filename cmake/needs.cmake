@@ -1,4 +1,5 @@
-# Names all the missing packages at once: `pip install` builds without scripts/install-deps.
+# Reports all missing system packages in one error, since `pip install` builds without running
+# scripts/install-deps first.
 function(gm_needs_check)
   set(modules libsodium hwloc sqlite3 jansson>=2.13 libcbor zlib)
   set(packages libsodium-dev libhwloc-dev libsqlite3-dev libjansson-dev libcbor-dev zlib1g-dev)
@@ -38,7 +39,8 @@ if(JANSSON_VERSION VERSION_LESS 2.14)
     "SHELL:-include ${PROJECT_SOURCE_DIR}/cmake/jansson_2_13.h")
 endif()
 
-# nng has no pkg-config file in Debian 12, and a different one in Debian 13, so it is found by its parts.
+# nng has no pkg-config file in Debian 12, and a different one in Debian 13, so its library and
+# header are looked up directly.
 find_library(NNG_LIBRARY nng REQUIRED)
 add_library(nng::nng UNKNOWN IMPORTED)
 set_target_properties(nng::nng PROPERTIES IMPORTED_LOCATION ${NNG_LIBRARY} INTERFACE_INCLUDE_DIRECTORIES ${NNG_INCLUDE})

@@ -6,7 +6,8 @@ install(FILES packaging/completion DESTINATION ${SKBUILD_DATA_DIR}/share/bash-co
 install(FILES docs/reference/job.schema.json DESTINATION ${SKBUILD_DATA_DIR}/share/doc/gradmill/docs/reference)
 
 if(NOT GM_PORTABLE)
-  # Built for this machine alone: its libraries may be in a place of their own, such as conda's.
+  # This wheel is only for the build machine, whose libraries may be in an unusual place such as
+  # conda's, so their folders stay in the RPATH.
   set_target_properties(gradmill gradmill_shared PROPERTIES INSTALL_RPATH_USE_LINK_PATH ON)
   return()
 endif()

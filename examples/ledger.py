@@ -15,7 +15,7 @@ from pathlib import Path
 
 import cbor2
 
-OUTSIDE, FREE, HELD, JOB = 0, 1, 2, 3  # the first byte of an account
+OUTSIDE, FREE, HELD, JOB = 0, 1, 2, 3  # An account's first byte gives its kind.
 
 
 def sha256(*parts: bytes) -> bytes:
@@ -23,7 +23,9 @@ def sha256(*parts: bytes) -> bytes:
 
 
 def bundle(folder: Path, number: int, count: int) -> bytes:
-    """A file of 256 leaves; the last may have fewer, and lies elsewhere."""
+    """Reads one bundle of 256 log entries. The last bundle may be partial, and then has a different
+    path.
+    """
     *thousands, last = f"{number:,}".zfill(3).split(",")
     path = folder.joinpath("tile", "entries", *("x" + group.zfill(3) for group in thousands), last)
     part = path.with_name(f"{last}.p") / str(count)
@@ -35,7 +37,7 @@ def leaves(folder: Path, size: int) -> list[bytes]:
     for number in range((size + 255) // 256):
         count = min(256, size - 256 * number)
         data = bundle(folder, number, count)
-        for _ in range(count):  # two bytes say how long the leaf is
+        for _ in range(count):  # Each leaf starts with its length in two bytes.
             end = 2 + int.from_bytes(data[:2], "big")
             found.append(data[2:end])
             data = data[end:]
@@ -43,7 +45,9 @@ def leaves(folder: Path, size: int) -> list[bytes]:
 
 
 def root(hashes: list[bytes]) -> bytes:
-    """RFC 6962: the left half is the largest power of two that leaves something on the right."""
+    """Returns the Merkle root as in RFC 6962, which splits at the largest power of two below the
+    count.
+    """
     if len(hashes) == 1:
         return hashes[0]
     half = 1 << (len(hashes) - 1).bit_length() - 1
@@ -66,7 +70,9 @@ def main() -> None:
     changed = brought = 0
     for leaf in log:
         kind, *rest = cbor2.loads(leaf)
-        if kind != 2:  # a single entry, of which only its hash is public, or terms
+        # Only kind 2 has a day's totals. Other leaves, such as an entry's hash or the broker's
+        # terms, are skipped.
+        if kind != 2:
             continue
         day, part, parts, rows = rest
         for account, change, _count, _chain in rows:

@@ -1,6 +1,6 @@
-/* Debian compiles some archives (nng, hwloc, jansson) for programs alone: they expect glibc's
-   variables at a fixed distance from their code, which a shared library cannot give them. The
-   linker sends those names to these copies (ld --wrap). */
+/* Debian compiles some static libraries (nng, hwloc, jansson) only for use in executables: they
+   expect glibc's variables at a fixed distance from their code, which a shared library cannot give
+   them. The linker redirects those names to these copies (ld --wrap). */
 #include <stdio.h>
 
 extern FILE *__real_stdin, *__real_stdout, *__real_stderr;
@@ -8,7 +8,7 @@ extern char *__real_program_invocation_name;
 FILE *__wrap_stdin, *__wrap_stdout, *__wrap_stderr;
 char *__wrap_program_invocation_name;
 
-/* Before the constructors of those archives, which have no priority. */
+/* Priority 101 runs this before the static libraries' constructors, which have no priority. */
 __attribute__((constructor(101))) static void variables_copy(void)
 {
     __wrap_stdin = __real_stdin;

@@ -1,10 +1,12 @@
-# Writes packaging/kernels.txt for an archive's BUILD, since what it can do on GPUs depends on what this machine had.
+# Writes packaging/kernels.txt, which goes into the BUILD file of a release archive. It lists the
+# CUDA kernels included, since they depend on the build machine's toolkit.
 get_directory_property(cuda_code DIRECTORY ${PROJECT_SOURCE_DIR}/src/backends/cuda DEFINITION GM_CUDA_CODE)
 get_directory_property(cuda_toolkit DIRECTORY ${PROJECT_SOURCE_DIR}/src/backends/cuda DEFINITION GM_CUDA_TOOLKIT)
 string(REGEX MATCHALL "code=[a-z]+_[0-9]+a?" cuda_code "${cuda_code}")
 list(TRANSFORM cuda_code REPLACE "code=" "")
 list(JOIN cuda_code " " cuda_code)
-# NVIDIA's oldest driver for what a major version's compiler makes (docs/reference/install.md).
+# Find the oldest NVIDIA driver that runs code from this major version of nvcc
+# (docs/reference/install.md).
 set(driver "of CUDA ${cuda_toolkit}")
 if(cuda_toolkit VERSION_LESS 12)
   set(driver 470)

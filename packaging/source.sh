@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2034 # The packers use these variables.
-# What an archive takes from the source tree, which is the current folder. This sets $commit, and $epoch to its time.
+# The packing scripts source this file, from the root of the source tree. It sets $commit, and
+# $epoch to the commit's time, and copies the documents that an archive includes.
 
-# Owned by another user, as after sudo, the tree is still the one we were asked to pack.
+# Runs git even if another user owns the source tree, as happens under sudo.
 tree_git() {
     git -c safe.directory="$PWD" "$@" 2>/dev/null
 }
@@ -19,7 +20,7 @@ documents_copy() { # FOLDER
     mkdir "$1/bench"
     cp -R docs "$1/"
     cp -R bench/results "$1/bench/"
-    # What git does not know, such as a data set somebody fetched, is not ours to ship.
+    # Ship only the examples that git tracks, and not files such as a downloaded dataset.
     { tree_git ls-files examples || find examples -type f ! -name '*.npy'; } | while read -r file; do
         mkdir -p "$1/$(dirname "$file")"
         cp "$file" "$1/$file"

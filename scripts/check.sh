@@ -12,7 +12,8 @@ tsan_ahead=
 windows="--toolchain cmake/windows/toolchain.cmake -DGM_TESTS=ON -DGM_WERROR=ON"
 windows_ahead=
 
-# What the compilers and PoCL make is kept outside the clone, so a fresh clone of a small change compiles little.
+# Sets up the caches of the compilers and PoCL outside the clone, so that a fresh clone with a small
+# change compiles little.
 caches_use() {
     export GM_CHECK_CACHE="${GM_CHECK_CACHE:-${XDG_CACHE_HOME:-${HOME:-$PWD/build}/.cache}/gradmill-check}"
     mkdir -p "$GM_CHECK_CACHE" || { GM_CHECK_CACHE=build/cache && echo "so the cache is in $GM_CHECK_CACHE"; }
@@ -22,7 +23,7 @@ caches_use() {
     : >"$CCACHE_STATSLOG"
     command -v ccache >/dev/null 2>&1 || return 0
     export CMAKE_C_COMPILER_LAUNCHER=ccache CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_DIR="$GM_CHECK_CACHE/ccache"
-    # In depend mode a miss costs no extra run of the preprocessor.
+    # In ccache's depend mode, a cache miss costs no extra run of the preprocessor.
     export CCACHE_BASEDIR="$PWD" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 }
 
@@ -43,7 +44,8 @@ prepare() { # OPTION-OF-INSTALL-DEPS
     stage installing scripts/install-deps "$1"
     caches_use
     gpus_here=$(scripts/cuda-here 2>/dev/null | sed -n 's/.*ARCHITECTURES=/;/p')
-    # Hopper has every kernel, so it is enough for the tests, beside this machine's GPUs. ./run dist compiles for all.
+    # The tests compile only for Hopper (sm_90), which has every kernel, and for this machine's
+    # GPUs. `./run dist` compiles for all architectures.
     one_gpu="-DGM_CUDA=ON -UGM_NVCC -UGM_CUDA_PTX -DGM_CUDA_ARCHITECTURES=90$gpus_here"
 }
 
@@ -59,12 +61,13 @@ check_ordinary() { # NAME CHOICE [CMAKE OPTIONS]
     suite "$ordinary_name" build all "$ordinary_choice" -DGM_TESTS=ON -DGM_BENCH=ON -DGM_WERROR=ON $one_gpu "$@"
 }
 
-# Warnings are not fatal here: instrumented code hides from gcc what it knew, and it warns of what cannot be.
+# Warnings are not errors in sanitizer builds, since the instrumentation makes gcc warn about
+# impossible cases.
 check_sanitized() { # TARGET CHOICE TRIALS
-    # Sanitizers end a program that opens Intel's OpenCL driver.
+    # Use only PoCL by default, since sanitizers abort a program that opens Intel's OpenCL driver.
     ctest_launcher="env GM_TRIALS=$3 OCL_ICD_VENDORS=${OCL_ICD_VENDORS:-pocl.icd}"
-    # Sanitizers of gcc 12 and clang 14 abort where the kernel spreads addresses over 32 bits. Some
-    # containers forbid to ask for fixed ones; most of those need not.
+    # The sanitizers of gcc 12 and clang 14 abort if the kernel randomizes 32 bits of addresses, so
+    # turn ASLR off. Some containers forbid that, but most of those do not need it.
     if setarch "$(uname -m)" -R true 2>/dev/null; then
         ctest_launcher="$ctest_launcher setarch $(uname -m) -R"
     fi
@@ -74,15 +77,17 @@ check_sanitized() { # TARGET CHOICE TRIALS
     suite "address sanitizer" build-asan "$1" "$2" $asan
 }
 
-# Builds in the time that tests leave idle. Workers run at idle priority, so even the lowest nice level would starve
-# them. The suite builds again, and so reports what fails here.
+# Builds in the background with the CPU time that tests leave idle. It uses SCHED_IDLE, since
+# workers run at idle priority and even the lowest nice level would starve them. Errors are ignored,
+# because the suite builds again and reports them.
 build_ahead() { # FOLDER TARGET CMAKE-OPTIONS
     # shellcheck disable=SC2086 # options
     { chrt --idle 0 cmake -S . -B "$1" -G Ninja $3 && chrt --idle 0 cmake --build "$1" --target "$2" -j "$(nproc)"; } \
         >/dev/null 2>&1 || true
 }
 
-# Wine runs only on x86-64. The zip takes its CUDA kernels from the ordinary build, whose program is its peer.
+# Runs the Windows tests under Wine, which needs x86-64. The Windows build reuses the CUDA kernels
+# of the Linux build, and is tested against that build's program.
 check_windows() { # TARGET CHOICE
     [ "$(uname -m)" = x86_64 ] || { note "Windows is tested only on x86-64" && return; }
     ctest_launcher=
@@ -91,7 +96,7 @@ check_windows() { # TARGET CHOICE
     suite windows build-windows "$1" "$2" $windows $one_gpu -DGM_CUDA_FATBIN="$PWD/build/src/backends/cuda/kernels.fatbin"
 }
 
-# These stories need nothing but the zip, a shell, CMake, OpenSSL and Python.
+# Tests a Windows release zip. These tests need only the zip, a shell, CMake, OpenSSL and Python.
 check_zip() { # ZIP
     sh tests/windows/alone.sh "$1"
     sh tests/windows/https.sh "$1"
@@ -113,7 +118,7 @@ check_quick() {
 
 tracked_sums() { git ls-files -z 2>/dev/null | xargs -0 -r cksum 2>/dev/null || true; }
 
-# What .ci/run asks of a change.
+# Runs the checks that CI (.ci/run) requires before a change is merged.
 check_landing() {
     prepare --ci
     logs_begin
@@ -126,9 +131,11 @@ check_landing() {
     asan_ahead=$!
     build_ahead build-windows landing "$windows -DGM_CUDA=OFF" &
     windows_ahead=$!
-    # Only a real GPU may need the PTX, for which nvcc reads all kernels a second time.
+    # PTX is built only if this machine has a GPU that may need it, since it makes nvcc compile all
+    # kernels a second time.
     check_ordinary "tests" "-LE ^(all|long)$" "-DGM_CUDA_PTX=${gpus_here:+ON}"
-    # A sanitizer needs each path once, and the ordinary build has made the other trials.
+    # Use the fewest trials, since a sanitizer needs each code path only once and the ordinary build
+    # has run the others.
     check_sanitized landing "-LE ^(all|long|lint)$" least
     check_windows landing "-LE ^all$"
     for file in $(tracked_sums | files_changed "$logs/tracked"); do
@@ -137,8 +144,8 @@ check_landing() {
 }
 
 check_archive() {
-    # From a folder without an older archive: the tests look at the one that this build makes. Its CUDA
-    # kernels are those of the ordinary build, which nvcc takes minutes for.
+    # Remove older archives, so that the tests see the one from this build. It reuses the ordinary
+    # build's CUDA kernels, which take nvcc minutes.
     rm -rf build-dist/dist
     # shellcheck disable=SC2086
     suite "release archive" build-dist dist "" -DGM_TESTS=OFF -DGM_PORTABLE=ON -DGM_WERROR=ON $one_gpu \
@@ -148,7 +155,8 @@ check_archive() {
 check_part() { # PART
     ctest_launcher=
     if [ "$1" = sanitizers ]; then
-        # The stories that .ci/run shortens under a sanitizer are longer here. ctest allows them 900 seconds.
+        # The end-to-end tests run longer here than in CI, so their timeout is raised to just below
+        # ctest's 900 seconds.
         export GM_E2E_PATIENCE_S=870
         check_sanitized all "-LE ^(long|lint)$" few
         unset GM_E2E_PATIENCE_S
@@ -193,7 +201,7 @@ check_all() { # [PART...]
     done
 }
 
-# What repeats itself for hours.
+# Runs the randomized tests and fuzzers that take hours.
 check_long() {
     prepare --all-tests
     logs=build/check-long
@@ -204,7 +212,8 @@ check_long() {
 
 check() {
     started=$(date +%s)
-    # What scripts/install-deps fetches where the machine has none.
+    # Look for nvcc in its usual places, and where scripts/install-deps puts it if the machine has
+    # none.
     PATH=$PATH:/usr/local/cuda/bin:/opt/cuda/bin:$PWD/build-nvcc/cuda/bin
     unset GM_TRIALS
     # Many container images set this. Packages are installed uncompiled, so every test would compile them again.

@@ -1,11 +1,13 @@
 # shellcheck shell=sh
-# Which nvcc suits this machine's NVIDIA driver and cards. The script that reads this one sets $root to the clone.
+# Finds an nvcc that suits this machine's NVIDIA driver and GPUs. The script that sources this file
+# must set $root to the root of the source tree.
 
 # Every compilation by nvcc takes these flags; cmake/cuda.cmake reads the line below. g++ defines _GNU_SOURCE, under which
 # glibc 2.41 and later declare sinpi, cospi or rsqrt in another way than the headers of toolkits before 13.2 do.
 nvcc_flags="-std=c++17 -U_GNU_SOURCE -D_DEFAULT_SOURCE"
 
-# Under sudo, WSL2's folder is not in PATH. GM_GPUS describes another machine's cards and driver, as in "75,89 550".
+# Prints a field of nvidia-smi for each GPU. WSL2's folder is added because sudo drops it from PATH.
+# GM_GPUS can describe another machine's GPUs and driver instead, as in "75,89 550".
 gpus_ask() { # FIELD
     case ${GM_GPUS:-}:$1 in
         :*) ;;
@@ -15,8 +17,9 @@ gpus_ask() { # FIELD
     PATH=$PATH:/usr/lib/wsl/lib nvidia-smi --query-gpu="$1" --format=csv,noheader 2>/dev/null
 }
 
-# Sets $capabilities ("75;89"), $driver (550), and $driver_cuda, the newest major version of nvcc whose kernels that
-# driver loads. The functions below serve $card and newer ones; it begins as the oldest. Fails if there is no GPU.
+# Sets $capabilities ("75;89"), $driver (550), and $driver_cuda, the newest major version of nvcc
+# whose kernels that driver loads. $card is the oldest compute capability that the functions below
+# must support, and starts as that of the oldest GPU. Fails if there is no GPU.
 gpus_read() {
     answer=$(gpus_ask compute_cap) || return 1
     capabilities=$(echo "$answer" | tr -d '. \r' | grep -x '[0-9][0-9]*' | sort -nu | paste -sd ';' -)
@@ -26,7 +29,8 @@ gpus_read() {
     [ -n "$card" ]
 }
 
-# Gives up on $card, so that an old display card does not keep the others from CUDA. Fails if it is the newest.
+# Advances $card to the next newer GPU, so that an old display card does not keep the others from
+# using CUDA. Fails if $card is already the newest.
 card_drop() {
     [ "$card" != "${capabilities##*;}" ] || return 1
     card=${capabilities#*"$card;"}
@@ -35,7 +39,8 @@ card_drop() {
 
 nvcc_major() { "$1" --version 2>/dev/null | sed -n 's/.*release \([0-9]*\).*/\1/p'; }
 
-# Even an empty file includes the toolkit's headers, which refuse a g++ or a glibc that is too new for them.
+# Tests an nvcc by compiling an empty file. Even that includes the toolkit's headers, which reject a
+# g++ or a glibc that is too new for them.
 nvcc_try() (
     trial=$(mktemp -d)
     trap 'rm -rf "$trial"' EXIT
@@ -44,7 +49,8 @@ nvcc_try() (
     "$1" $nvcc_flags -ptx "$trial/empty.cu" -o "$trial/empty.ptx"
 )
 
-# Prints what is wrong with an nvcc, if anything. A card that is too new for it is served by PTX.
+# Prints what is wrong with an nvcc, if anything. A GPU that is too new for it is no fault, since
+# the driver can compile PTX.
 nvcc_fault() { # NVCC
     major=$(nvcc_major "$1")
     oldest=$("$1" --list-gpu-code 2>/dev/null | tr -cd '0-9\n' | sort -n | head -n 1)
@@ -66,7 +72,8 @@ nvcc_fault() { # NVCC
     fi
 }
 
-# The machine's own come first, and then those that scripts/install-deps has fetched. CMake passes on its GM_NVCC.
+# Lists the nvcc candidates: GM_NVCC, which CMake passes on, then the machine's own, and then those
+# that scripts/install-deps has fetched.
 nvccs_list() {
     for candidate in "${GM_NVCC:-}" "$(command -v nvcc)" /usr/local/cuda*/bin/nvcc /opt/cuda/bin/nvcc \
         "${root:?}/build-nvcc/cuda/bin/nvcc" "$root/build-nvcc-12/bin/nvcc"; do

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Sourced by whatever runs a command that takes minutes and says too much.
+# Shows a progress line for commands that take minutes and print a lot. Other scripts source this
+# file.
 
 # logged LOG COMMAND...: appends the command's output to LOG, and meanwhile shows how far it is: in one line that
 # is redrawn at a terminal, and elsewhere in a line every ten seconds.
@@ -16,7 +17,8 @@ logged() {
     return "$progress_code"
 }
 
-# Ninja's count of finished steps, or else the log's last line. Ninja names a step only when it has ended.
+# Prints Ninja's count of finished steps, or else the log's last line. Ninja's step names would
+# mislead, since it prints each only when the step has ended.
 progress_text() { # LOG
     tail -n 20 "$1" 2>/dev/null | awk '
         match($0, /\[[0-9]+\/[0-9]+\]/) { split(substr($0, RSTART + 1, RLENGTH - 2), steps, "/") }
@@ -29,7 +31,7 @@ progress_text() { # LOG
         }'
 }
 
-# It ends by itself if Ctrl-C has ended the script.
+# Prints progress until it is killed, or until the parent script is gone, as after Ctrl-C.
 progress_show() { # LOG
     progress_began=$(date +%s)
     progress_due=2

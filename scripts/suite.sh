@@ -25,7 +25,7 @@ tests_list() { # FOLDER OPTIONS...
     ctest -N --test-dir "$@" | sed -n 's/^ *Test *#\([0-9]*\): /\1 /p'
 }
 
-# Of a list of tests, the numbers of those that have not passed yet, with commas.
+# Prints the numbers of the tests in LIST that have not yet passed in LOG, separated by commas.
 tests_due() { # LIST LOG
     results "$2" | awk 'FILENAME == "-" { done[$1] = $2 == "Passed"; next }
         !done[$2] { printf "%s%s", comma, $1; comma = "," }' - "$1"
@@ -38,7 +38,8 @@ suite_fail() { # WHAT
     note "FAILED: $1"
 }
 
-# A test without a result has failed, and so has one that was skipped where GM_SKIPS forbids it.
+# Counts passed, failed and skipped tests. A test without a result counts as failed, and so does a
+# skipped one if GM_SKIPS is set.
 tests_count() { # LIST LOG
     results "$2" | awk 'FILENAME == "-" { result[$1] = $2 " " $4; next }
         { print $2, $2 in result ? result[$2] : "Missing" }' - "$1" >"$logs/counted"
@@ -66,7 +67,8 @@ stage() { # NAME COMMAND...
     return "$stage_code"
 }
 
-# Lines for $timings. tests/timed.sh has left the output of `times`, such as "0m1.5s 0m0.2s".
+# Prints each test's wall and CPU time for $timings. tests/timed.sh has saved the output of `times`
+# for each test, such as "0m1.5s 0m0.2s".
 tests_times() { # LOG
     results "$1" | LC_ALL=C awk -v folder="$folder" '{
         file = folder "/cpu-times/" $1
@@ -91,11 +93,12 @@ times_print() {
     done
 }
 
-# ---- continuing ----
+# ---- resuming an interrupted check ----
 
 is_page='[.]md$\|^[0-9 ]* docs/\|^[0-9 ]* bench/results/'
 
-# A checksum of every source, test and page, without what editors, Python and the examples leave beside them.
+# Prints a checksum of every source, test and document, except files that editors, Python and the
+# examples leave behind.
 file_sums() {
     find run CMakeLists.txt pyproject.toml .clang-format .clang-tidy ./*.md bench cmake contracts docker docs examples \
         include kernels packaging python scripts src tests -type f ! -name '*~' ! -name '.*.sw?' ! -name '#*#' \
@@ -124,8 +127,8 @@ logs_continue() {
     echo "$sources" >"$logs/unfinished"
 }
 
-# Forgets the results of the tests that read a page which has changed since the log began. Such a test has the page's
-# path as a label, or "docs" if it reads them all.
+# Drops the results of the tests that read a document which has changed since the log began. Such a
+# test has the document's path as a ctest label, or "docs" if it reads them all.
 readers_forget() { # LOG
     file_sums | grep "$is_page" >"$logs/pages"
     [ -f "$1.pages" ] || cp "$logs/pages" "$1.pages"
@@ -143,13 +146,14 @@ tests_run() { # LIST LOG
     readers_forget "$2"
     due=$(tests_due "$1" "$2")
     [ -n "$due" ] || { echo "all of them have passed in the earlier run"; return; }
-    # More than there are cores, since many tests wait for heartbeats and timeouts.
+    # Run more tests at once than there are cores, since many only wait for heartbeats and timeouts.
     $ctest_launcher ctest --test-dir "$folder" -I "0,0,0,$due" -j $(($(nproc) + 2)) --output-on-failure --no-label-summary |
         tee -a "$2"
 }
 
-# suite NAME FOLDER TARGET CHOICE [CMAKE OPTIONS]: builds, runs the tests that ctest's options in CHOICE
-# leave, counts. A build that fails is one failure, and so is a choice of no tests.
+# suite NAME FOLDER TARGET CHOICE [CMAKE OPTIONS]: builds TARGET, runs the tests that the ctest
+# options in CHOICE select, and counts the results. A failed build counts as one failure, and so
+# does an empty selection.
 suite() {
     name=$1 folder=$2 target=$3 choice=$4
     shift 4
@@ -163,7 +167,7 @@ suite() {
     timings="$timings$(tests_times "$log")\n"
 }
 
-# Ends a check, with its exit code.
+# Prints the summary of a check, and fails if any test has failed.
 suites_report() { # SECONDS
     times_print
     printf '%7d s  in all; the logs are in %s\n\n' "$1" "$logs"

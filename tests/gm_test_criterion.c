@@ -33,7 +33,8 @@ void gm_test_skip(const char *file, int line, const char *format, ...)
     va_start(args, format);
     message_make(message, format, args);
     va_end(args);
-    /* Criterion exits with 0 after a skipped test, so nobody outside would notice one. */
+    /* If GM_SKIPS is set, a skip is a failure. Criterion exits with 0 after a skipped test, so CI
+       would not notice it otherwise. */
     if (getenv("GM_SKIPS") != NULL)
         gm_test_fail(file, line, "skipped", "%s", message);
     criterion_skip_test("%s", message);

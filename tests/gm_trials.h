@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The one of the three that GM_TRIALS asks for. */
+/* Returns the argument that the environment variable GM_TRIALS names, or `all` by default. */
 static inline unsigned gm_trials(unsigned all, unsigned few, unsigned least)
 {
     const char *trials = getenv("GM_TRIALS");

@@ -1,5 +1,6 @@
-/* How often the held-out samples of a text dataset are called unlike the rest: as the file has
-   them, and in many random orders, where every alarm is false.
+/* Measures the false alarm rate of the check that warns when a text dataset's held-out samples
+   differ from its training samples. The check runs once on the file's own order, and then on many
+   random splits, where every alarm is false.
 
      bench_dataset_alarms MODEL-FOLDER FILE ORDERS */
 #include <inttypes.h>

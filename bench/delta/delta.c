@@ -1,5 +1,6 @@
-/* bench_delta [TOKENS]: processor time of the delta rule's operations on one thread, with the heads
-   of Qwen3.5-9B. It includes copying the tensors to the device and back. */
+/* bench_delta [TOKENS] measures the CPU time of the delta rule's operations (linear attention) on
+   one thread, with the head sizes of Qwen3.5-9B. The time includes copying the tensors to the
+   device and back. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -9,7 +10,7 @@
 
 enum { HEADS = 32, KEY_HEADS = 16, DIM = 128, CHUNK = 64, ROUNDS = 3 };
 
-/* Of numbers shift + factor x, with x in [0, 4). */
+/* Adds an input tensor whose values are shift + factor * x, for pseudorandom x in [0, 4). */
 static void tensor(struct gm_case *c, uint32_t rank, const uint64_t *dims, float factor,
                    float shift)
 {
@@ -27,7 +28,7 @@ static void input(struct gm_case *c, uint64_t cols, float factor, float shift)
     tensor(c, DIMS(1, c->seed, cols), factor, shift);
 }
 
-/* The case's seed is its number of tokens. */
+/* Builds the operation's inputs and attributes. `c->seed` is used to pass the number of tokens. */
 static void make(struct gm_case *c)
 {
     const uint64_t values = (uint64_t)HEADS * DIM, keys = (uint64_t)KEY_HEADS * DIM;

@@ -17,15 +17,16 @@ import torch
 from decoder import Losses, Weights
 from torch import Tensor
 
-BLOCK = 64  # Values that share a scale.
-BASE = "rate=0.008,steps=4500,seed=100"  # The run that pretrains the base of the adapters.
+BLOCK = 64  # This many values share one scale in 4-bit quantization.
+# These settings pretrain the base model on which the adapters are trained.
+BASE = "rate=0.008,steps=4500,seed=100"
 
 
 @dataclass(frozen=True)
 class Run:
     """The settings of one training run. eta and mu default to those of the DiLoCo paper."""
 
-    task: str = "scratch"  # or "lora", or "lora-frozen-a"
+    task: str = "scratch"  # The other tasks are "lora" and "lora-frozen-a".
     seed: int = 1
     steps: int = 1500
     batch: int = 32
@@ -37,12 +38,14 @@ class Run:
     inner_steps: int = 0  # 0 means ordinary training, which ignores the fields below.
     replicas: int = 8
     keep: int = 0  # 1 keeps AdamW's state from round to round.
-    round_warmup: int = 1  # The rate rises over this many steps at the start of each round.
+    # The learning rate rises over this many steps at the start of each round.
+    round_warmup: int = 1
     eta: float = 0.7
     mu: float = 0.9
     quantize: int = 1
-    level: int = 0  # 1 levels the singular values of the mean update.
-    mu_first: float = -1.0  # If given, mu moves linearly from this value in the first round.
+    level: int = 0  # 1 makes all singular values of the replicas' mean update equal.
+    # If this is not negative, the outer momentum starts at this value and moves linearly to mu.
+    mu_first: float = -1.0
 
 
 def parse(text: str) -> Run:

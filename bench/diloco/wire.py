@@ -53,7 +53,7 @@ class Chunk(typing.NamedTuple):
 
 
 class Run(typing.NamedTuple):
-    """A replica, or its replay, as its worker logs it."""
+    """One run or replay of a DiLoCo replica's round, parsed from the worker's log."""
     at_s: float
     replay: bool
     steps: int
@@ -64,7 +64,7 @@ class Run(typing.NamedTuple):
 
 
 class Worker:
-    """A worker process behind its relay."""
+    """A worker process, and the TCP relay that counts its traffic with the broker."""
 
     def __init__(self, market: Market, name: str, *options: str) -> None:
         self.name = name
@@ -88,7 +88,8 @@ class Worker:
     def serve(self, listener: socket.socket, port: int) -> None:
         while True:
             near, far = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
-            blobs = near.recv(8, socket.MSG_PEEK | socket.MSG_WAITALL).endswith(b"\1")  # so its greeting says
+            # The connection's first 8 bytes end in 1 if it carries blobs rather than messages.
+            blobs = near.recv(8, socket.MSG_PEEK | socket.MSG_WAITALL).endswith(b"\1")
             for source, target in ((near, far), (far, near)):
                 target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 self.spawn(self.relay, source, target, source is near, blobs)
@@ -118,7 +119,7 @@ class Worker:
 
 
 def command(market: Market, *words: str) -> dict[str, typing.Any]:
-    """The fields of all that it prints."""
+    """Runs a gradmill command, and returns the merged fields of all JSON lines that it prints."""
     where = [] if words[0] == "key" else ["--key", "me.key", *market.where]
     done = subprocess.run([market.program, *words, *where, "--json"], cwd=market.folder, text=True,
                           capture_output=True, check=False)
@@ -134,7 +135,9 @@ def parameters_count(path: pathlib.Path) -> int:
 
 
 def job_run(market: Market, job: pathlib.Path, trusted: Worker) -> tuple[list[Worker], float, int]:
-    """The workers, the trusted one's CPU seconds for each outer step, and the trained parameters."""
+    """Runs the job. Returns the workers, the trusted worker's CPU seconds for each outer step, and
+    the number of trained parameters.
+    """
     replicas = json.loads(job.read_text())["train"]["diloco"]["replicas"]
     workers = [Worker(market, f"worker-{i + 1}") for i in range(replicas)]
     name = command(market, "submit", str(job))["job"]
@@ -163,9 +166,12 @@ def round_ends(trusted: Worker, workers: list[Worker]) -> list[float]:
 
 
 def rounds_print(workers: list[Worker], ends: list[float], parameters: int) -> list[float]:
-    """Returns the figures that the bound applies to."""
+    """Prints each round's traffic, and returns the bits per parameter that --bound is checked
+    against.
+    """
     steps = max(run.steps for worker in workers for run in worker.runs)
-    # The upload of a run that came second may fall into the next round, so uploads are bounded for each worker.
+    # When two workers run the same replica, the slower one's upload may fall into the next round.
+    # Uploads are therefore bounded per worker, not per round.
     bounded = [8 * worker.moved_bytes(True, 0, math.inf) / parameters / count for worker in workers
                if (count := sum(run.steps == steps and not run.replay for run in worker.runs))]
     print("| round | worker | replicas | down, bytes | bits | up, bytes | bits a replica | audits | evidence, bytes |\n"
@@ -178,7 +184,8 @@ def rounds_print(workers: list[Worker], ends: list[float], parameters: int) -> l
             down, up = worker.moved_bytes(False, begin_s, end_s), worker.moved_bytes(True, begin_s, end_s)
             bits = [8 * down / parameters, 8 * up / parameters / len(runs)]
             before = [run.round for run in worker.runs if run.at_s < begin_s and run.round < number]
-            # A worker that sat out a round has an update of that round to fetch, too.
+            # A worker that skipped rounds must also download their updates, so divide by the rounds
+            # passed.
             bounded += [bits[0] / (number - max(before))] if before else []
             print(f"| {number} | {worker.name} | {len(runs)} | {down:,} | {bits[0]:.3f} | {up:,} | {bits[1]:.3f} | "
                   f"{sum(run.audits for run in runs)} | {sum(run.evidence_bytes for run in runs):,.0f} |")

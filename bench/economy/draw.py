@@ -1,6 +1,9 @@
-"""What bench_economy printed, as two drawings and a table: draw.py FILE FOLDER < lines
+"""Turns the output of bench_economy into two charts and a table.
 
-FOLDER gets economy-price.svg and economy-profit.svg; FILE the table."""
+    draw.py FILE FOLDER < lines
+
+It writes economy-price.svg and economy-profit.svg to FOLDER, and appends the table to FILE.
+"""
 
 import sys
 from collections import defaultdict
@@ -69,7 +72,7 @@ def price_drawing(days: list[list[float]]) -> str:
 
 
 def profit_drawing(shares: dict[str, float]) -> str:
-    """Bars from the middle: a year's profit in parts of what honest work brings."""
+    """Draws each strategy's yearly profit as a bar, relative to an honest provider's profit."""
     middle, width = (LEFT + WIDTH - RIGHT) / 2, (WIDTH - RIGHT - LEFT) / 2 - 60
     parts = [f'<path d="M{middle} {TOP}V{TOP + 30 * len(shares)}" stroke="{DARK}"/>']
     for i, (name, share) in enumerate(shares.items()):

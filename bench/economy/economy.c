@@ -1,14 +1,15 @@
-/* A year of a market under the broker's own rules: price (broker/billing/terms.h), pay that is held
-   back (broker/state/escrow.h), shares of the fee (broker/billing/stake.h). Among honest providers
-   there is one of each strategy below, all with the same device and the same cost.
+/* Simulates a year of the market under the broker's real rules for the price
+   (broker/billing/terms.h), for escrow (broker/state/escrow.h) and for fee sharing
+   (broker/billing/stake.h). Among many honest providers there is one for each strategy below, and
+   these all have the same device and the same cost.
 
-     bench_economy SEEDS     a line for each strategy and seed, and one for each day of the first:
+   `bench_economy SEEDS` prints a line for each strategy and seed, and one for each day of the first
+   seed:
 
-     profit SEED STRATEGY CREDITS      in a year
-     day DAY PRICE IDLE WAITING        means of the day; idle and waiting in parts of what all can
-   do
+     profit SEED STRATEGY CREDITS    the year's profit
+     day DAY PRICE IDLE WAITING      daily means; IDLE and WAITING are fractions of capacity
 
-   It ends with 1 when a strategy beats honest work in a seed. */
+   The exit code is 1 if a dishonest strategy beats honest work under any seed. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdbool.h>
@@ -23,28 +24,28 @@
 enum {
     PROVIDERS = 200,
     DAYS = 365,
-    EPOCHS = 144, /* of a day */
+    EPOCHS = 144, /* pricing epochs in a day */
     EPOCH_MS = 600000,
-    TASKS = 10,       /* that a provider does in an epoch */
-    SHOWN_FIRST = 10, /* tasks until a key is no longer new (--replay-first) */
-    TILES = 8,        /* that an audit of each result asks for */
-    UNITS = 1000000,  /* operations of an epoch, of one provider */
+    TASKS = 10,       /* tasks that a provider completes in one epoch */
+    SHOWN_FIRST = 10, /* A key counts as new for this many tasks (--replay-first). */
+    TILES = 8,        /* Each result's audit recomputes this many tiles. */
+    UNITS = 1000000,  /* operations that one provider computes in an epoch */
     SYBILS = 20,
 };
 
-/* Nano-credits for a provider's epoch. */
+/* The starting price and the cost of one provider's work for an epoch, in nano-credits. */
 static const uint64_t START_PRICE = 5000000000, COST = 2500000000;
 
 enum strategy {
     HONEST,
-    GREEDY_TENTH,  /* leaves out a tenth of each task's work */
-    GREEDY_RARELY, /* invents one result in a hundred */
-    GREEDY_ALL,    /* invents all */
-    TRUST_BOUGHT,  /* works well for two months, then invents all, and begins anew */
-    SYBIL,         /* one device under many keys */
-    WASH,          /* buys as much work from itself as it sells, and has the results already */
-    WASH_BONDED,   /* the same, with fifty times the bond */
-    PUSHER,        /* buys work that nobody needs, so that the price rises */
+    GREEDY_TENTH,  /* skips a tenth of each task's work */
+    GREEDY_RARELY, /* fakes one result in a hundred */
+    GREEDY_ALL,    /* fakes every result */
+    TRUST_BOUGHT, /* is honest for two months, then fakes everything, and restarts with a new key */
+    SYBIL,        /* poses as many workers with one device */
+    WASH,         /* buys as much work from itself as it sells, and already knows the results */
+    WASH_BONDED,  /* trades with itself like WASH, with fifty times the stake */
+    PUSHER,       /* buys useless work to push the price up */
     STRATEGIES
 };
 
@@ -54,10 +55,10 @@ static const char *const names[STRATEGIES] = {"honest",     "greedy-tenth", "gre
 
 struct provider {
     enum strategy strategy;
-    uint64_t cost; /* below which it does not work */
+    uint64_t cost; /* The provider's cost per epoch; it stays offline while its net pay is lower. */
     struct gm_broker_escrow escrow;
-    uint64_t shown;   /* tasks of its key */
-    uint64_t key_day; /* when its key began */
+    uint64_t shown;   /* tasks done under the provider's current key */
+    uint64_t key_day; /* the day on which the current key was created */
     uint64_t bond, wanted;
     double profit;
 };
@@ -67,7 +68,7 @@ struct market {
     struct gm_broker_config terms;
     struct provider providers[PROVIDERS];
     uint64_t price, day_price, unix_ms;
-    double backlog; /* in providers' epochs */
+    double backlog; /* waiting work, in units of what one provider does in an epoch */
 };
 
 static double chance(struct market *market)
@@ -85,7 +86,7 @@ static double normal(struct market *market)
 
 /* ---- a provider's epoch ---- */
 
-/* The share of its work that it does, and so pays for. */
+/* Returns the fraction of its work that the provider really computes, and so bears the cost of. */
 static double done_well(const struct market *market, const struct provider *one)
 {
     const uint64_t age = market->unix_ms / EPOCH_MS / EPOCHS - one->key_day;
@@ -103,8 +104,8 @@ static double done_well(const struct market *market, const struct provider *one)
     }
 }
 
-/* Every result is audited: tiles that were left out are found when they are asked for. What is
-   invented as a whole is found at the first one. */
+/* Draws whether an audit catches the provider in this epoch. Every result is audited: skipped tiles
+   are found if the audit samples one, and a wholly fake result is always found. */
 static bool is_caught(struct market *market, const struct provider *one, double well, double tasks)
 {
     const double wrong = 1 - well;
@@ -112,8 +113,8 @@ static bool is_caught(struct market *market, const struct provider *one, double 
     return wrong > 0 && chance(market) > pow(passes, tasks);
 }
 
-/* Held pay goes back, half of the bond is burnt at least, and the device comes back under a new
-   key, without a bond. */
+/* Bans a cheater. Its escrowed pay is refunded, half of its stake is burnt (the least that the
+   broker takes), and its device returns under a new key without a stake. */
 static void punish(struct market *market, struct provider *one)
 {
     const uint64_t kept = one->bond / 2;
@@ -140,19 +141,20 @@ static void release(const struct market *market, struct provider *one)
     one->profit += (double)(freed - fee + split.back);
 }
 
-/* `share` is how much of its time it had work. */
+/* Simulates one epoch of a provider, who has work for the fraction `share` of it. */
 static void work(struct market *market, struct provider *one, double share)
 {
     const double well = done_well(market, one), tasks = TASKS * share;
     const bool washes = one->strategy == WASH || one->strategy == WASH_BONDED;
     double pay = (double)market->price * share;
-    /* Replays for new keys take half of what is paid once a job had enough of them. */
+    /* A new key gets half pay, because its results are replayed at its expense once a job has paid
+       for enough such replays. */
     const uint64_t first = one->strategy == SYBIL ? SHOWN_FIRST * SYBILS : SHOWN_FIRST;
     if (one->shown < first)
         pay /= 2;
     one->shown += (uint64_t)ceil(tasks);
     one->profit -= (double)one->cost * share * well;
-    if (washes) { /* as much again, out of its own pocket, and without any work */
+    if (washes) { /* A wash trader pays itself the same amount again, for no work. */
         one->profit -= pay;
         pay *= 2;
     }
@@ -182,15 +184,15 @@ static void market_open(struct market *market, uint64_t seed)
         struct provider *one = &market->providers[i];
         one->strategy = i < STRATEGIES ? (enum strategy)i : HONEST;
         one->cost = i < STRATEGIES ? COST : (uint64_t)((double)COST * exp(0.5 * normal(market)));
-        one->bond = 7 * EPOCHS * START_PRICE; /* as much as a week's pay */
+        one->bond = 7 * EPOCHS * START_PRICE; /* The stake equals a week's pay. */
         if (one->strategy == WASH_BONDED)
             one->bond *= 50;
         one->key_day = market->unix_ms / EPOCH_MS / EPOCHS;
     }
 }
 
-/* In providers' epochs: less on weekends, less at a higher price, and twice as much from the second
-   half of the year on. */
+/* Returns an epoch's demand, in units of what one provider does in an epoch. It is lower on
+   weekends and at higher prices, and 60 % higher in the second half of the year. */
 static double demand(struct market *market, uint64_t day)
 {
     const double level = (day % 7 < 5 ? 0.55 : 0.3) * (day < DAYS / 2 ? 1 : 1.6);
@@ -211,7 +213,7 @@ static void epoch(struct market *market, uint64_t day, struct sums *sums)
         offers[i] = (double)market->providers[i].cost < (double)market->price * net;
         able += offers[i];
     }
-    market->backlog += demand(market, day) + 1; /* the pusher's */
+    market->backlog += demand(market, day) + 1; /* PUSHER buys the extra unit. */
     market->providers[PUSHER].profit -= (double)market->price;
     const double done = fmin(market->backlog, able);
     market->backlog -= done;
@@ -230,7 +232,8 @@ static void epoch(struct market *market, uint64_t day, struct sums *sums)
     sums->waiting += able > 0 ? market->backlog / able / EPOCHS : 0;
 }
 
-/* What is still held at the end counts, too. */
+/* Simulates a year, and returns whether honest work earned the most. Pay that is still in escrow at
+   the end counts as profit. */
 static bool year(uint64_t seed)
 {
     static struct market market;

@@ -1,5 +1,5 @@
-/* How fast so many threads read memory: `read MEGABYTES THREADS` prints GB/s, the median of several
-   passes in the fastest of a few patterns. */
+/* Measures memory read bandwidth. `read MEGABYTES THREADS` prints GB/s: the median of several
+   passes, for the fastest of a few access patterns. */
 #include <pthread.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@ struct part {
     uint64_t sum;
 };
 
-/* One word of a line brings the whole line. */
+/* Reads one thread's part of the buffer. One word per cache line is enough to load the line. */
 static void *part_read(void *arg)
 {
     struct part *part = arg;

@@ -44,7 +44,8 @@ def add_weights(writer: Any, config: dict[str, Any], data: bytes) -> None:
         first, end = entry["data_offsets"]
         shape = entry["shape"]
         bits = np.frombuffer(data[start + first:start + end], np.uint16).reshape(shape)
-        if "q_proj" in name or "k_proj" in name:  # llama.cpp rotates neighbouring dimensions
+        # llama.cpp's RoPE rotates pairs of adjacent dimensions, so reorder the rows to match.
+        if "q_proj" in name or "k_proj" in name:
             bits = bits.reshape(-1, 2, half, shape[1]).swapaxes(1, 2).reshape(shape)
         theirs = names.get_name(name, try_suffixes=(".weight",))
         if len(shape) == 1:

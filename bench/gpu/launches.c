@@ -1,6 +1,6 @@
-/* Lists the launches of one program of an 8B QLoRA job for bench/gpu/count, one JSON object on each
-   line. The last line has what the simulator expects of the trace, and the copies to and from host
-   memory. Nothing runs. */
+/* Lists the kernel launches of one program of an 8B QLoRA job for bench/gpu/count, as one JSON
+   object per line. The last line has the totals, the market simulator's estimate of the time for
+   hashing all tensors, and the copies to and from host memory. No kernel is run. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -40,7 +40,8 @@ static void transfers_print(const struct gm_plan *plan)
     gm_mem_free(transfers);
 }
 
-/* `text` is ROWS,LENGTH,HEAD,DISTINCT. */
+/* Builds a "packed", "grpo" or "check" program. `text` is its shape, as
+   ROWS,LENGTH,HEAD,DISTINCT. */
 static enum gm_status shaped_make(const struct gm_model *model, const char *kind, const char *text,
                                   struct gm_program **out)
 {
@@ -67,8 +68,9 @@ static enum gm_status shaped_make(const struct gm_model *model, const char *kind
     return gm_train_packed_program(model, NULL, GM_LOSS_WITH_GRADIENTS, &shape, out, NULL);
 }
 
-/* `sizes` is a gradient's tokens, the operands of a sum, a shape, or the context of 64 answers
-   or of as many as follow a comma. */
+/* Builds the program that `kind` names. `sizes` is the number of tokens for "gradient", the number
+   of summed gradients for "update" and "reduction", CONTEXT[,ANSWERS] for "decoding" (64 answers by
+   default), and a shape otherwise. */
 static enum gm_status program_make(const char *kind, const char *sizes, enum gm_profile profile,
                                    struct gm_program **out)
 {

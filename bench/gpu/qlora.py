@@ -1,13 +1,13 @@
-"""The QLoRA step of an 8B model, by `gradmill train` or by PEFT with bitsandbytes. Prints one line: tokens/s,
-the median of the steps.
+"""Times the QLoRA step of an 8B model in `gradmill train`, or in PEFT with bitsandbytes.
 
     python3 bench/gpu/qlora.py --gradmill PROGRAM [--profile tensor24/2]
     python3 bench/gpu/qlora.py
 
-Both train rank 16 beside all linear layers of a base in NF4, with products in bf16, on 2 sequences of 2,048 tokens
-a step: the size of torchtune's published figure. PEFT uses gradient checkpointing, as its QLoRA recipe does.
-The model is 16 GB, and is downloaded unless --model names a folder. With --device cpu and a tiny model the whole
-procedure can be tried without a GPU.
+It prints one line, with the median tokens/s of the steps. Both train a LoRA of rank 16 on all
+linear layers of an NF4 base, with matmuls in bf16, on 2 sequences of 2,048 tokens per step, which
+is the size in torchtune's published benchmark. PEFT uses gradient checkpointing, as its QLoRA
+recipe does. The model is 16 GB, and is downloaded unless --model names a folder. With --device cpu
+and a tiny model, the whole procedure can be tried without a GPU.
 """
 import argparse
 import json
@@ -23,7 +23,7 @@ ADAPTER = runpy.run_path(str(pathlib.Path(__file__).resolve().parents[1] / "comp
 
 
 def peft_steps(args: argparse.Namespace) -> None:
-    """A line for each step, for as long as somebody reads it."""
+    """Trains with PEFT and prints a line after each step, until the reader closes the pipe."""
     import peft
     import torch
     import transformers
@@ -44,7 +44,7 @@ def peft_steps(args: argparse.Namespace) -> None:
             loss = adapted(input_ids=ids, labels=ids, use_cache=False).loss
         loss.backward()
         optimizer.step()
-        print('"step"', loss.item(), flush=True)  # which waits for the device
+        print('"step"', loss.item(), flush=True)  # item() waits for the GPU to finish the step.
 
 
 def train_command(args: argparse.Namespace, folder: pathlib.Path) -> list[str]:

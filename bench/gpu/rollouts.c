@@ -1,6 +1,6 @@
-/* Composes a GRPO job for bench/gpu/count as `submit` would, and says which tasks its steps have
-   and what they are paid. Nothing runs. Each line of the input is a step: the length and the reward
-   of every answer. Each line of the output is a JSON object for it. */
+/* Builds a GRPO job as `submit` would, and prints the tasks of each step and their pay, for
+   bench/gpu/count. No task is run. Each input line describes a step by the length and the reward of
+   every answer, and each output line is a JSON object for that step. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

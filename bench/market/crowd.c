@@ -1,11 +1,12 @@
-/* Many workers in one process, who compute nothing: they ask for a task, hold it, and give it back.
+/* Puts load on a broker with many fake workers in one process. They compute nothing: each asks for
+   a task, holds it, and gives it back.
 
        bench_crowd ADDRESS BROKER-KEY REQUESTER-KEY WORKERS SECONDS
 
-   Every second one offers too little memory for any task, and waits as those do for whom there is
-   nothing. Says "connected" when all have been heard on both ports, and waits for a line; then
-   takes times, and says of leases and of a requester's look at his jobs: how many, the median and
-   the 99th percentile in milliseconds. */
+   Every second worker offers too little memory for any task, and so waits like an idle worker. The
+   program prints "connected" once all have had a reply on both ports, and waits for a line on
+   stdin. Then it times task leases and a buyer's status queries, and prints for each the count, and
+   the median and the 99th percentile in milliseconds. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -22,8 +23,8 @@
 enum {
     TIMES_MAX = 1 << 20,
     CALL_MS = 60000,
-    LEASE_WAIT_MS = 10000, /* as workers do */
-    HOLD_MS = 10000,       /* so long a task takes */
+    LEASE_WAIT_MS = 10000, /* the long-poll timeout that real workers use */
+    HOLD_MS = 10000,       /* how long a fake task takes */
     HEARTBEAT_MS = 5000,
     LOOK_MS = 100,
     STACK_BYTES = 256 << 10,
@@ -86,7 +87,8 @@ static struct gm_client *client_open(const struct crowd *crowd, const struct gm_
     struct gm_client *client;
     struct gm_error err = {.text = ""};
     config.key = key;
-    config.unknown = GM_FEATURE_PARTITIONS; /* nobody is to be sent elsewhere */
+    /* Disabling this feature keeps the broker from redirecting clients to another partition. */
+    config.unknown = GM_FEATURE_PARTITIONS;
     if (gm_client_open(&config, &client, &err) != GM_OK)
         fail("a client", err.text);
     return client;
@@ -134,7 +136,8 @@ static void *worker_run(void *context)
 {
     struct worker *worker = context;
     struct gm_message hello = {.type = GM_MESSAGE_HELLO};
-    const struct gm_message tree = {.type = GM_MESSAGE_TREE_ASK}; /* of a blob that is not there */
+    /* Asking for a nonexistent blob's Merkle tree opens the blob connection. */
+    const struct gm_message tree = {.type = GM_MESSAGE_TREE_ASK};
     hello.hello.software = gm_message_text("crowd");
     hello.hello.thread_count = 1;
     hello.hello.memory_bytes = 1 << 30;
@@ -144,7 +147,7 @@ static void *worker_run(void *context)
     tell(worker->client, GM_PORT_BLOBS, &tree);
     (void)pthread_barrier_wait(&worker->crowd->heard);
     (void)pthread_barrier_wait(&worker->crowd->begun);
-    gm_clock_wait_ms(worker->number * UINT64_C(7919) % HOLD_MS); /* not all at once */
+    gm_clock_wait_ms(worker->number * UINT64_C(7919) % HOLD_MS); /* Stagger the workers' starts. */
     for (;;)
         work(worker);
     return NULL;
@@ -169,7 +172,7 @@ static void workers_start(struct crowd *crowd, uint32_t count)
     }
 }
 
-/* What `gradmill status` asks. */
+/* Times the two requests that `gradmill status` sends. */
 static void look(struct crowd *crowd, struct gm_client *client)
 {
     const struct gm_message list = {.type = GM_MESSAGE_JOB_LIST};
@@ -232,5 +235,5 @@ int main(int argc, char **argv)
     times_print("leases", &crowd.leases);
     times_print("looks", &crowd.looks);
     (void)fflush(stdout);
-    _exit(0); /* the workers are at it still */
+    _exit(0); /* Skip cleanup, since the worker threads are still running. */
 }

@@ -1,4 +1,4 @@
-"""A broker on free ports of the loopback, and processes that reach it."""
+"""Runs a broker on free loopback ports, and the processes that connect to it, for benchmarks."""
 import pathlib
 import socket
 import subprocess
@@ -6,7 +6,7 @@ import sys
 
 
 def free_ports() -> int:
-    """The control port, with the next one free as well."""
+    """Returns a free port whose successor is also free, since a broker listens on both."""
     while True:
         with socket.socket() as one, socket.socket() as two:
             one.bind(("127.0.0.1", 0))
@@ -19,7 +19,10 @@ def free_ports() -> int:
 
 
 class Market:
-    """The broker runs when this returns; me.key is a requester's. `house` names its workers."""
+    """A running broker and its processes.
+
+    The buyer's key is me.key, and `house` lists the names of the trusted workers' keys.
+    """
 
     def __init__(self, program: pathlib.Path, folder: pathlib.Path, house: list[str],
                  more: list[str] | None = None) -> None:
@@ -36,7 +39,7 @@ class Market:
                                  *(more or []))
 
     def start(self, *arguments: str) -> subprocess.Popen[str]:
-        """Returns when it says that it is ready."""
+        """Starts a gradmill process, and returns once it has reported that it is ready."""
         with open(self.folder / "log", "a") as log:
             process = subprocess.Popen([self.program, *arguments, "--json"], cwd=self.folder,
                                        text=True, stdout=subprocess.PIPE, stderr=log)

@@ -1,5 +1,6 @@
-/* How long the broker's sweep of blobs takes beside many running jobs of 8B: bench_sweep FOLDER.
-   Each job keeps five states of a LoRA adapter, and one job changes between two sweeps. */
+/* `bench_sweep FOLDER` times the broker's garbage collection of blobs while many 8B jobs are
+   running. Each job keeps five checkpoints of a LoRA adapter, and one job changes between two
+   collections. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,6 @@
 #!/bin/sh
-# What an untrusted worker has received and sent at two steps of a LoRA job, by the kernel's count.
+# Prints how many bytes an untrusted worker has received and sent at two points of a LoRA job,
+# according to the kernel's TCP counters.
 # usage: traffic.sh GRADMILL [MODEL]
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/../../tests/e2e/market.sh"
@@ -27,7 +28,8 @@ HF_HOME=$dir/empty worker_start provider
 job_submit job
 for step in 1 6; do
     until_true job_at $step
-    # Without updates the job stands still, and every transfer ends.
+    # Pause the trusted worker, which runs the updates, so that the job stalls and all transfers
+    # end.
     kill -STOP "$(pid_of house)"
     sleep 15
     say "after $(($(job_number step) + 1)) tasks: $(traffic)"

@@ -1,6 +1,6 @@
-/* bench_answers: what opening an audit's answer costs the host for Llama 3.1 8B with an adapter.
-   The values are made up and come from one buffer, so the time leaves out the device and the bus.
- */
+/* bench_answers measures the host's time and memory for preparing the answer to an audit, for Llama
+   3.1 8B with an adapter. The tensors are dummies from one buffer, so the time excludes the GPU and
+   the bus. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>

@@ -1,5 +1,6 @@
-/* bench_plans: the device memory of the traced gradient task of a rank-16 adapter on Llama 3.1 8B,
-   by the planner, and what each limit costs. A device's overhead comes on top. */
+/* bench_plans prints the device memory that the planner needs for the gradient task of a rank-16
+   adapter on Llama 3.1 8B, with all tensors hashed. It also shows the recomputation and host memory
+   that each memory limit costs. The device's own overhead is not included. */
 #include <stdio.h>
 #include <time.h>
 

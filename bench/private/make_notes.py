@@ -1,7 +1,8 @@
-"""Made-up notes of clinics, and what it takes to make a small model of their language.
+"""Generates synthetic clinical notes, and the files for a small language model of them.
 
-A note names one complaint that the patient has and one that he has not, in either order, and ends with the ward that
-he is sent to. So the words alone do not tell the ward: the model has to know which one is denied.
+A note names one complaint that the patient has and one that the patient denies, in either order,
+and ends with the ward that the patient is sent to. The words alone therefore do not give away the
+ward: the model must know which complaint is denied.
 """
 
 import json
@@ -20,11 +21,11 @@ WHO = ("young man", "young woman", "old man", "old woman", "child", "patient")
 HAS = ("reports", "has", "comes with", "complains of")
 HAS_NOT = ("denies", "has no", "is without")
 SINCE = ("", "today", "since yesterday", "for weeks", "at night")
-TOKENS = 16  # of the longest note
+TOKENS = 16  # the length of the longest note
 
-END, SPACE = "<|endoftext|>", "\u0120"  # as GPT-2's tokenizer writes them
+END, SPACE = "<|endoftext|>", "\u0120"  # spelled as in GPT-2's tokenizer
 WORDS = sorted(set(" ".join([*WARDS, *ORGANS, *COMPLAINTS, *WHO, *HAS, *HAS_NOT, *SINCE, "and ward finding"]).split()))
-# Each word is one token; letters are there for the tokenizer's sake.
+# Each word is one token. The single letters are only there because the tokenizer needs them.
 VOCAB = {token: number for number, token in
          enumerate([END, *(SPACE + word for word in WORDS), SPACE, *string.ascii_lowercase])}
 
@@ -37,7 +38,11 @@ def note(complaint: str, among: list[str]) -> list[str]:
 
 
 def clinic_write(path: pathlib.Path, patients: int, speciality: int = 0, share: float = 0) -> None:
-    """`share` of the patients come for the ward of this number, the others for any; each one to three times."""
+    """Writes a clinic's notes, one to three for each patient.
+
+    The fraction `share` of the patients goes to ward number `speciality`, and the rest to random
+    wards.
+    """
     with path.open("w") as file:
         for patient in range(patients):
             ward = list(WARDS)[speciality] if random.random() < share else random.choice(list(WARDS))
@@ -48,7 +53,10 @@ def clinic_write(path: pathlib.Path, patients: int, speciality: int = 0, share: 
 
 
 def public_note() -> list[str]:
-    """What anybody may read: which ward an organ has, and which complaint is the finding, but not its ward."""
+    """Returns a note of the public pretraining data.
+
+    It teaches an organ's ward, or which complaint is the finding, but never a complaint's ward.
+    """
     if random.random() < 0.5:
         organ = random.choice(list(ORGANS))
         return [*note(organ, list(ORGANS)), "ward", ORGANS[organ]]

@@ -1,14 +1,13 @@
-/* A job of many sites in one process, with the code that runs at sites and at the house, and
-   without the time that a market takes.
+/* Runs a federated job in one process, with the real code of the sites and of the trusted worker,
+   but without the delays of a broker.
 
        bench_rounds JOB SITES [LIAR] [dying|still]
 
-   SITES: the folder of the sites' worker folders, "1", "2", ..., as many as the job has data sets.
-   LIAR: the number of a site that sends the opposite of what it should, a hundred times as large;
-   0: none. dying: in every round another site does not come; still: there are no rounds, and the
-   job's weights stay as they are. Prints the share of the requester's data that the model gets
-   right at the end, the mean loss there, and the epsilon that was spent at the site that spent
-   most. */
+   SITES contains the sites' worker folders "1", "2", ..., one for each of the job's data sets. LIAR
+   is the number of a site that sends its gradient times -100, or 0 for none. With "dying", a
+   different site is absent in every round. With "still", no round runs, so the initial weights are
+   scored. The output is the final accuracy and mean loss on the buyer's data, and the largest
+   privacy budget (epsilon) that any site spent. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +31,7 @@ struct rounds {
     struct gm_device *device;
     struct gm_executor *executor;
     struct gm_site *sites[SITES_MAX];
-    uint32_t liar; /* from 1 */
+    uint32_t liar; /* the cheating site's number, counted from 1; 0 for none */
     bool dying;
     struct gm_hash *state;
     struct gm_task_result results[SITES_MAX];
@@ -46,7 +45,7 @@ static void check(enum gm_status status, const struct gm_error *err)
     exit(1);
 }
 
-/* ---- where tasks read ---- */
+/* ---- reading the inputs of tasks ---- */
 
 static enum gm_status program_read(void *ctx, const struct gm_hash *name, struct gm_buf *out,
                                    struct gm_error *err)
@@ -120,7 +119,7 @@ static void site_run(struct rounds *rounds, uint32_t step, uint32_t number)
         &err);
     enum gm_status status =
         gm_site_run(gone ? NULL : rounds->sites[number], &place, &task, result, &err);
-    if (status == GM_REFUSED) /* its budget is spent */
+    if (status == GM_REFUSED) /* The site's privacy budget is spent, so treat it as absent. */
         status = gm_site_run(NULL, &place, &task, result, &err);
     check(status, &err);
     if (!gone && number + 1 == rounds->liar)
@@ -128,7 +127,8 @@ static void site_run(struct rounds *rounds, uint32_t step, uint32_t number)
     gm_task_fini(&task);
 }
 
-/* The results' roots, one after the other. Those that a reduction adds up give way to it. */
+/* Sums the sites' results along the job's reduction tree, and returns the roots of the remaining
+   results, concatenated. Each sum replaces its operands in `rounds->results`. */
 static struct gm_hash *operands_make(struct rounds *rounds, uint32_t step, size_t *count)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
@@ -172,7 +172,8 @@ static void step_run(struct rounds *rounds, uint32_t step)
         const struct gm_tensor_desc *desc = &next.outputs[i].desc;
         if (step > 0 || i >= recipe->given_count)
             gm_executor_release(rounds->executor, &rounds->state[i], desc);
-        rounds->state[i] = next.outputs[i].root; /* held by the result, which is not dropped */
+        /* The tensor stays alive because `next` is never dropped. */
+        rounds->state[i] = next.outputs[i].root;
     }
     gm_mem_free(next.outputs);
     gm_mem_free(next.records);
@@ -180,9 +181,10 @@ static void step_run(struct rounds *rounds, uint32_t step)
     gm_mem_free(tensors);
 }
 
-/* ---- the end ---- */
+/* ---- final evaluation ---- */
 
-/* Whether the likeliest class is the row's: of a text, at the first token that is to be learned. */
+/* Returns whether the most likely class is the row's label. A text is judged at its first token
+   that counts towards the loss. */
 static bool is_right(struct rounds *rounds, const struct gm_task_output *output, uint64_t row)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
@@ -206,7 +208,7 @@ static bool is_right(struct rounds *rounds, const struct gm_task_output *output,
     return most;
 }
 
-/* Of the requester's rows, one by one. */
+/* Returns the model's accuracy on the buyer's validation rows, which it runs one by one. */
 static double share_right(struct rounds *rounds)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
@@ -282,7 +284,7 @@ static enum gm_status spent_note(void *ctx, const char *name, struct gm_error *e
     return GM_OK;
 }
 
-/* ---- beginning ---- */
+/* ---- setup ---- */
 
 static char *site_dir(const char *sites, uint32_t number)
 {
@@ -344,6 +346,7 @@ int main(int argc, char **argv)
     rounds.device->ops->close(rounds.device);
     gm_composed_fini(&rounds.job);
     gm_blob_store_close(rounds.store);
-    (void)rmdir(blobs); /* its blobs went with what held them, but for the last program */
+    /* The folder's blobs were deleted along with their owners, except for the last program. */
+    (void)rmdir(blobs);
     return 0;
 }

@@ -1,11 +1,12 @@
-/* Many sites in one process, who have no data: each has a session of its own, asks for its task,
-   signs a result of zeros and uploads it, round after round.
+/* Imitates many federated sites without data in one process. Each has its own session, and in every
+   round it asks for its task, signs an all-zero result and uploads it.
 
-       bench_sites cards COUNT                        a line for the job file, for each site
-       bench_sites ADDRESS BROKER-KEY COUNT ROUNDS    says how many results each round had, and how
-                                                      long it took until the next one began
+       bench_sites cards COUNT                        prints each site's line for the job file
+       bench_sites ADDRESS BROKER-KEY COUNT ROUNDS    prints each round's number of results, and
+                                                      the time until the next round began
 
-   The job has one round more. Who is not heard in time is left out of a round, as on any market. */
+   The job must have ROUNDS + 1 rounds. A site that answers too late is left out of a round, as at
+   any broker. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -29,7 +30,7 @@ enum { ROUNDS_MAX = 64, CALL_MS = 120000, LEASE_WAIT_MS = 10000, STACK_BYTES = 5
 struct crowd {
     struct gm_client_config broker;
     pthread_barrier_t heard;
-    pthread_mutex_t lock; /* guards what follows */
+    pthread_mutex_t lock; /* guards `program` and `rounds` */
     struct gm_program *program;
     struct {
         double first_ms;
@@ -73,7 +74,7 @@ static struct gm_card card_of(uint32_t number)
     return card;
 }
 
-/* ---- a result ---- */
+/* ---- making a result ---- */
 
 struct result {
     uint32_t people;
@@ -82,7 +83,8 @@ struct result {
     struct gm_blob_name *blobs;
 };
 
-/* Zeros, but for how many people there were: the second output's only element. */
+/* Fills part of an output with zeros. The exception is output 1, whose only element is the number
+   of people who contributed. */
 static void blob_fill(const struct result *result, uint32_t index, uint64_t offset_bytes,
                       uint8_t *out, uint64_t size_bytes)
 {
@@ -128,9 +130,9 @@ static void result_free(struct result *result)
     gm_mem_free(result->blobs);
 }
 
-/* ---- what is said ---- */
+/* ---- messages to the broker ---- */
 
-/* False: the lease is over. */
+/* Sends a request to the broker. Returns false if it is refused, as when the lease has ended. */
 static bool ask(struct site *site, const struct gm_message *message, enum gm_message_type expected)
 {
     struct gm_error err = {.text = ""};
@@ -144,7 +146,7 @@ static bool ask(struct site *site, const struct gm_message *message, enum gm_mes
     return status == GM_OK;
 }
 
-/* All sites run the same one. */
+/* Returns the job's program. All sites run the same one, so it is fetched only once. */
 static const struct gm_program *program_get(struct site *site, const struct gm_hash *name)
 {
     struct crowd *crowd = site->crowd;
@@ -293,7 +295,7 @@ static void sites_start(struct crowd *crowd, uint32_t count)
     }
 }
 
-/* The next one has begun. */
+/* Returns whether round `step` has ended, which shows when the next round has a result. */
 static bool round_ended(struct crowd *crowd, uint32_t step)
 {
     (void)pthread_mutex_lock(&crowd->lock);
@@ -336,5 +338,5 @@ int main(int argc, char **argv)
                      (crowd.rounds[step + 1].first_ms - crowd.rounds[step].first_ms) / 1e3);
         (void)fflush(stdout);
     }
-    _exit(0); /* the sites are at it still */
+    _exit(0); /* Skip cleanup, since the sites' threads are still running. */
 }

@@ -1,5 +1,7 @@
-"""What ten sites may have: readings of machines, pictures of patients, or notes about them. Each site sees other things
-more often than the rest."""
+"""Synthetic datasets for ten federated sites: machine readings, X-ray pictures, or clinical notes.
+
+The distribution of the data differs from site to site.
+"""
 
 import json
 import pathlib
@@ -16,7 +18,7 @@ import make_pictures
 import make_readings
 
 SHARES = (0.05, 0.3, 0.6)
-Start = dict[str, dict[str, object]]  # what a job says of its first weights
+Start = dict[str, dict[str, object]]  # the job file's fields that name the initial weights
 
 
 def rows_read(path: pathlib.Path) -> bytes:
@@ -47,7 +49,9 @@ class Rows:
         self.policy = json.loads((self.example / "policy.json").read_text())
 
     def together_train(self) -> Start:
-        """Weights that have seen the data of all sites."""
+        """Trains a baseline on the pooled data of all sites, and returns job fields for its
+        weights.
+        """
         x, y = self.together()
         make_readings.npy_write(str(self.folder / "x.npy"), self.descr, (len(y), *self.row), x)
         make_readings.npy_write(str(self.folder / "y.npy"), "|u1", (len(y),), y)
@@ -61,7 +65,7 @@ class Rows:
 
 
 class Readings(Rows):
-    """Of machines that run at other speeds; of a worn bearing are between one in twenty and six in ten."""
+    """Sensor readings. Machine speeds differ by site, and 5 to 60 % show a worn bearing."""
 
     def site_write(self, site: int) -> pathlib.Path:
         path = self.folder / f"{site}.csv"
@@ -82,7 +86,7 @@ class Readings(Rows):
 
 
 class Pictures(Rows):
-    """Of lungs, taken in other light; between one in twenty and six in ten show a spot."""
+    """Lung X-rays. The brightness differs by site, and 5 to 60 % of the patients have a spot."""
 
     example = ROOT / "examples" / "private"
     descr = "|u1"
@@ -105,7 +109,9 @@ class Pictures(Rows):
 
 
 class Notes:
-    """A small language model can read notes; an adapter learns from the clinics which complaint goes to which ward."""
+    """Clinical notes. A small language model is pretrained to read them, and the clinics train an
+    adapter that maps each complaint to its ward.
+    """
 
     rounds, local = 60, {"local_steps": 2, "lr": 1}
     people = 40

@@ -10,5 +10,6 @@ endif()
 set(CMAKE_C_COMPILER ${CMAKE_CURRENT_LIST_DIR}/cc)
 set(CMAKE_AR ${GM_WINDOWS_TOOLS}/zig/home/zig CACHE FILEPATH "")
 set(CMAKE_CROSSCOMPILING_EMULATOR ${CMAKE_CURRENT_LIST_DIR}/../../tests/windows/wine)
-# CMake asks for a compiler of resources, but gm_program gives those to the linker, which has its own.
+# CMake requires a resource compiler, but it is never used: gm_program passes resource files to the
+# linker, which compiles them itself.
 set(CMAKE_RC_COMPILER ${CMAKE_C_COMPILER} CACHE FILEPATH "")

@@ -7,7 +7,8 @@ foreach(step CREATE APPEND)
   string(REPLACE "<CMAKE_AR>" "<CMAKE_AR> ar" CMAKE_C_ARCHIVE_${step} "${CMAKE_C_ARCHIVE_${step}}")
 endforeach()
 
-# ccache would take the script's date for the compiler's identity.
+# The compiler is a wrapper script, and by default ccache would identify it only by that script's
+# date. Use the compiler's version and the script's hash instead.
 if(CMAKE_C_COMPILER_LAUNCHER)
   file(MD5 ${CMAKE_C_COMPILER} script)
   set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_COMPILERCHECK=string:${CMAKE_C_COMPILER_VERSION}-${script}
@@ -17,7 +18,7 @@ endif()
 # The linker imports only the DLLs that a program calls.
 set(CMAKE_C_STANDARD_LIBRARIES "-lws2_32 -lmswsock -liphlpapi -ladvapi32 -lbcrypt -lshell32 -lole32 -loleaut32 -luuid \
 -luser32 -lgdi32 -luserenv -lpsapi -lntdll -lpowrprof -lsetupapi -lwtsapi32")
-# Threads inherit this size, which is Linux's. Windows' own is 1 MB.
+# Use Linux's 8 MB stack, which threads inherit, instead of Windows' default of 1 MB.
 add_link_options(LINKER:--stack,8388608)
 
 target_compile_definitions(gm_options INTERFACE WIN32_LEAN_AND_MEAN NOMINMAX UNICODE _UNICODE)

@@ -4,7 +4,8 @@
 mkdir -p "$3" worker && ln -sfn "../$3" worker/receipts || exit
 chmod 600 workers.key || exit
 
-# HTCondor lists the job's GPUs with commas between them. Each takes one of the key's slots.
+# HTCondor lists the job's GPUs with commas between them. Workers share one key, and each GPU needs
+# its own slot number under that key.
 gpus=$(printf %s "${_CONDOR_AssignedGPUs:-}" | tr , ' ' | wc -w)
 if [ "$gpus" -gt 0 ]; then
     slot=$(($2 * gpus)) device=--device=gpus

@@ -13,7 +13,7 @@
 job=${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}${SLURM_ARRAY_TASK_ID:+_$SLURM_ARRAY_TASK_ID} # as squeue names it
 key=$(basename "${GRADMILL_KEY:-worker}" .key | tr -c 'A-Za-z0-9\n' -)
 
-# A busy controller may fail to answer.
+# Prints one squeue field of this job. It retries, since a busy Slurm controller may not answer.
 job_field() {
     for seconds in 1 2 4 8; do
         SLURM_TIME_FORMAT=%s squeue --noheader --jobs="$job" --format="$1" && return
@@ -47,7 +47,8 @@ ranges_free() {
         END { for (slot = 0; slot + count <= 16; slot++) if (!(slot in blocked)) print slot }'
 }
 
-# Of two workers that claim a slot at once, at least one sees the other's claim afterwards, and tries again later.
+# Claims free slots for this worker. If two workers claim a slot at once, at least one sees the
+# other's claim afterwards, and tries again later.
 slots_take() {
     for _ in $(seq 30); do
         slot=$(ranges_free | sed -n 1p)
@@ -74,7 +75,8 @@ srun --cpus-per-task="${SLURM_CPUS_PER_TASK:-1}" gradmill worker --slot "$slot" 
     --dir "${GRADMILL_HOME:-$HOME/gradmill}/$key-$slot" --exit-when-idle 30m --grace 5s "$@"
 code=$?
 
-# Exit code 75 also follows scancel, but then the job no longer counts as running.
+# Exit code 75 means that the worker was interrupted. Requeue the job unless scancel caused that, in
+# which case its state is no longer RUNNING.
 if [ "$code" -eq 75 ] && [ "$(job_field %T)" = RUNNING ]; then
     scontrol requeue "$job" && sleep 60 # The requeue ends this script.
     echo "slurm.sh: the job was not requeued, so submit it again" >&2

@@ -10,7 +10,7 @@
 case ${1:--} in -*) set -- job.json --out model "$@" ;; esac
 job=${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}${SLURM_ARRAY_TASK_ID:+_$SLURM_ARRAY_TASK_ID} # as squeue names it
 
-# A busy controller may fail to answer.
+# Prints one squeue field of this job. It retries, since a busy Slurm controller may not answer.
 job_field() {
     for seconds in 1 2 4 8; do
         SLURM_TIME_FORMAT=%s squeue --noheader --jobs="$job" --format="$1" && return
@@ -33,7 +33,8 @@ esac
 srun --cpus-per-task="${SLURM_CPUS_PER_TASK:-1}" gradmill train --grace 25s "$@"
 code=$?
 
-# Exit code 75 also follows scancel, but then the job no longer counts as running.
+# Exit code 75 means that training was interrupted. Requeue the job unless scancel caused that, in
+# which case its state is no longer RUNNING.
 if [ "$code" -eq 75 ] && [ "$(job_field %T)" = RUNNING ]; then
     scontrol requeue "$job" && sleep 60 # The requeue ends this script.
     echo "train.sh: the job was not requeued, so submit it again" >&2

@@ -1,13 +1,14 @@
 #!/bin/sh
-# Bids for interruptible cards at Vast (docs/guides/rent-cards.md). No cloud was tried.
-# IMAGE names your copy of the image of docker/README.md, and INVITATION is in the environment too:
+# Bids for interruptible GPUs at Vast (docs/guides/rent-cards.md). This script has not been tested
+# against a real cloud. Set IMAGE to your copy of the image from docker/README.md, and INVITATION to
+# the broker's invitation:
 #
 #   vastai search offers --type bid 'num_gpus=1 gpu_ram>=24 disk_space>=100 inet_down>=500' -o dph
 #   vast.sh DOLLARS-AN-HOUR OFFER...
 #   vastai destroy instances ID...
 #
-# An instance costs money until it is destroyed, even after its worker has exited.
-# vastai takes variables only as arguments, so other users of this machine can see the invitation while it runs.
+# An instance costs money until it is destroyed, even after its worker has exited. vastai takes
+# variables only as arguments, so other users of this machine can see the invitation while it runs.
 set -eu
 bid=${1:?the bid in dollars an hour, and then the ids of offers}
 shift

@@ -27,13 +27,13 @@ int main(int argc, char **argv)
     snprintf(out, sizeof out, "out=%s", argv[3]);
     const char *fetch_options[] = {out, NULL};
 
-    /* The key is that of GRADMILL_KEY, or the user's own. */
+    /* Without options, the client uses the key file in GRADMILL_KEY, or the user's default key. */
     gradmill_broker *broker = NULL;
     gradmill_status status = gradmill_broker_open(context, argv[1], NULL, &broker);
     if (status == GRADMILL_OK)
         status = gradmill_broker_submit(context, broker, argv[2], (gradmill_options)argv + 4);
     if (status == GRADMILL_OK) {
-        /* A result lasts only until the next call. */
+        /* Copy the job's id, since a result is valid only until the next library call. */
         const gradmill_record *result = gradmill_context_result(context);
         snprintf(job, sizeof job, "%s", gradmill_record_text(result, "job"));
         printf("job %s %s\n", job, gradmill_record_text(result, "waiting"));

@@ -38,7 +38,8 @@ int main(int argc, char **argv)
     signal(SIGTERM, on_signal);
 
     gradmill_worker *worker = NULL;
-    gradmill_options options = (gradmill_options)argv + 2; /* argv ends with NULL, too */
+    /* An option list ends with NULL, just as argv does. */
+    gradmill_options options = (gradmill_options)argv + 2;
     gradmill_status status = gradmill_worker_open(context, argv[1], options, &worker);
     if (status == GRADMILL_OK)
         status = gradmill_worker_run(context, worker);

@@ -33,7 +33,7 @@ def picture(ill: bool, brightness: int) -> bytes:
 
 
 def folder_write(folder: str, patients: int, brightness: int, share: float = 0.5) -> None:
-    """`share` of the patients are ill."""
+    """Writes one site's images, labels and patient ids. The fraction `share` of patients is ill."""
     os.makedirs(folder, exist_ok=True)
     x, y, people = b"", b"", []
     for patient in range(patients):

@@ -47,7 +47,7 @@ number=0
 for data in data/*1* data/*2* data/*3*; do
     number=$((number + 1))
     run data add "set$number" "$data" --policy policy.json --dir "site$number" | tee said.txt
-    # The line that begins with the name goes into the job.
+    # Copy the dataset's description, the output line that begins with its name, into the job file.
     line=$(grep "^set$number:" said.txt)
     sed -i "s/\"[A-Z]* $number\"/\"$line\"/" job.json
     background "site$number" worker --key "site$number.key" --dir "site$number" --threads 1

@@ -15,14 +15,14 @@ COLUMNS = {"temperature": (0, 120), "vibration": (0, 10), "rpm": (0, 4000), "pre
 
 
 def reading(rpm: float, worn: bool) -> list[float]:
-    """What the sensors say, in the order of COLUMNS."""
+    """Returns one set of sensor values, in the order of COLUMNS."""
     heat = 25 + rpm / 100 + random.gauss(0, 4) + (18 if worn else 0)
     shaking = rpm / 800 + random.gauss(0, 0.4) + (2.5 if worn else 0)
     return [heat, shaking, rpm, random.gauss(8, 1)]
 
 
 def factory_write(path: str, machines: int, rpm: float, share: float = 0.3) -> None:
-    """`share` of the readings are of a worn bearing."""
+    """Writes a factory's CSV file, where the fraction `share` of readings shows a worn bearing."""
     with open(path, "w", encoding="utf-8") as file:
         file.write("time,machine," + ",".join(COLUMNS) + ",fails\n")
         for machine in range(machines):
@@ -41,7 +41,7 @@ def npy_write(path: str, descr: str, shape: tuple[int, ...], data: bytes) -> Non
 
 
 def scaled(values: list[float]) -> bytes:
-    """As the policy's "columns" say: the lowest is -1, the highest 1."""
+    """Scales each value from its column's range to [-1, 1], as the policy's "columns" specify."""
     ranges = zip(values, COLUMNS.values())
     return struct.pack("<4f", *(min(max(2 * (value - low) / (high - low) - 1, -1), 1)
                                 for value, (low, high) in ranges))

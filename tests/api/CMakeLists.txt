@@ -25,6 +25,6 @@ endif()
 gm_program(NAME api_buyer SOURCES buyer.c DEPENDS gm_api)
 gm_script_test(NAME api_buyer SCRIPT test_buyer.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:api_buyer>
                LABELS asan tsan)
-# The thread sanitizer replaces vfork by fork.
+# The test counts forks, and must know that the thread sanitizer replaces vfork with fork.
 string(COMPARE EQUAL "${GM_SANITIZE}" thread vfork_is_fork)
 target_compile_definitions(api_worker_host PRIVATE VFORK_IS_FORK=${vfork_is_fork})

@@ -15,7 +15,7 @@ enum { THREAD_COUNT = 3, ID_SIZE = 33 };
 
 struct buyer {
     gradmill_context *context;
-    const char *cancel_on; /* an event */
+    const char *cancel_on; /* An event of this name cancels the call, unless it is NULL. */
     double steps, evaluations, loss, bytes, total_bytes;
     char job[ID_SIZE];
 };
@@ -166,7 +166,7 @@ static void watch_and_fetch(struct buyer *buyer, const char *dir)
     (void)printf("%s %.0f\n", TEXT("params"), buyer->evaluations);
 }
 
-/* The first event names the device that is about to be measured. */
+/* Cancels gradmill_price at its first log event, which comes just before a device is measured. */
 static void price_cancelled(struct buyer *buyer, const char *line)
 {
     char join[4096];

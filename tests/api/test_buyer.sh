@@ -1,5 +1,6 @@
 #!/bin/sh
-# The library's buyer (buyer.c) at a real broker: no credits, a repeated id, and a watch across a restart.
+# Tests the library's buyer calls (buyer.c) against a real broker: submitting without credits,
+# repeating a job id, and watching a job across a broker restart.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/../e2e/market.sh"
 market_open "$1"

@@ -109,7 +109,7 @@ static void post(void *ctx)
 static enum gm_status wait_for_cancel(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     GM_TRY(gm_call_wake_begin(call, post, ctx, err));
-    gm_call_wake_end(call); /* which wakes nobody */
+    gm_call_wake_end(call); /* Ending the wait must not call the wake callback. */
     cr_assert_neq(sem_trywait(ctx), 0);
     GM_TRY(gm_call_wake_begin(call, post, ctx, err));
     gm_call_log(call, GM_LOG_WARN, "waiting \xff");

@@ -1,4 +1,4 @@
-/* GPUs that no backend offers, on machines made of a few files. */
+/* Tests the diagnosis of GPUs that exist but that no backend can use, with a fake /dev and /sys. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +13,7 @@ static char root[] = "/tmp/gradmill-presence-XXXXXX";
 static char made[PATHS_MAX][PATH_CHARS];
 static int made_count;
 
-/* Without a text, it makes a folder. */
+/* Creates a file under the fake root, or a folder if `text` is NULL. */
 static void put(const char *name, const char *text)
 {
     cr_assert_lt(made_count, PATHS_MAX);
@@ -38,7 +38,7 @@ static void machine_make(void)
     cr_assert_not_null(mkdtemp(root));
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
         put(folders[i], NULL);
-    /* No card has this number, so a real one stays out of the test. */
+    /* No GPU has this number, so any real one is hidden from the test. */
     cr_assert_eq(setenv("CUDA_VISIBLE_DEVICES", "99", 1), 0);
     cr_assert_eq(unsetenv("OCL_ICD_VENDORS"), 0);
 }
@@ -58,7 +58,8 @@ static void pci_put(const char *kind, const char *vendor)
     put("sys/bus/pci/devices/0000:01:00.0/vendor", vendor);
 }
 
-/* `backend` offers a GPU, unless it is NULL. */
+/* Returns whether a GPU is reported as missing, with `text` in the reason. `backend` names a
+   backend that has found a GPU, or is NULL. */
 static bool says(const char *backend, const char *text)
 {
     struct gm_device_list list = {.count = backend != NULL};

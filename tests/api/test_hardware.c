@@ -34,7 +34,7 @@ static size_t entry_count(const char *folder)
     return count - 2;
 }
 
-/* One of the frozen samples, as a file. */
+/* Writes the signed token called `name` in tests/golden/attest.txt to a file. */
 static void token_write(const char *name, const char *path)
 {
     static char line[8192];
@@ -63,7 +63,7 @@ Test(devices, the_cpu_is_listed_and_tested_unless_told_otherwise)
 
 struct watch {
     gradmill_context *context;
-    const char *cancel_at; /* a device */
+    const char *cancel_at; /* The benchmark is cancelled when it reaches this device. */
     int events;
 };
 

@@ -1,4 +1,4 @@
-/* What `init` concludes from the devices that other machines offer. */
+/* Tests which job settings `gradmill init` chooses from the GPUs that remote workers offer. */
 #include "gm_test.h"
 
 #include "init/init_cards.h"

@@ -85,12 +85,13 @@ static void folder_enter(void)
                1);
 }
 
-/* A context, and what its events said. */
+/* A library context, and what its events have reported. */
 struct watch {
     gradmill_context *context;
-    const char *cancel_event; /* cancels at the `cancel_count`th of these */
+    /* The call is cancelled at the `cancel_count`th event of this name. */
+    const char *cancel_event;
     int cancel_count;
-    gradmill_model *model; /* is called again from within each event "token" */
+    gradmill_model *model; /* Each "token" event calls into this model again, to test re-entry. */
     int steps, evaluations, checkpoint_step, tokens, busy;
     char text[TEXT_SIZE], prompt_hex[TEXT_SIZE];
 };

@@ -1,4 +1,4 @@
-/* Which answers match their references, and the figures of a classifier. */
+/* Tests how an evaluation matches generated answers with references, and its classifier metrics. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -123,7 +123,8 @@ Test(match, tool_calls_are_compared_by_their_values)
           {CALL("\"a\": \"X\""), CALL("\"a\": \"x\""), false});
 }
 
-/* Each letter is a record's label or answer, and a dash is an answer that was cut off. */
+/* Returns the classifier report for two strings with one letter for each record: its label, and the
+   model's answer. A dash is a truncated answer. */
 static json_t *report_of(const char *references, const char *answers)
 {
     struct gm_labels labels = {0};

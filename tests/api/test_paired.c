@@ -1,5 +1,5 @@
-/* The intervals of paired differences, against values that were published or calculated by hand,
-   and by how often they cover the truth. */
+/* Tests the confidence intervals of paired differences against published or hand-calculated values,
+   and by how often they contain the true value. */
 #include <math.h>
 
 #include "eval/paired.h"
@@ -18,7 +18,7 @@ static double uniform(uint64_t *state)
     return (double)(*state >> 11) * 0x1p-53;
 }
 
-/* These are Student's hours of sleep, whose interval R's manual gives. */
+/* This is Student's sleep dataset, whose confidence interval is given in R's manual. */
 Test(paired, equal_weights_give_students_interval)
 {
     static const double first[] = {1.9, 0.8, 1.1, 0.1, -0.1, 4.4, 5.5, 1.6, 4.6, 3.4};
@@ -57,7 +57,8 @@ Test(paired, nor_do_they_if_a_right_answer_has_another_reward_than_one)
     interval_expect(&gains, 2 * -0.1012, 2);
 }
 
-/* Long records gain more here, so the mean over tokens is 67 / 100, and not 1 / 2. */
+/* Long records improve more in this simulation, so the true mean over tokens is 0.67, and not
+   0.5. */
 Test(paired, intervals_cover_the_truth_19_times_in_20)
 {
     enum { TRIALS = 2000, RECORDS = 100 };

@@ -1,4 +1,5 @@
-/* The decisions of a pool: what its address reaches, when to restart, and who has come or gone. */
+/* Tests the decisions of a pool of machines: from where its address is reachable, when to restart a
+   process, and which machines have joined or left. */
 #include <string.h>
 
 #include "base/text.h"
@@ -86,7 +87,8 @@ Test(pool, a_machine_whose_label_becomes_known_has_neither_left_nor_arrived)
 
 enum { POLL_MS = 100, MINUTE_MS = 60000, RETURN_MS = 60000 };
 
-/* Polls a host that is silent from `*now_ms` on, and returns for how long the broker excuses it. */
+/* Simulates a host that is silent for `length_ms` from `*now_ms` on, and returns for how long the
+   broker is told to tolerate its missing heartbeats. */
 static uint64_t silence_pass(struct gm_outage *outage, uint64_t *now_ms, uint64_t length_ms)
 {
     const uint64_t heard_ms = *now_ms;

@@ -1,4 +1,5 @@
-/* Devices count only on memory that they can really have, also where several share the RAM. */
+/* Tests that a device's memory budget never exceeds what it can really get, even when several
+   devices share the RAM. */
 #include "backend/share.h"
 #include "device/room.h"
 #include "gm_test.h"

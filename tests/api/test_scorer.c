@@ -59,8 +59,9 @@ static void scoring_close(struct gm_scoring *scoring)
     run_device_close(scoring->device);
 }
 
-/* The sequences alternate between two prefixes, and branch twice after them. Some are equal, some
-   end within another, and some learn their prefix too. */
+/* Queues test sequence `number`. The sequences alternate between two prefixes, and branch twice
+   after them. Some are equal, some are a prefix of another, and some count their prefix in the
+   loss. */
 static void sequence_add(struct gm_scorer *scorer, uint32_t number, uint32_t prefix,
                          struct gm_score *score)
 {
@@ -82,7 +83,8 @@ static void queue_score(struct gm_scorer *scorer)
         run_check(gm_scorer_step(scorer, &err), &err);
 }
 
-/* Returns the scorer that had all sequences at once, for its counts. */
+/* Checks that sequences score the same together as alone. Returns the scorer that had them
+   together, so that the caller can check its counters. */
 static struct gm_scorer scores_compare(const char *config, uint32_t prefix, uint64_t memory_bytes)
 {
     struct gm_scoring scoring = scoring_open(config, memory_bytes);

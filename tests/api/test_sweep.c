@@ -7,7 +7,8 @@
 #include "sweep/record.h"
 #include "sweep/total.h"
 
-/* The jobs' names or first values with blanks between them, or else the error. */
+/* Expands a sweep's options, and returns each job's value of `field` (or its name, for NULL),
+   separated by spaces. On failure it returns the error message. */
 static const char *grid_of(const char *const *options, const char *field)
 {
     static const struct gm_option table[] = {GM_SWEEP_OPTION, {NULL, NULL, NULL, NULL}};
@@ -100,7 +101,7 @@ Test(sweep, a_long_curve_keeps_its_level_and_its_last_step)
 {
     enum { STEPS = 1201 };
     static float points[STEPS + 1][2];
-    memset(points, 0xff, sizeof points); /* no loss is known */
+    memset(points, 0xff, sizeof points); /* All ones is a NaN, which marks a loss as unknown. */
     for (size_t i = 0; i < STEPS; i++)
         points[i][0] = (float)(i % 3);
     points[STEPS][1] = 5;

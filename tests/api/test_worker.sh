@@ -1,5 +1,6 @@
 #!/bin/sh
-# A worker that is invited while its broker is away, and workers inside another program.
+# Tests a worker that uses an invitation while its broker is down, and workers that are embedded in
+# another program.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 market_open "$(realpath "$1")"

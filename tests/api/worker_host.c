@@ -38,7 +38,8 @@ static void fork_count(void)
     forks++;
 }
 
-/* Of descriptors, or with a policy of the threads that have it. */
+/* Counts the descriptors or threads in a folder of /proc. If `policy` is not negative, only threads
+   with that scheduling policy count. */
 static int entries_count(const char *path, int policy)
 {
     int count = 0;
@@ -85,7 +86,7 @@ static void heard(void *user, const gradmill_record *event)
     if (strcmp(kind, "task") != 0)
         return;
     CHECK(gradmill_record_number(event, "accepted") == ++guest->tasks);
-    /* A verdict on a task of an earlier run adds no operations. */
+    /* An event about a task from an earlier run reports no operations, and does not count here. */
     if (gradmill_record_number(event, "operations") > 0 && guest->own_tasks++ == 0)
         first_task(guest);
 }
@@ -133,7 +134,7 @@ static void work_once(const char *line, const char *policy)
     CHECK(sched_getaffinity(0, sizeof before, &before) == 0);
     guest_open(&guest, line,
                (const char *[]){dir, "priority=idle", "threads=1", "no-segments", policy, NULL});
-    memset(dir, 'x', sizeof dir - 1); /* the worker has its own copy */
+    memset(dir, 'x', sizeof dir - 1); /* The worker must have copied its options. */
     (void)guest_run(&guest);
     CHECK(guest.ready == 1 && guest.tasks > 0 && guest.lines > 0);
     CHECK(state_is(guest.worker, "ended"));
@@ -164,7 +165,8 @@ int main(int argc, char **argv)
         _exit(42);
     CHECK(pthread_atfork(fork_count, NULL, NULL) == 0);
 
-    /* Its owner has paused this one, which holds up neither another worker nor training. */
+    /* This worker has been paused by its owner, which must block neither another worker nor
+       training. */
     guest_open(&held, argv[1], (const char *[]){"dir=held", "threads=1", NULL});
     CHECK(pthread_create(&thread, NULL, guest_run, &held) == 0);
     work_once(argv[1], argv[2]);
@@ -175,13 +177,15 @@ int main(int argc, char **argv)
     guest_close(&held);
     CHECK(waitpid(child, &state, 0) == child && WEXITSTATUS(state) == 42);
 
-    /* Again in the same folder, in a host that leaves its children to the kernel. */
+    /* Run again in the same folder, now with SIGCHLD ignored, so that the kernel reaps all
+       children. */
     const int descriptors = entries_count("/proc/self/fd", -1);
     (void)signal(SIGCHLD, SIG_IGN);
     work_once(argv[1], argv[2]);
     CHECK(signal(SIGCHLD, SIG_DFL) == SIG_IGN);
     CHECK(forks == 0 || VFORK_IS_FORK);
-    /* nng closes its sockets in the background; the script ends a wait that is in vain. */
+    /* nng closes its sockets in the background. If one leaks, test_worker.sh times this loop
+       out. */
     while (entries_count("/proc/self/fd", -1) > descriptors)
         (void)poll(NULL, 0, 10);
     CHECK(entries_count("/proc/self/task", SCHED_IDLE) == 0);

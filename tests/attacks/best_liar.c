@@ -34,18 +34,19 @@
 #include "shown.h"
 
 enum {
-    CHALLENGES = 500, /* of each program */
+    CHALLENGES = 500, /* audit challenges drawn for each program */
     FULL_EVERY = 20,
     WHOLE_EVERY = 100,
     HELD = 20,
     PROGRAMS_DEFAULT = 24,
-    FIRSTS = 8,  /* lies that a second one is sought for */
-    PAIRS = 400, /* drawn besides */
+    FIRSTS = 8,  /* This many of the best single cheats are tried with a second one. */
+    PAIRS = 400, /* This many random pairs of cheats are tried as well. */
     ITERATIONS_MAX = 3
 };
 
 static const double REPLAYS[] = {0, 0.05};
-static const double LITTLE = 0.05; /* share of a task */
+/* A cheat that saves less than this fraction of a task counts as small. */
+static const double LITTLE = 0.05;
 
 struct game {
     const char *name;
@@ -54,7 +55,7 @@ struct game {
     struct gm_audit_view view;
     struct idle idle;
     struct shown shown;
-    double worst[2]; /* income of the best liar; of one whose lies spare little */
+    double worst[2]; /* the best relative income from a large cheat [0] and from a small one [1] */
 };
 
 struct play {
@@ -72,7 +73,7 @@ static enum gm_challenge_kind kind_of(uint32_t challenge)
     return challenge % WHOLE_EVERY == 1 ? GM_CHALLENGE_OPERATION : GM_CHALLENGE_TILES;
 }
 
-/* ---- what a player earns ---- */
+/* ---- what a cheater earns ---- */
 
 static double income(double caught, double spared)
 {
@@ -96,7 +97,8 @@ static void complain(const struct game *g, const struct play *play, const char *
                  play->income);
 }
 
-/* False: lying pays. */
+/* Calculates a cheat's saving and income. Returns false if it earns too much, or is detected too
+   rarely. */
 static bool judge(struct game *g, struct play *play)
 {
     uint32_t by_kind[2] = {0, 0}, of_kind[2] = {0, 0};
@@ -132,7 +134,7 @@ static bool judge(struct game *g, struct play *play)
     return holds;
 }
 
-/* ---- all plays ---- */
+/* ---- searching all cheats ---- */
 
 static void keep_best(struct play *firsts, const struct play *play)
 {
@@ -173,7 +175,7 @@ static struct idle_lie any_lie(const struct game *g, struct gm_draw *draw)
     return lie;
 }
 
-/* Any two, and what goes with the best ones. */
+/* Tries random pairs of cheats, and pairs that include one of the best single cheats. */
 static bool play_twos(struct game *g, const struct play *firsts)
 {
     struct gm_draw draw = {.seed = g->program->value_count};
@@ -187,8 +189,8 @@ static bool play_twos(struct game *g, const struct play *firsts)
     return holds;
 }
 
-/* Attention is paid and drawn by its shape, but a worker computes only the share that is unmasked.
- */
+/* Scales down attention's cost. It is paid and audited by its full shape, but a worker computes
+   only the fraction `unmasked`. */
 static void attention_mask(struct game *g, double unmasked)
 {
     for (uint32_t n = 0; n < g->program->node_count; n++) {
@@ -245,8 +247,8 @@ static bool setup_play(struct gm_training_setup setup)
     return holds;
 }
 
-/* Four layers of Qwen3.5-0.8B, with a small vocabulary: the delta rule has as large a share of the
-   work here as anywhere, so gates that make it trivial spare the most. */
+/* Returns four layers of Qwen3.5-0.8B with a small vocabulary. The delta rule has its largest share
+   of the work in this model, so faking its gates saves the most here. */
 static struct gm_training_setup delta_model(void)
 {
     struct gm_training_setup setup = gm_training_setups[0];
@@ -260,7 +262,7 @@ static struct gm_training_setup delta_model(void)
     return setup;
 }
 
-/* The same model on preference pairs, against a copy of itself. */
+/* Tries the cheats on a DPO task, with a copy of the model as the reference. */
 static bool dpo_play(struct gm_training_setup setup)
 {
     struct gm_training training;
@@ -277,7 +279,8 @@ static bool dpo_play(struct gm_training_setup setup)
     return holds;
 }
 
-/* An adapter on it under int8/1, where attention and the adapter have more of the pay. */
+/* Tries the cheats on an adapter under the profile int8/1, where attention and the adapter make up
+   more of the pay. */
 static bool int8_play(struct gm_training_setup setup)
 {
     struct gm_training training;
@@ -291,8 +294,9 @@ static bool int8_play(struct gm_training_setup setup)
     return holds;
 }
 
-/* Adapters beside frozen experts, with the shapes of published layers. Lies about the router's
-   logits or its choice are forged routes, and zeros for an expert's rows leave it out. */
+/* Tries the cheats on an adapter for a mixture of frozen experts, with the shapes of a published
+   model. Faking the router's logits or choice forges routes, and zeros for an expert's rows skip
+   that expert. */
 static bool experts_play(const char *name, const char *config, enum gm_profile profile,
                          enum gm_challenge_draw draw)
 {
@@ -318,12 +322,14 @@ static bool mixtures_play(void)
     bool holds = experts_play("Granite MoE", granite, GM_PROFILE_EXACT, GM_CHALLENGE_BY_TRAIL);
     holds =
         experts_play("Granite MoE, int8", granite, GM_PROFILE_INT8, GM_CHALLENGE_BY_TRAIL) && holds;
-    /* With heads of 512, dk and dv are large sums, which only this draw has. Of a worker that does
-       not know it, half of the results are replayed. */
+    /* With a head size of 512, attention's dk and dv are large sums that only
+       GM_CHALLENGE_BY_OUTPUTS samples. A worker that lacks that kind of challenge has half of its
+       results replayed instead. */
     return experts_play("Gemma 4 26B", gemma, GM_PROFILE_EXACT, GM_CHALLENGE_BY_OUTPUTS) && holds;
 }
 
-/* Attention with first keys: of packed rows, of a sliding window, or of both. */
+/* Tries the cheats on attention that masks early keys, through packed rows, a sliding window, or
+   both. */
 static bool masked_play(const char *name, const char *config, bool packed)
 {
     struct gm_training_setup setup = gm_training_setups[0];
@@ -345,8 +351,8 @@ static bool masked_play(const char *name, const char *config, bool packed)
     "\"num_hidden_layers\":4,\"num_attention_heads\":4,\"num_key_value_heads\":2,"                 \
     "\"vocab_size\":1024,\"max_position_embeddings\":1024,\"sliding_window\":" #window "}"
 
-/* Tasks with one row of 4,096 tokens, of which each sample has only 64; and tasks whose samples
-   share most of their tokens, or whose pairs share their prompts. There the attention of repeated
+/* Tries the cheats on packed batches: one row of 4,096 tokens in samples of only 64, samples that
+   share most of their tokens, and pairs that share their prompts. Attention over the repeated
    tokens does not count as work either. */
 static bool batches_play(struct gm_training_setup setup, bool adapter)
 {
@@ -379,8 +385,9 @@ static bool batches_play(struct gm_training_setup setup, bool adapter)
     return holds;
 }
 
-/* A replay costs the liar that segment's pay. It stays away from the dispute, and so keeps its
-   escrow. The usual share of replays would not do. */
+/* Checks that generating GRPO's tokens with a cheaper model is a loss at the job's replay rate,
+   though it would pay at the usual rate. A replay costs the cheater only that segment's pay, since
+   it avoids the dispute and so keeps its escrow. */
 static bool tokens_play(const char *name, const struct gm_recipe *recipe,
                         const struct gm_recipe_programs *programs)
 {
@@ -398,7 +405,8 @@ static bool tokens_play(const char *name, const struct gm_recipe *recipe,
     return best < 1 && usual > 1;
 }
 
-/* A check of four short rows, and an update whose answers share a long prompt. */
+/* Tries the cheats on two GRPO programs: one that checks four short answers, and an update whose
+   answers share a long prompt. */
 static bool classes_play(const char *model_name, const struct gm_model *model,
                          const struct gm_rollout_sampling *sampling)
 {
@@ -418,7 +426,7 @@ static bool classes_play(const char *model_name, const struct gm_model *model,
     return holds;
 }
 
-/* Both programs of a GRPO job, and its tokens. */
+/* Tries the cheats on both programs of a GRPO job, and on its generated tokens. */
 static bool fed_play(struct gm_training_setup setup)
 {
     const struct gm_rollout_sampling sampling = {1, 1, (uint32_t)setup.seq};

@@ -1,5 +1,6 @@
-/* cheat_table [TASKS]: prints the table of docs/internals/audits.md that says how often cheats are
-   found, measured over so many tasks each. Exit code 1 if one is found less often than foretold. */
+/* `cheat_table [TASKS]` prints the table of detection rates in docs/internals/audits.md, measured
+   over TASKS tasks for each cheat. The exit code is 1 if a cheat is detected less often than
+   predicted. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>

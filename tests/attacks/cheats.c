@@ -12,7 +12,7 @@
 
 enum { CHALLENGES_FORETOLD = 1000 };
 
-/* ---- another program of the same values is computed, honestly ---- */
+/* ---- cheats that correctly run a cheaper program with the same shapes ---- */
 
 struct gm_program *cheat_other_program(struct cheat_case *c)
 {
@@ -33,7 +33,7 @@ static void replace_op(struct gm_program *program, enum gm_op from, enum gm_op t
     }
 }
 
-/* The operation of this kind that comes after `before` others. */
+/* Returns the index of the node with operation `op` that comes after `before` others like it. */
 static uint32_t find_op(const struct gm_program *program, enum gm_op op, uint32_t before)
 {
     for (uint32_t n = 0;; n++) {
@@ -75,7 +75,7 @@ static void keys_for_values(struct cheat_case *c)
     }
 }
 
-/* The sum of tokens' and places' vectors, on which everything hangs. */
+/* Zeroes the sum of the token and position embeddings, on which all later values depend. */
 static void no_embedding(struct cheat_case *c)
 {
     struct gm_program *other = cheat_other_program(c);
@@ -102,9 +102,9 @@ static void no_first_layer(struct cheat_case *c)
         give_zeros(other, find_op(other, GM_OP_MATMUL, 0));
 }
 
-/* ---- the task's program is computed on something else ---- */
+/* ---- cheats that run the right program on wrong inputs ---- */
 
-/* The data set's tokens are others: those of another shard. */
+/* Changes the dataset's tokens, as if the worker had computed another shard. */
 static void another_shard(struct cheat_case *c)
 {
     struct scene_blob *data = scene_fake(c->scene, gm_program_input_find(c->program, "x"));
@@ -112,7 +112,7 @@ static void another_shard(struct cheat_case *c)
         data->bytes[i] = (uint8_t)((data->bytes[i] + 1) % 128);
 }
 
-/* Every sample is taken for the first. */
+/* Replaces every sample of the batch with the first one. */
 static void all_alike(struct cheat_case *c)
 {
     const uint32_t x = gm_program_input_find(c->program, "x");
@@ -126,7 +126,8 @@ static void all_alike(struct cheat_case *c)
     gm_mem_free(first);
 }
 
-/* By the last bit that bf16 has: less would be no lie under a tensor profile. */
+/* Flips the lowest bit that bf16 keeps of each weight. A smaller change would vanish under the
+   tensor core profiles, which round to bf16. */
 static void stale_weights(struct cheat_case *c)
 {
     struct scene_blob *weights = scene_fake(c->scene, 1);
@@ -134,9 +135,9 @@ static void stale_weights(struct cheat_case *c)
         weights->bytes[i + 2] ^= weights->bytes[i + 3] != 0;
 }
 
-/* ---- what was computed is changed ---- */
+/* ---- cheats that alter the computed values ---- */
 
-/* Other weights and other data: nothing of it fits the task. */
+/* Passes off the values of a task with other weights and other data, so none of them is right. */
 static void last_step(struct cheat_case *c)
 {
     struct scene_training before;
@@ -149,7 +150,7 @@ static void last_step(struct cheat_case *c)
     scene_training_fini(&before);
 }
 
-enum { FIRST_GRADIENT = 2 }; /* after loss and count */
+enum { FIRST_GRADIENT = 2 }; /* The outputs begin with the loss and the count. */
 
 static float *output_value(const struct cheat_case *c, uint32_t j, uint64_t *count)
 {
@@ -199,7 +200,7 @@ void cheat_noise(struct cheat_case *c)
     each_gradient(c, "", random_like);
 }
 
-/* Every tenth chunk, counted through all gradients. */
+/* Puts noise in every tenth 16 x 16 chunk, counted across all gradients. */
 void cheat_noise_in_a_tenth(struct cheat_case *c)
 {
     uint64_t number = 0;
@@ -220,8 +221,9 @@ void cheat_noise_in_a_tenth(struct cheat_case *c)
     }
 }
 
-/* The first matmul from `first` on that reads a matrix of the adapter reads another of that shape,
-   which is as good as noise. Everything after it is computed correctly from that. */
+/* Makes the first matmul from node `first` on that uses an adapter matrix read a different one of
+   the same shape, which amounts to noise. All later values are computed correctly from its
+   result. */
 static void noise_in_matmul(struct cheat_case *c, uint32_t first)
 {
     struct gm_program *other = cheat_other_program(c);
@@ -285,7 +287,7 @@ static void one_element(struct cheat_case *c)
     output_value(c, last, &count)[0] += 1000.0f;
 }
 
-/* What a pass in bfloat16 gives, of the products at least. */
+/* Imitates a pass in bfloat16, by cutting the precision of the matmuls' and other heavy results. */
 static void low_precision(struct cheat_case *c)
 {
     for (uint32_t n = 0; n < c->program->node_count; n++) {
@@ -326,7 +328,7 @@ const struct cheat cheats[] = {
 
 const uint32_t cheat_count = sizeof cheats / sizeof *cheats;
 
-/* ---- a case ---- */
+/* ---- setting up and measuring a cheat ---- */
 
 void cheat_open(struct cheat_case *c, const struct cheat *cheat, enum gm_profile profile)
 {
@@ -369,7 +371,8 @@ struct cheat_odds cheat_foretell(struct cheat_case *c)
     struct scene_truth *truth = scene_truth_new(c->scene);
     struct cheat_odds odds = {.share = scene_wrong_share(truth)};
     uint32_t found = 0;
-    uint32_t more = 0; /* the later draw has all tiles of the earlier one */
+    /* counts only extra finds, since BY_OUTPUTS samples every tile of BY_TRAIL too */
+    uint32_t more = 0;
     for (uint32_t i = 0; i < CHALLENGES_FORETOLD; i++) {
         if (shows(c, truth, i, GM_CHALLENGE_BY_TRAIL))
             found++;

@@ -1,5 +1,5 @@
-/* Ways to save work, each a worker who signs the trace of something cheaper; and how often audits
-   find him. */
+/* Simulated cheats, in which a worker saves work by signing the hashes of a cheaper computation,
+   and the rates at which audits detect them. */
 #ifndef GM_TESTS_ATTACKS_CHEATS_H
 #define GM_TESTS_ATTACKS_CHEATS_H
 
@@ -8,48 +8,55 @@
 
 enum { CHEAT_SAMPLES = 8 };
 
-/* A worker's task, his lie told. */
+/* A task, and the worker that cheats on it. */
 struct cheat_case {
     struct gm_device *device;
     struct scene_training t;
     struct scene *scene;
-    const struct gm_program *program; /* the task's */
-    struct gm_program *other;         /* what is computed in its place, if it is */
+    const struct gm_program *program; /* the program that the task asks for */
+    struct gm_program *other;         /* the program that the cheater runs instead, or NULL */
 };
 
 struct cheat {
-    const char *name;   /* as docs/internals/audits.md has it */
-    const char *family; /* the model's */
+    const char *name;   /* the cheat's name in docs/internals/audits.md */
+    const char *family; /* the model family that it is tried on */
     void (*tell)(struct cheat_case *c);
 };
 
 extern const struct cheat cheats[];
 extern const uint32_t cheat_count;
 
-/* The scene draws by the trail, which is much quicker than by the outputs. */
+/* Sets up a task and applies the cheat. Its audits use GM_CHALLENGE_BY_TRAIL, which is much quicker
+   to test than GM_CHALLENGE_BY_OUTPUTS. */
 void cheat_open(struct cheat_case *c, const struct cheat *cheat, enum gm_profile profile);
 void cheat_close(struct cheat_case *c);
-/* A copy of the task's, which the worker computes in its place: to be changed. */
+/* Returns a copy of the task's program for the caller to alter. The worker runs it instead of the
+   real one. */
 struct gm_program *cheat_other_program(struct cheat_case *c);
 
-/* Lies that save nothing and spoil the gradients. The last two need an adapter. */
+/* These cheats save no work, but corrupt the gradients with noise. The last two need a model with
+   an adapter. */
 void cheat_noise(struct cheat_case *c);
 void cheat_noise_in_a_tenth(struct cheat_case *c);
 void cheat_noise_in_forward_matmul(struct cheat_case *c);
 void cheat_noise_in_backward_matmul(struct cheat_case *c);
 
 struct cheat_odds {
-    double share;      /* of the work that is wrong */
-    double by_cost;    /* found by that many samples */
-    double by_trail;   /* when the first one's trail is drawn, too */
-    double by_outputs; /* and the outputs, if that is the scene's draw */
+    double share;   /* the fraction of the work that is wrong */
+    double by_cost; /* the chance of detection by CHEAT_SAMPLES tiles, sampled by cost */
+    /* the chance if a tile of each value that the first sample depends on is checked too */
+    double by_trail;
+    /* the chance if output tiles are checked too, where the challenge asks for them */
+    double by_outputs;
 };
-/* From the wrong tiles, and what challenges ask for. */
+/* Predicts the chances of detection from the wrong tiles and the tiles that audits ask for. */
 struct cheat_odds cheat_foretell(struct cheat_case *c);
-/* Over so many tasks, each attested, challenged by the scene's draw, answered and checked. */
+/* Returns the measured detection rate over `tasks` tasks, each of which is signed, challenged,
+   answered and checked. */
 double cheat_measure(struct cheat_case *c, uint32_t tasks);
 
-/* "| name | share | by cost | by trail |": the page's row, as far as it is foretold. */
+/* Formats the predicted columns of the cheat's row in docs/internals/audits.md, as in "| name |
+   share | by cost | by trail |". */
 void cheat_row(const struct cheat *cheat, const struct cheat_odds *odds, char row[PAGE_ROW_SIZE]);
 
 #endif

@@ -10,9 +10,10 @@ static uint32_t output_count(const struct gm_node *node)
     return gm_op_find(node->op)->output_count;
 }
 
-/* ---- which zeros make zeros ---- */
+/* ---- which zero operands make an operation's result zero ---- */
 
-/* Operands one of which is enough, as a set; 0: all of them are needed. */
+/* Returns a bit mask of the operands of which any one, if it is zero, makes the result zero. 0
+   means that all operands must be zero. */
 static uint32_t enough(const struct gm_node *node)
 {
     const uint32_t last = 1U << (node->input_count - 1);
@@ -45,26 +46,28 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_DELTA_RULE_GRAD_V:
     case GM_OP_DELTA_RULE_GRAD_QK:
     case GM_OP_DELTA_RULE_GRAD_GATES:
-        /* A beta of zero leaves the state empty. A decay of zero, or offsets of zero, clear it at
-           every token, and then next to no work is left. The liar is granted all of it. */
+        /* A beta of zero leaves the recurrent state empty. A decay of zero, or offsets of zero,
+           clear it at every token, which leaves almost no work. The cheater is assumed to save all
+           of it. */
         return 1 | 2 | 4 | 8 | 16;
     case GM_OP_EXPERT_MATMUL:
-        /* With forged routes he holds few experts, and may give a token the same one k times. He is
-           granted all the work of the experts for any route that he makes up. */
+        /* With forged routes, a cheater needs few experts, and may send a token to the same one k
+           times. Any faked route is assumed to save all the experts' work. */
         return 1 | 2 | 4;
     case GM_OP_ROUTE_GRAD:
     case GM_OP_EMBEDDING_GRAD:
     case GM_OP_MAX_POOL2D_GRAD:
         return 2;
     case GM_OP_ATTENTION:
-        return 4; /* v */
+        return 4; /* the operand V */
     case GM_OP_LAYERNORM_GRAD_X:
     case GM_OP_LAYERNORM_GRAD_W:
     case GM_OP_RMSNORM_GRAD_X:
     case GM_OP_RMSNORM_GRAD_W:
-        return last | last >> 1; /* dy; rstd */
+        return last | last >> 1; /* the operands dy and rstd */
     case GM_OP_ATTENTION_GRAD:
-        return 64 | 32; /* do; l so large that it is like zero */
+        /* the output's gradient, or a softmax sum so large that the result is zero */
+        return 64 | 32;
     case GM_OP_CROSS_ENTROPY_GRAD:
     case GM_OP_TOKEN_LOSSES_GRAD:
     case GM_OP_MSE_GRAD:
@@ -88,9 +91,10 @@ static enum idle_state state_of(const struct gm_node *node, const uint8_t *state
     return unknown == 0 ? IDLE_KNOWN : IDLE_WORK;
 }
 
-/* ---- a task ---- */
+/* ---- propagating fakes through a task ---- */
 
-/* A committed statistic is taken as given by the value that it belongs to. */
+/* Returns whether faking this output zeroes the node's main output too. An audit takes a hashed
+   statistic of a norm or of attention as given when it checks the main output. */
 static bool makes_zeros(const struct gm_node *node, uint32_t output)
 {
     bool belongs = node->op == GM_OP_LAYERNORM || node->op == GM_OP_RMSNORM ||
@@ -98,7 +102,8 @@ static bool makes_zeros(const struct gm_node *node, uint32_t output)
     return belongs && output + 1 == output_count(node) && (node->commit >> output & 1) != 0;
 }
 
-/* Of zeros, statistics are no zeros. */
+/* Sets the states of a node's outputs. If the main output is zero, its statistics (such as a norm's
+   rstd) are known, but not zero. */
 static void set_states(const struct gm_node *node, uint8_t *states)
 {
     enum idle_state state = state_of(node, states);
@@ -124,7 +129,8 @@ static void tell(const struct gm_node *node, uint64_t iteration, const struct id
     }
 }
 
-/* Inputs as the liar finds them: tensors serve other tasks too, what is carried he has. */
+/* Sets the states of an iteration's inputs. Tensors such as weights are known, since other tasks
+   use them too, and a value carried over from the last iteration keeps its state. */
 static void begin(const struct idle *idle, uint64_t iteration, uint8_t *states)
 {
     const struct gm_program *program = idle->view->program;
@@ -139,7 +145,8 @@ static void begin(const struct idle *idle, uint64_t iteration, uint8_t *states)
     free(carried);
 }
 
-/* The work that is spared beyond what nobody has to do; writes the states of each iteration. */
+/* Returns the FLOPs that the fakes save compared with `honest`, and writes each iteration's states
+   to `states`. */
 static double run(struct idle *idle, const struct idle_lie *lies, uint32_t count,
                   const uint8_t *honest, uint8_t *states)
 {

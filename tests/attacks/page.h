@@ -1,4 +1,4 @@
-/* docs/internals/audits.md says what tests measure. */
+/* Lets tests check that docs/internals/audits.md shows the numbers that they measure. */
 #ifndef GM_TESTS_ATTACKS_PAGE_H
 #define GM_TESTS_ATTACKS_PAGE_H
 
@@ -6,7 +6,7 @@
 
 enum { PAGE_ROW_SIZE = 160 };
 
-/* Whether the page has this text; prints it either way. */
+/* Prints `row`, and returns whether docs/internals/audits.md contains it. */
 bool page_has(const char *row);
 
 #endif

@@ -11,7 +11,8 @@ double segment_game_gain(const struct segment_game *game)
         .first = game->first, .count = game->count, .audit_ppm = game->audit_ppm};
     const struct gm_segment_cost cost = {
         .step_flops = STEP_FLOPS, .evaluate_flops = (uint64_t)(game->evaluation * STEP_FLOPS)};
-    /* The best that is still to come for a liar that has passed so far. */
+    /* `value` is the best expected gain from here on, for a cheater that has not been caught
+       yet. */
     double value = (double)gm_segment_flops(&recipe, cost, game->first, game->count);
     for (uint32_t done = game->count; done-- > 0;) {
         const uint32_t step = game->first + done;

@@ -1,8 +1,8 @@
-/* What the best liar gains in a segment, by backward induction over the real chances of an audit.
-
-   Before each step it either ends the segment and takes the pay for the steps so far, or skips any
-   share of the step and waits for the draw. If an audit would show the lie, it leaves: that costs
-   this segment's pay and nothing else, as if it had nothing in escrow and keys were free. */
+/* Calculates what an optimal cheater gains in a segment (consecutive steps on one worker), by
+   backward induction over the real audit probabilities.
+   Before each step, it either ends the segment and takes the pay so far, or skips any fraction of
+   the step and risks an audit. If an audit would expose it, it leaves. That costs only this
+   segment's pay, as if it had nothing in escrow and could make new keys for free. */
 #ifndef GM_TESTS_ATTACKS_SEGMENT_GAME_H
 #define GM_TESTS_ATTACKS_SEGMENT_GAME_H
 
@@ -11,14 +11,16 @@
 struct segment_game {
     uint32_t first, count, audit_ppm;
     uint32_t evaluate_every;
-    double evaluation; /* its cost, in steps */
-    double found;      /* an audit finds a skipped share f with chance f times this */
-    bool constant;     /* steps are drawn with audit_ppm alone, which is not enough */
+    double evaluation; /* the cost of an evaluation, in training steps */
+    double found;      /* An audit detects a skipped fraction f with probability f * found. */
+    bool constant;     /* Audits every step at the flat rate audit_ppm, which is too weak. */
 };
 
-/* Expected pay less expected work, in steps. Honest work gains 0. */
+/* Returns the best cheater's expected pay minus its expected work, in steps. Honest work gains
+   0. */
 double segment_game_gain(const struct segment_game *game);
-/* The largest gain over segments of many lengths, floors and evaluations. */
+/* Returns a cheater's largest gain over many segment lengths, minimum audit rates and evaluation
+   costs. */
 double segment_game_worst(double found);
 
 #endif

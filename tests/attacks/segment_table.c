@@ -1,5 +1,6 @@
-/* segment_table [AUDITS]: how often the audit of a drawn step reveals a lie in it, measured on
-   small models with the real engine and check; and what the engine adds to the time of a step. */
+/* `segment_table [AUDITS]` measures how often the audit of a segment's step detects a cheat in it,
+   on small models with the real engine and checker. It also measures the engine's overhead per
+   step. */
 #include <math.h>
 #include <time.h>
 
@@ -8,7 +9,8 @@
 
 enum { STEP = 3 };
 
-/* Audits of one kind of task alone, so that a lie about all tasks counts for that kind. */
+/* Returns whether an audit detects the cheat. Only tasks of the kind `only` are audited, so that
+   each kind gets its own rate even if the worker cheats on all tasks. */
 static bool reveals(struct kit_worker *worker, uint32_t seed, enum gm_task_kind only)
 {
     struct kit_query q;
@@ -41,7 +43,8 @@ static void rate_print(struct kit_job *job, enum gm_lie lie, enum gm_task_kind k
     kit_worker_close(&worker);
 }
 
-/* Zeros in a layer's weights make its work trivial in all later steps. */
+/* Prints how often audits notice trivial work after a layer's weights have been zeroed, which saves
+   that layer's work in all later steps. */
 static void idle_print(struct kit_job *job, uint32_t layers, uint32_t audits)
 {
     const struct gm_program *update = job->composed.programs.update;
@@ -76,7 +79,7 @@ static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result
                         step->state, step->recipe->param_count, out, err);
 }
 
-/* The next step's tasks with their traces, and nothing else. */
+/* Runs and hashes the next step's tasks without the segment engine, as a baseline. */
 static void tasks_run(struct kit_worker *worker, uint32_t number)
 {
     struct gm_step step = {.recipe = worker->job->recipe,
@@ -92,7 +95,8 @@ static void tasks_run(struct kit_worker *worker, uint32_t number)
     gm_task_result_drop(step.executor, &update);
 }
 
-/* The least processor time of many tries, which other programs disturb least. */
+/* Prints the segment engine's overhead. It takes the lowest CPU time of many tries, which is the
+   one least disturbed by other programs. */
 static void overhead_print(struct kit_shape shape)
 {
     struct kit_job job;

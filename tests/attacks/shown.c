@@ -29,7 +29,8 @@ static bool is_committed(const struct gm_audit_view *view, gm_value value)
     return gm_audit_committed(view->program, node, value - view->program->nodes[node].output_first);
 }
 
-/* A tile shows lies about its value, and about all between it and other committed values. */
+/* Marks `value` as exposed by a sampled tile. The unhashed values that it is computed from are
+   marked too, since the auditor recomputes them. */
 static void show(const struct gm_audit_view *view, uint8_t *values, gm_value value, uint8_t what)
 {
     const struct gm_program *program = view->program;

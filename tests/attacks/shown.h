@@ -1,5 +1,5 @@
-/* Which lies the tiles of many challenges show, worked out from a program's shapes: nothing is
-   computed, so models of any size will do. */
+/* Works out which faked values each of many audit challenges would expose. It uses only a program's
+   shapes and computes no tensor, so models of any size will do. */
 #ifndef GM_TESTS_ATTACKS_SHOWN_H
 #define GM_TESTS_ATTACKS_SHOWN_H
 
@@ -8,26 +8,26 @@
 #include "proof/audit/audit.h"
 
 enum {
-    SHOWS_WHOLE = 1, /* a lie about all of a value */
-    SHOWS_HALF = 2   /* one about the first half of its rows */
+    SHOWS_WHOLE = 1, /* The challenge exposes a value that is faked entirely. */
+    SHOWS_HALF = 2   /* The challenge exposes a fake in the first half of the rows. */
 };
 
 struct shown {
     const struct gm_audit_view *view;
     uint64_t iterations;
-    uint8_t *values; /* by challenge, iteration and value */
+    uint8_t *values; /* SHOWS_* flags, indexed by challenge, iteration and value */
 };
 
 void shown_init(struct shown *shown, const struct gm_audit_view *view, uint64_t iterations,
                 uint32_t challenges);
 void shown_fini(struct shown *shown);
-/* Challenge number `number`, of 8 samples. */
+/* Draws challenge `number`, with 8 sampled tiles, and records which fakes it would expose. */
 enum gm_status shown_draw(struct shown *shown, uint32_t number, enum gm_challenge_kind kind,
                           enum gm_challenge_draw draw, struct gm_error *err) GM_MUST_USE;
 bool shown_finds(const struct shown *shown, uint32_t number, const struct idle_lie *lies,
                  uint32_t count, uint8_t extent);
 
-/* Gradient tasks of models that people train. */
+/* These setups are gradient tasks of realistic, commonly trained models. */
 enum { PEOPLES_MODELS = 3 };
 struct gm_training_setup peoples_model(uint32_t number);
 

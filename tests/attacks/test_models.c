@@ -1,6 +1,7 @@
-/* One lie, or two, in the gradient tasks of models that people train: what they spare, and how
-   often audits find them. Prints the rows that docs/internals/audits.md has, and fails where it has
-   others, or where the trail finds a lie less often than the lie spares work. */
+/* Calculates, for one or two faked values in the gradient tasks of realistic models, how much work
+   they save and how often audits detect them. The test prints the rows of the table in
+   docs/internals/audits.md. It fails if that page differs, or if a cheat's detection rate is lower
+   than the fraction of work that it saves. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -33,8 +34,8 @@ static bool reads_data(const struct gm_program *program, const struct gm_node *n
     return false;
 }
 
-/* What the samples become first: the operation that reads them, or the first committed one that
-   goes on from there. */
+/* Returns the embedded samples: the result of the node that reads the data, or the first hashed
+   value after it. */
 static gm_value embedding_of(const struct gm_program *program)
 {
     uint32_t n = 0;
@@ -54,8 +55,8 @@ static gm_value last_gradient_of(const struct gm_program *program)
     return program->nodes[n].output_first;
 }
 
-/* Whatever reads the task's data gives what it gave for others. Of a cross-entropy that is the
-   loss, not m and l. */
+/* Makes every node that reads the task's data reuse its result for another shard. For a
+   cross-entropy this fakes only the loss, and not the softmax's maximum and sum. */
 static void tell_shard(struct told *told, const struct gm_program *program)
 {
     for (uint32_t n = 0; n < program->node_count; n++) {

@@ -1,5 +1,6 @@
-/* Workers who save nothing and spoil the result: audits must find noise in all gradients 99 times
-   in 100, and noise in a tenth of their chunks half the time, wherever it was put in. */
+/* Tests audits against workers that save no work but corrupt the result. Noise in all gradients
+   must be detected 99 times in 100, and noise in a tenth of their chunks half the time, wherever it
+   was injected. */
 #include <math.h>
 #include <stdio.h>
 
@@ -11,8 +12,8 @@
 
 enum { TASKS = 20, CHALLENGES = 200 };
 
-/* Under each profile: the odds from the tiles that are really wrong, then whole audits, and a
- * proof. */
+/* Checks a cheat under each profile: first the detection rate predicted from its wrong tiles, then
+   complete audits, and finally a fraud proof. */
 static void expect_found(const char *family, void (*tell)(struct cheat_case *c), double least)
 {
     static const enum gm_profile profiles[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR25,
@@ -65,7 +66,7 @@ Test(outputs, noise_that_comes_from_one_cheap_matmul_is_found)
     expect_found("llama+lora", cheat_noise_in_backward_matmul, 0.99);
 }
 
-/* ---- from the shapes of models that people train ---- */
+/* ---- rates calculated from the shapes of realistic models ---- */
 
 /* The share of the outputs' chunks that are computed from `value`. */
 static double spoiled_share(const struct gm_program *program, gm_value value)
@@ -92,7 +93,8 @@ static double spoiled_share(const struct gm_program *program, gm_value value)
     return share / all;
 }
 
-/* A lie about any one value, committed or not, is found as often as noise in what it spoils. */
+/* Checks that faking any one value, hashed or not, is detected as often as noise in the outputs
+   that depend on it. */
 static void expect_every_value(uint32_t model, uint64_t rank)
 {
     const struct gm_training_setup setup = peoples_model(model);
@@ -134,7 +136,8 @@ Test(outputs, noise_in_any_value_of_an_adapter_on_smollm2_is_found)
     expect_every_value(2, 8);
 }
 
-/* The whole trail would be more than an answer may hold, and every result would be replayed. */
+/* Opening a tile of every value that an output depends on would exceed the size limit of an audit's
+   answer, and every result would have to be replayed. So each audit covers a different part. */
 Test(outputs, the_answer_for_an_adapter_on_8b_is_bounded_and_its_trail_moves)
 {
     struct gm_training_setup setup = gm_training_setups[0];

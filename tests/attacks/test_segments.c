@@ -1,4 +1,5 @@
-/* Ways to be paid for a segment without computing it, against the real draw and the real audit. */
+/* Tests strategies for being paid for a segment of steps without computing it, against the real
+   random choice of steps and the real audit. */
 #include <math.h>
 
 #include "../segment/kit.h"
@@ -12,7 +13,7 @@ Test(segments, no_way_of_skipping_and_pausing_gains_anything)
     cr_assert_lt(segment_game_worst(1), 1e-6);
 }
 
-/* So the game does notice a rule that is too weak. */
+/* This shows that the cheater model does expose an audit rule that is too weak. */
 Test(segments, a_constant_share_of_audits_would_not_do)
 {
     const struct segment_game game = {
@@ -27,13 +28,14 @@ enum { SHARDS = 4, STEPS = 60 };
 
 struct strategy {
     const char *name;
-    uint32_t from, every, until; /* it cheats in these steps, and ends the segment at `until` */
-    uint32_t shards;             /* that it skips there */
-    bool grinds;                 /* it tries roots until the last nonce would not draw them */
+    /* The worker cheats in every `every`th step from `from`, and ends the segment at `until`. */
+    uint32_t from, every, until;
+    uint32_t shards; /* shards skipped in each such step */
+    bool grinds;     /* retries its hashes until the last known nonce would not audit them */
 };
 
 struct purse {
-    double pay, work; /* in steps */
+    double pay, work; /* both in units of one step's cost */
 };
 
 static bool is_caught(const struct strategy *s, uint32_t step, const uint8_t *nonce,
@@ -48,7 +50,8 @@ static bool is_caught(const struct strategy *s, uint32_t step, const uint8_t *no
     return draw.count > 0 && draw.tasks[0] < s->shards;
 }
 
-/* It waits for each draw, and leaves at a bad one. */
+/* Plays one segment. The cheater waits for each step's audit challenge, and leaves without pay if
+   it would be caught. */
 static void segment_play(const struct strategy *s, uint32_t lease, struct purse *purse)
 {
     uint8_t nonces[STEPS + 1][GM_TOKEN_NONCE_BYTES] = {{0}};
@@ -94,7 +97,7 @@ Test(segments, each_strategy_earns_less_than_honest_work)
     }
 }
 
-/* ---- a forged state, from which every step is both trivial and right ---- */
+/* ---- forged weights that make every step trivial, yet correct ---- */
 
 static void expect_idle(struct kit_shape shape, uint32_t bits)
 {
@@ -104,7 +107,8 @@ static void expect_idle(struct kit_shape shape, uint32_t bits)
     for (uint32_t i = 0; i < job.recipe->state_count; i++)
         kit_job_fill(&job, 1, i, bits);
     kit_worker_open(&worker, &job, 1, KIT_LIE);
-    kit_flip(&worker, (struct kit_flip){.task = {GM_TASK_UPDATE, 0, 0, 0}}); /* to hide NaN */
+    /* A worker that cheats does not report the NaN. */
+    kit_flip(&worker, (struct kit_flip){.task = {GM_TASK_UPDATE, 0, 0, 0}});
     kit_run(&worker, 1, 2);
     uint32_t idle = 0;
     for (uint32_t seed = 0; seed < 20; seed++) {

@@ -16,7 +16,7 @@ static struct gm_tensor tensor_new(enum gm_dtype dtype, uint64_t rows, uint64_t 
     return tensor;
 }
 
-/* `wide` becomes what the stored weights stand for. */
+/* Converts `wide` to weights of type `dtype`, and overwrites it with their exact values in f32. */
 static struct gm_tensor weights_new(enum gm_dtype dtype, struct gm_tensor *wide)
 {
     const uint64_t rows = wide->desc.dims[0], cols = wide->desc.dims[1], count = rows * cols;

@@ -1,12 +1,14 @@
-/* Matmuls under int8/1 on a device, against int8_spec.h. A difference ends the test. */
+/* Compares a device's matmuls under the profile int8/1 with the reference in int8_spec.h. Any
+   difference fails the test. */
 #ifndef GM_TESTS_BACKEND_INT8_PRODUCTS_H
 #define GM_TESTS_BACKEND_INT8_PRODUCTS_H
 
 #include "backend/backend.h"
 
-/* Every type of weights, stored either way round, at ragged sizes. */
+/* Checks every weight type, transposed or not, at sizes that leave partial tiles. */
 void int8_products_check(struct gm_device *device);
-/* One of more terms than a segment has, as the gradient of a large vocabulary is. */
+/* Checks a matmul whose K is too long for one summation segment, as in the gradient of a large
+   vocabulary. */
 void int8_segments_check(struct gm_device *device);
 
 #endif

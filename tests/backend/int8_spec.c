@@ -89,7 +89,8 @@ void spec_fill(float *x, size_t rows, size_t cols, unsigned seed, int odd)
         const size_t kind = odd ? at / cols % (sizeof sizes / sizeof *sizes) : 0, col = at % cols;
         state = state * 6364136223846793005u + 1442695040888963407u;
         x[at] = ldexpf((float)(int32_t)(state >> 32), -31 - (int)(state >> 20 & 7)) * sizes[kind];
-        if (kind == 1) /* all codes are 127 in size */
+        /* One spike per block makes every quantized value +-127 after the rotation. */
+        if (kind == 1)
             x[at] = col % 128 == 0 ? -3.0f : 0.0f;
         if ((kind == 7 || kind == 8) && col == cols / 2)
             x[at] = kind == 7 ? INFINITY : NAN;

@@ -1,12 +1,13 @@
 #!/bin/sh
-# The conformance suite on Intel's OpenCL runtime for CPUs, a second compiler beside PoCL's. It does not
-# advertise CL_FP_FMA, so this also shows that the start-up test decides about a device, and no flag.
+# Runs the conformance suite on Intel's OpenCL runtime for CPUs, as a second compiler beside PoCL's.
+# That runtime does not advertise CL_FP_FMA, so this also shows that a device is accepted by our
+# start-up test, and not by such flags.
 #
 #   intel_cpu.sh GRADMILL
 set -eu
 runtime=$PWD/build-intel/lib
 [ -f "$runtime/libintelocl.so" ] || { echo "Intel's runtime is missing: scripts/install-deps --all-tests"; exit 77; }
-# The folder brings a loader of its own, which reads other variables than Debian's.
+# Intel's runtime ships its own ICD loader, which reads different variables than Debian's.
 export OCL_ICD_VENDORS=/dev/null OCL_ICD_FILENAMES="$runtime/libintelocl.so" LD_LIBRARY_PATH="$runtime"
 
 listed=$("$1" devices --json | grep '"backend":"opencl"')

@@ -20,8 +20,8 @@ static gm_value layer(struct gm_builder *b, gm_value x, gm_value weight, gm_valu
     return gm_builder_node(b, GM_OP_ADD, 2, (gm_value[]){y, residual}, NULL, 0, NULL);
 }
 
-/* Up through the layers and down again. Each weight is fetched one layer ahead, and each layer's
-   result is saved on the way up and fetched on the way down. */
+/* Builds a forward and a backward pass through the layers. Each weight is fetched one layer ahead,
+   and each layer's result is saved to the host going forward and fetched going backward. */
 static struct gm_program *program_make(void)
 {
     struct gm_builder *b = gm_builder_new();

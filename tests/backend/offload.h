@@ -1,12 +1,12 @@
-/* A small program whose weights and saved activations lie in host memory, for the tests of the
-   backends that copy them beside their kernels. */
+/* A small program whose weights and saved activations are kept in host memory, for testing backends
+   that overlap these copies with their kernels. */
 #ifndef GM_TESTS_BACKEND_OFFLOAD_H
 #define GM_TESTS_BACKEND_OFFLOAD_H
 
 #include "backend/backend.h"
 
 enum {
-    OFFLOAD_LAYERS = 18, /* more transfers than a CUDA device has events */
+    OFFLOAD_LAYERS = 18, /* This needs more transfers than the CUDA backend has events. */
     OFFLOAD_SIDE = 8,
     OFFLOAD_COUNT = OFFLOAD_SIDE * OFFLOAD_SIDE,
     OFFLOAD_HOST_BYTES = 1 << 20,
@@ -23,10 +23,11 @@ struct offload {
 
 void offload_init(struct offload *o, struct gm_device *device);
 void offload_fini(struct offload *o);
-/* Runs it on inputs made from the seed, and says whether every output has the CPU's bits. */
+/* Runs the program on inputs made from `seed`, and returns whether all outputs match the CPU's bit
+   for bit. */
 bool offload_agrees(struct offload *o, uint32_t seed);
-/* Checks that a run in stretches has the same bits, that a stop ends it before its last layer, and
-   that the next run is whole again. */
+/* Checks that a run enqueued in several batches gives the same bits, that a stop request ends it
+   before its last layer, and that the next run completes again. */
 void offload_stretches_check(struct offload *o);
 
 #endif

@@ -27,7 +27,8 @@ static struct gm_model *adapted(struct gm_model *base, const struct shape *shape
     struct gm_adapter adapter;
     struct gm_model *model;
     check(gm_adapter_init(&adapter, base, &err), &err);
-    adapter.rank = shape->rank > 0 ? shape->rank : 1; /* experts are never trained */
+    /* Even a shape without LoRA gets here if it has experts, since those are never trained. */
+    adapter.rank = shape->rank > 0 ? shape->rank : 1;
     adapter.alpha = 2.0 * (double)adapter.rank;
     for (uint32_t i = 0; i < base->param_count; i++) {
         struct gm_param *param = &base->params[i];

@@ -9,7 +9,7 @@
 #include "gm_test.h"
 #include "trust/blake3/blake3.h"
 
-/* Every seventh target is left out of the loss. */
+/* Fills an input with generated values. Every seventh target is masked out of the loss. */
 static void input_fill(const struct subject *s, uint32_t input, void *data)
 {
     const struct gm_input *at = &s->program->inputs[input];

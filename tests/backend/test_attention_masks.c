@@ -1,5 +1,6 @@
-/* Attention with the operand `first` on the kernels that skip tiles, at lengths where they skip
-   whole segments and blocks, which would take the conformance suite's reference too long. */
+/* Tests attention with the operand `first` (each query's first visible key) on the kernels that
+   skip masked tiles. The sequences are long enough to skip whole segments and blocks, which would
+   be too slow for the conformance suite's reference. */
 #include <math.h>
 #include <string.h>
 
@@ -25,14 +26,15 @@ static uint32_t documents(uint32_t query)
     return query - query % 171;
 }
 
-/* Most queries see themselves alone, and a few reach back over tiles that no neighbor sees. */
+/* Returns a query's first visible key. Most queries see only themselves, and a few reach back over
+   tiles that no neighbor sees. */
 static uint32_t scattered(uint32_t query)
 {
     return query % 2111 == 2110 ? 3 : query % 301 == 300 ? query - 200 : UINT32_MAX - query;
 }
 
-/* The same among short documents. A query that sees one key has a dq of zero, so with `scattered`
-   bf16's rounding errors would be measured against almost nothing. */
+/* Mixes the mask of scattered() with short documents. A query that sees one key has a dq of zero,
+   so with that mask alone, bf16's rounding errors would be measured against almost nothing. */
 static uint32_t uneven(uint32_t query)
 {
     return query % 301 == 300 || query % 7 == 0 ? scattered(query) : query - query % 37;
@@ -64,7 +66,7 @@ static struct gm_program *program_of(const struct shape *s)
     return program;
 }
 
-/* Each sample has a mask of its own. */
+/* Fills the inputs with random values, and gives each sample a different mask. */
 static void inputs_draw(const struct shape *s, const struct gm_program *program,
                         struct gm_tensor *in)
 {
@@ -92,7 +94,8 @@ static void run(struct gm_device *device, const struct gm_program *program, enum
                  err.text);
 }
 
-/* With operands in bf16, no element is off by more than a fiftieth of the largest. */
+/* Returns whether no element is off by more than a fiftieth of the largest, which is the tolerance
+   for bf16 operands. */
 static bool is_near(const struct gm_tensor *want, const struct gm_tensor *got)
 {
     const float *x = want->data, *y = got->data;

@@ -1,5 +1,6 @@
-/* Attention on the CPU gives the reference's bits in each way that heads are dealt to threads: one
-   thread takes whole heads, a wave at a time, and three threads with one head take two passes. */
+/* CPU attention must match the reference bit for bit, however the heads are divided among threads.
+   One thread takes whole heads, in groups ("waves"), and three threads sharing one head take two
+   passes. */
 #include <string.h>
 
 #include "conformance/case_make.h"
@@ -8,17 +9,21 @@
 
 static const struct shape {
     uint64_t batch, t_count, heads, kv_heads, head_dim;
-    uint32_t causal, window; /* 0: none */
+    uint32_t causal, window; /* A window of 0 means no sliding window. */
     enum gm_profile profile;
 } SHAPES[] = {
-    {1, 131, 1, 1, 20, 0, 0, GM_PROFILE_EXACT},   {2, 97, 4, 2, 16, 1, 0, GM_PROFILE_EXACT},
-    {1, 2070, 1, 1, 4, 1, 21, GM_PROFILE_EXACT}, /* three segments */
-    {1, 1030, 9, 3, 1, 1, 3, GM_PROFILE_EXACT},  /* a wave ends among the heads of a key head */
-    {1, 4200, 1, 1, 1, 1, 5, GM_PROFILE_EXACT},  /* two blocks of the Sum rule */
-    {1, 100, 1, 1, 4, 1, 0, GM_PROFILE_TENSOR25}, {1, 1060, 1, 1, 1, 1, 19, GM_PROFILE_TENSOR25},
+    {1, 131, 1, 1, 20, 0, 0, GM_PROFILE_EXACT},
+    {2, 97, 4, 2, 16, 1, 0, GM_PROFILE_EXACT},
+    {1, 2070, 1, 1, 4, 1, 21, GM_PROFILE_EXACT}, /* The keys span three summation segments. */
+    /* A group of heads ends between query heads that share a key head. */
+    {1, 1030, 9, 3, 1, 1, 3, GM_PROFILE_EXACT},
+    /* A softmax sum spans two blocks (numerics.md, section 3). */
+    {1, 4200, 1, 1, 1, 1, 5, GM_PROFILE_EXACT},
+    {1, 100, 1, 1, 4, 1, 0, GM_PROFILE_TENSOR25},
+    {1, 1060, 1, 1, 1, 1, 19, GM_PROFILE_TENSOR25},
 };
 
-/* The seed is the number of the shape. */
+/* Builds the inputs and attributes for SHAPES[c->seed]. */
 static void make(struct gm_case *c)
 {
     const struct shape *s = &SHAPES[c->seed];

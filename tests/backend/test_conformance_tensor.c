@@ -1,6 +1,6 @@
-/* The processor and the devices of OpenCL add as tensor cores do, by the conformance suite: side by
-   side, for most of the time goes into what they are compared with. Known answers of the same
-   (test_golden.c) are quicker. */
+/* Uses the conformance suite to check that the CPU and OpenCL devices emulate the rounding of
+   tensor cores. The devices are tested together, since the reference takes most of the time.
+   test_golden.c has quicker known-answer tests of the same. */
 #include "conform.h"
 #include "gm_test.h"
 

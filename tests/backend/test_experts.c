@@ -1,4 +1,5 @@
-/* What the operations of a mixture of experts promise beyond their conformance cases. */
+/* Tests properties of the mixture-of-experts operations that their conformance cases do not
+   cover. */
 #include <math.h>
 #include <string.h>
 
@@ -16,7 +17,7 @@ static gm_value node(struct gm_builder *b, enum gm_op op, uint32_t count, const 
     return gm_builder_node(b, op, count, in, attrs, 0, NULL);
 }
 
-/* Frees the builder. */
+/* Builds the program and runs it on the device. Frees the builder. */
 static void run(struct gm_device *device, struct gm_builder *b, enum gm_profile profile,
                 const struct gm_tensor *inputs, struct gm_tensor *outputs)
 {
@@ -62,7 +63,8 @@ Test(experts, routes_and_the_cap_on_logits_have_their_known_answers)
 
 enum { X, ROUTER, STACK, INPUTS, WIDTH = 1040, INNER = 24, ROWS = 70 };
 
-/* With `dense` also x times the whole stack, as a second output. */
+/* Builds a mixture-of-experts layer. With `dense`, a second output is the plain matmul of x with
+   all experts' stacked weights. */
 static struct gm_builder *layer_build(const struct gm_tensor *inputs, uint64_t k, bool dense)
 {
     const uint64_t by_rows[] = {0, 1, 0}, experts = inputs[ROUTER].desc.dims[0];

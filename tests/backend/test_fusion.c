@@ -1,5 +1,5 @@
-/* Operations that the CPU runs as one give the outputs, the trace and the tapped bytes of the
-   reference, which runs each by itself. */
+/* Operations that the CPU fuses must give the same outputs, hashes and intermediate values as the
+   reference, which runs each one separately. */
 #include "../model/families.h"
 #include "backend/fusion.h"
 #include "base/mem.h"
@@ -14,7 +14,8 @@
 struct bench {
     struct gm_device *reference, *device;
     uint32_t groups[GM_TRACE_KEPT + 1]
-                   [GM_FUSION_ACTIVATION + 1]; /* how many there were of each kind */
+                   /* counts the fused groups, by trace mode and kind of fusion */
+                   [GM_FUSION_ACTIVATION + 1];
 };
 
 static struct bench bench_open(const char *level, uint32_t thread_count)
@@ -45,7 +46,8 @@ static void groups_count(const struct gm_plan *plan, uint32_t *by_kind)
     gm_mem_free(fusions);
 }
 
-/* With every kind of trace; `least`: in the least memory, and so with recomputation and bands. */
+/* Compares the CPU with the reference in every trace mode. With `least`, the plan minimizes memory,
+   and so recomputes values and splits the logits into bands of rows. */
 static void compare(struct bench *bench, struct subject s, bool least, uint64_t number)
 {
     for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++) {
@@ -94,7 +96,7 @@ Test(fusion, random_programs_give_the_bits_of_the_reference)
     bench_close(&bench);
 }
 
-/* ---- programs that are dense with groups, over several items of the pool ---- */
+/* ---- programs with many fusable groups, large enough for several work items ---- */
 
 enum { CHAIN_STEPS = 14, RECENT = 4, THIN = 3 };
 
@@ -112,7 +114,7 @@ static uint32_t draw(struct chain *c, uint32_t below)
     return (uint32_t)(c->state >> 33) % below;
 }
 
-/* Only recent values are read, so the places of the others are used again. */
+/* Picks one of the latest values. Older ones are never read again, so their memory is reused. */
 static gm_value recent(struct chain *c)
 {
     return c->values[c->count - 1 - draw(c, c->count < RECENT ? c->count : RECENT)];
@@ -125,7 +127,7 @@ static gm_value node_add(struct chain *c, enum gm_op op, uint32_t count, const g
     return gm_builder_node(c->builder, op, count, inputs, has_attr ? &attr : NULL, 0, NULL);
 }
 
-/* a and a product: a thin one, or one that sums over all the rows or columns of b. */
+/* Returns `a` plus a matmul whose K is either very short, or spans all rows or columns of `b`. */
 static gm_value product_sum(struct chain *c, gm_value a, gm_value b)
 {
     const uint64_t plain[3] = {0}, trans_b[3] = {0, 1}, trans_a[3] = {1};
@@ -156,7 +158,7 @@ static gm_value chain_step(struct chain *c)
     const uint32_t kind = draw(c, 9);
     if (kind == 7)
         return product_sum(c, a, b);
-    if (kind == 8) /* its small output moves later places out of line */
+    if (kind == 8) /* RMSNorm's small second output misaligns the memory of later values. */
         return node_add(c, GM_OP_RMSNORM, 2, (gm_value[]){a, c->weights});
     const bool unary = OPS[kind] == GM_OP_SILU || OPS[kind] == GM_OP_GELU_TANH;
     return node_add(c, OPS[kind], unary ? 1 : 2, (gm_value[]){a, b});
@@ -184,7 +186,7 @@ static struct gm_program *chain_program(uint64_t seed)
         sum = node_add(&c, GM_OP_ADD, 2, (gm_value[]){sum, c.values[CHAIN_STEPS - i]});
     gm_builder_output(c.builder, "y", sum);
     cr_assert_eq(gm_builder_finish(c.builder, &program, &err), GM_OK, "%s", err.text);
-    /* A decoded program may commit to more values than the builder does. */
+    /* Mark more values for hashing, as a program received from elsewhere may do. */
     for (uint32_t n = 0; n < program->node_count; n++)
         program->nodes[n].commit |= (uint8_t)(draw(&c, 4) == 0);
     return program;
@@ -210,8 +212,9 @@ Test(fusion, chains_give_the_bits_of_the_reference)
 
 /* ---- loops that take several vectors at once ---- */
 
-/* Rows with whole spans and a rest, some left out of the loss; sums of 1 to 37 blocks and a rest.
- */
+/* Builds a cross-entropy, its gradient and the gradient's sum of squares. The tests' rows end in a
+   partial vector, some are masked out of the loss, and the sums cover 1 to 37 blocks and a
+   remainder. */
 static struct gm_program *loss_program(uint64_t rows, uint64_t cols)
 {
     struct chain c = {.builder = gm_builder_new()};
@@ -243,7 +246,7 @@ Test(fusion, the_loss_and_the_sum_of_squares_give_the_bits_of_the_reference)
     bench_close(&bench);
 }
 
-/* ---- the watch ---- */
+/* ---- the profiling callback ---- */
 
 struct told {
     uint32_t count;

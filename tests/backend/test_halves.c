@@ -1,5 +1,5 @@
-/* Weights of 16 bits: every number of both types is taken for what it is, and an operation gives
-   the bits that it gives for the same numbers in f32. */
+/* Tests 16-bit weights. Every bf16 and f16 number must decode exactly, and an operation must give
+   the same bits as for the same numbers in f32. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -14,7 +14,7 @@ enum { VALUES = 1 << 16, COLUMNS = 32 };
 
 static const enum gm_dtype types[] = {GM_DTYPE_BF16, GM_DTYPE_F16};
 
-/* By the definition: sign, exponent, fraction. */
+/* Decodes a 16-bit float directly from its sign, exponent and fraction. */
 static float value_of(uint32_t half, enum gm_dtype dtype)
 {
     const int fraction_bits = dtype == GM_DTYPE_BF16 ? 7 : 10;
@@ -37,7 +37,7 @@ static struct gm_tensor tensor_new(enum gm_dtype dtype, uint64_t rows, uint64_t 
     return tensor;
 }
 
-/* The operation alone; the caller frees what comes out. */
+/* Runs a single operation, and returns its result, which the caller frees. */
 static struct gm_tensor run(struct gm_device *device, enum gm_op op, struct gm_tensor *inputs,
                             const uint64_t *attrs)
 {
@@ -85,7 +85,8 @@ Test(halves, every_number_is_what_it_is)
     test_on_each_device(all_values_check);
 }
 
-/* m, n, k: one row, few, many; parts of panels; more than a segment of the sum. */
+/* These (m, n, k) cover one, few and many rows, partial panels, and a K longer than one summation
+   segment. */
 static const uint64_t shapes[][3] = {{1, 40, 33}, {17, 5, 64}, {70, 257, 1100}, {33, 64, 2049}};
 
 static void products_check(struct gm_device *device)

@@ -1,4 +1,5 @@
-/* An adapter job whose base does not fit the device trains from host memory, to the CPU's hash. */
+/* An adapter job whose base model does not fit the device must train from host memory, and end with
+   the same weights as on the CPU. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +11,7 @@
 #include "train/generate/executor_decode.h"
 #include "train/local/local_job.h"
 
-/* The base has 300 kB. */
+/* The base model has 300 kB, and so exceeds DEVICE_BYTES. */
 enum { DEVICE_BYTES = 250000, HOST_BYTES = 1 << 20, STEPS = 3 };
 
 static const char CONFIG[] =
@@ -19,7 +20,8 @@ static const char CONFIG[] =
     " \"max_position_embeddings\": 8, \"tie_word_embeddings\": false}";
 static const char TEXT[] = "Weights that do not fit the card wait in the host's memory.";
 
-/* With `repeats`, all weights of one shape are equal, except for the head. */
+/* Writes the base model. With `repeats`, all weights of one shape are equal, except for the
+   head. */
 static void base_write(const struct gm_folder *folder, bool repeats)
 {
     struct gm_model *model = NULL;
@@ -47,12 +49,13 @@ static void base_write(const struct gm_folder *folder, bool repeats)
     gm_model_free(model);
 }
 
-/* Some drivers refuse one large allocation although they have the memory. */
+/* A device wrapper that imitates drivers which refuse one large allocation although they have the
+   memory. */
 static struct {
     struct gm_device_ops ops;
     const struct gm_device_ops *real;
-    uint64_t arena_bytes_max;  /* 0: any */
-    uint64_t arena_bytes_most; /* that were asked for */
+    uint64_t arena_bytes_max;  /* the largest allocation allowed, or 0 for no limit */
+    uint64_t arena_bytes_most; /* the largest allocation requested so far */
     uint32_t plan_count;
 } picky;
 
@@ -74,7 +77,8 @@ static enum gm_status picky_prepare(struct gm_device *device, const struct gm_pl
     return picky.real->prepare(device, plan, profile, workspace, out, err);
 }
 
-/* Without the start-up test, which needs more memory than these devices have. */
+/* Trains the job and stores the final hash. The device's start-up test is skipped, since it needs
+   more memory than these devices have. */
 static enum gm_status train(const struct gm_folder *folder, const struct gm_composed *composed,
                             const struct gm_device_info *info,
                             const struct gm_device_options *options, struct gm_hash *hash,
@@ -217,7 +221,8 @@ static float token_sample(const struct gm_composed *composed, const struct gm_de
     return loss;
 }
 
-/* Equal tensors share a buffer, which then has to move to the device. */
+/* Equal tensors share a buffer. If the embedding table shares one with a weight in host memory,
+   that buffer has to move to the device. */
 Test(host_training, samples_with_a_table_that_equals_a_later_weight)
 {
     struct gm_folder folder = gm_folder_new();

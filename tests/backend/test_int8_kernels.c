@@ -1,5 +1,5 @@
-/* The CPU's multiplication under int8/1 against the specification, with every set of instructions:
-   those of this machine, and models of the others (intrinsics/). arm64.sh runs it for Arm. */
+/* Compares the CPU's int8/1 matmul with the specification, for every instruction set: this
+   machine's, and emulations of the others (intrinsics/). arm64.sh runs it for Arm. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,7 +21,7 @@ static float dot_of(const float *a, const float *b, size_t k)
     return y;
 }
 
-/* From a program in Python with exact fractions. */
+/* The expected values come from a Python program that uses exact fractions. */
 Test(int8_kernels, the_specification_gives_the_known_answers)
 {
     float a[130] = {1, 2, 3, 4}, b[130] = {0.5f, -1, 0.25f, 2};
@@ -49,7 +49,8 @@ struct shape {
     bool turned, extras;
 };
 
-/* Ragged tiles; rows that threads share; wide items; several rounds; two segments. */
+/* These shapes cover partial tiles, rows shared by threads, wide work items, several passes over K,
+   and two summation segments. */
 static const struct shape SHAPES[] = {
     {1, 1, 1, 1, false, false},     {33, 47, 130, 1, true, true},  {270, 35, 128, 3, false, true},
     {12, 130, 257, 1, true, false}, {11, 12, 4200, 2, true, true}, {2, 3, 131072, 1, false, false},

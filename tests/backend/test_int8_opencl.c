@@ -15,7 +15,8 @@ Test(int8, every_kind_of_opencl_kernel_has_the_bits_of_the_specification)
             gm_opencl_device_of(device)->tuning.scratch_bytes = 0;
             int8_products_check(device);
             int8_segments_check(device);
-            gm_opencl_device_of(device)->tuning.scratch_bytes = 1; /* the narrowest slices */
+            /* A tiny scratch limit forces the narrowest slices of the weights. */
+            gm_opencl_device_of(device)->tuning.scratch_bytes = 1;
             int8_products_check(device);
         }
         device->ops->close(device);

@@ -1,4 +1,5 @@
-/* An adapter whose merged layers do not fit a device gives the same logits as where they do. */
+/* A model with an adapter must give the same logits whether or not its merged layers fit in the
+   device's memory. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -34,7 +35,8 @@ static void weights_write(const struct gm_model *model, const char *path)
     MUST(gm_safetensors_writer_commit(writer, &err));
 }
 
-/* Writes a base and an adapter of all its linear layers. Returns the bytes of the merged ones. */
+/* Writes a base model and an adapter for all its linear layers. Returns the size in bytes of those
+   layers once they are merged. */
 static uint64_t models_write(struct gm_folder *base, struct gm_folder *tuned, const char *config,
                              enum gm_dtype dtype)
 {
@@ -64,7 +66,8 @@ static uint64_t models_write(struct gm_folder *base, struct gm_folder *tuned, co
     return merged_bytes;
 }
 
-/* After a prompt, and after one more token. Closes the device. */
+/* Stores the logits after a prompt in out[0], and after one more token in out[1]. Closes the
+   device. */
 static void logits_make(const char *path, struct gm_device *device, float out[2][VOCAB])
 {
     static const uint32_t tokens[] = {7, 31, 2, 19};
@@ -115,7 +118,8 @@ Test(late_merge, gpt2_in_f16)
                 GM_DTYPE_F16);
 }
 
-/* False: there is not enough memory. Closes the device. */
+/* Computes the logits after a long prompt, and returns false if memory runs out. Closes the
+   device. */
 static bool long_text_run(const char *path, struct gm_device *device, float out[VOCAB])
 {
     enum { COUNT = 33 };

@@ -1,5 +1,5 @@
-/* The CPU's kernels for text generation have the reference's bits, on every level and with any
-   number of threads. */
+/* The CPU's kernels for text generation must match the reference bit for bit, at every SIMD level
+   and with any number of threads. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -16,8 +16,8 @@ static struct gm_tensor tensor_draw(struct gm_draw *draw, uint32_t rank, const u
     return tensor;
 }
 
-/* `wild`: some bytes are anything, which makes for NaN, infinite and subnormal weights and scales.
- */
+/* Returns random weights. With `wild`, some bytes are arbitrary, which produces NaN, infinite and
+   subnormal weights and scales. */
 static struct gm_tensor weights_draw(struct gm_draw *draw, enum gm_dtype dtype, uint64_t rows,
                                      uint64_t cols, bool wild)
 {
@@ -69,7 +69,8 @@ static struct gm_tensor run(struct gm_device *device, const struct gm_program *p
     return out;
 }
 
-/* With `sum`, the last input is added to the operation's result. Frees the inputs. */
+/* Checks that one operation has the same bits on all devices, and frees the inputs. With `sum`, the
+   last input is added to the operation's result. */
 static void compare(const struct devices *devices, enum gm_op op, const uint64_t *attrs,
                     struct gm_tensor *inputs, uint32_t count, bool sum, uint64_t seed)
 {
@@ -102,7 +103,8 @@ Test(matvec, products_of_every_type_of_weights)
 {
     static const enum gm_dtype types[] = {GM_DTYPE_F32, GM_DTYPE_BF16, GM_DTYPE_F16, GM_DTYPE_NF4,
                                           GM_DTYPE_Q8};
-    /* m, n, k: whole tiles and parts, odd k, several segments, several items and strips. */
+    /* These (m, n, k) cover whole and partial tiles, an odd k, several summation segments, and
+       several work items and strips. */
     static const uint64_t shapes[][3] = {{1, 1, 1},     {1, 64, 128}, {1, 70, 1057},  {1, 33, 2112},
                                          {1, 1100, 95}, {2, 32, 64},  {15, 35, 1091}, {64, 33, 67}};
     struct devices devices;
@@ -140,7 +142,8 @@ static struct gm_tensor indices_new(uint32_t rank, const uint64_t *dims, uint32_
 
 Test(matvec, attention_behind_short_and_long_caches)
 {
-    /* batch, tokens, head_dim, room, tokens in the cache, window (0: none) */
+    /* Each row has the batch size, new tokens, head size, KV cache capacity, tokens already cached,
+       and sliding window (0 for none). */
     static const uint32_t shapes[][6] = {{1, 1, 64, 16, 0, 0},      {2, 3, 64, 70, 67, 0},
                                          {1, 2, 80, 1100, 1023, 0}, {1, 1, 128, 1100, 1090, 99},
                                          {1, 2, 6, 4200, 4150, 0},  {1, 1, 6, 4200, 4199, 50},

@@ -1,4 +1,5 @@
-/* One row times weights of any type has the reference's bits on OpenCL, or else on CUDA. */
+/* Multiplying one row by weights of any type must match the reference bit for bit. This tests
+   OpenCL, or else CUDA. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -27,7 +28,7 @@ static struct gm_tensor tensor_draw(struct gm_draw *draw, enum gm_dtype dtype, u
     return tensor;
 }
 
-/* NaN, infinite and subnormal weights and scales, at the start of every third row. */
+/* Writes NaN, infinite and subnormal weights and scales at the start of every third row. */
 static void spoil(struct gm_tensor *weights)
 {
     static const uint32_t words[] = {0x7fff7fff, 0xffffffff, 0x7f807c00, 0x00010001, 0x80808080};
@@ -64,7 +65,8 @@ static void device_check(const struct test_device *which)
 {
     static const enum gm_dtype types[] = {GM_DTYPE_F32, GM_DTYPE_BF16, GM_DTYPE_F16, GM_DTYPE_NF4,
                                           GM_DTYPE_Q8};
-    /* n, k: the least, one tile, parts of tiles, whole segments and a part of one. */
+    /* These (n, k) cover the smallest case, one tile, partial tiles, and whole and partial
+       summation segments. */
     static const uint64_t shapes[][2] = {{1, 1}, {32, 128}, {70, 131}, {9, 2048}, {33, 2113}};
     struct gm_device *reference = test_reference_open(), *device = test_device_open(which);
     for (uint32_t seed = 0; seed < 100; seed++) {

@@ -1,5 +1,5 @@
-/* What the planner makes of an adapter on Llama 3.1 8B, and of the largest program. Nothing is
- * computed. */
+/* Tests the memory planner on an adapter for Llama 3.1 8B, and on the largest allowed program. No
+   tensor is computed. */
 #include "base/mem.h"
 #include "core/plan.h"
 #include "gm_test.h"
@@ -9,7 +9,7 @@ static const uint64_t GB = 1000000000;
 
 struct fit {
     uint64_t device_bytes, host_bytes;
-    double recomputed; /* share of the task's operations */
+    double recomputed; /* the fraction of the task's operations that run twice */
 };
 
 static struct fit fit_of(const struct gm_program *program, uint64_t device_bytes,
@@ -82,8 +82,8 @@ Test(memory_8b, more_memory_means_less_recomputation_and_none_when_all_fits)
     gm_program_free(program);
 }
 
-/* Every value of a chain is read again long afterwards, and once more after the peak. A planner
-   that is quadratic takes minutes for it. */
+/* In this program, every value of a chain is read again much later, and once more after the memory
+   peak. A planner with quadratic time would take minutes. */
 Test(memory_8b, the_largest_program_of_long_lives_is_planned)
 {
     enum { LINKS = GM_PROGRAM_NODES_MAX / 3 - 1 };

@@ -14,12 +14,12 @@
 
 enum { HOST_BYTES = 1 << 30, LIMIT_COUNT = 4 };
 
-/* How often each remedy was in a plan that ran. */
+/* Counts how many of the tested plans used each way of saving memory. */
 struct seen {
     uint32_t bands, sums, recomputed, host_inputs, host_outputs;
 };
 
-/* ---- all limits ---- */
+/* ---- running a program under many memory limits ---- */
 
 static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace trace,
                                uint64_t device_bytes, uint64_t host_bytes)
@@ -62,7 +62,8 @@ static void plan_note(const struct gm_plan *plan, struct seen *seen)
     seen->host_outputs += host_outputs;
 }
 
-/* From the least memory with host memory to what the plain plan takes; every other limit without a
+/* Compares the device with the reference under memory limits from the smallest possible, with
+   offloading, up towards that of an unconstrained plan. Every second limit also runs without a
    trace, and so with fused operations. */
 static void limits_try(struct gm_device *device, struct gm_device *reference,
                        const struct subject *s, struct seen *seen)
@@ -103,7 +104,7 @@ static void random_try(struct gm_device *device, struct gm_device *reference, st
     }
 }
 
-/* A head and its loss as anybody may write them: `wide` values have a column for each class. */
+/* Builds a random output head and loss. `wide` values have a column for each class. */
 struct head {
     struct gm_builder *builder;
     uint64_t state;
@@ -198,7 +199,7 @@ static struct gm_program *head_program(uint64_t seed, uint32_t classes)
         head_grow(&h, draw(&h, 10), sums);
     head_output(&h, head_matmul(&h, h.wide[h.wide_count - 1], h.weight, false, false));
     cr_assert_eq(gm_builder_finish(h.builder, &program, &err), GM_OK, "%s", err.text);
-    /* A decoded program may commit to more values than the builder does. */
+    /* Mark more values for hashing, as a program received from elsewhere may do. */
     for (uint32_t n = 0; n < program->node_count; n++)
         program->nodes[n].commit |=
             (uint8_t)draw(&h, 1U << gm_op_find(program->nodes[n].op)->output_count);
@@ -240,7 +241,8 @@ Test(memory_plan, any_head_gives_the_same_bits_when_it_is_quantized_or_diverges)
     "{\"model_type\":\"gpt2\",\"vocab_size\":1000,\"n_positions\":32,\"n_embd\":8,\"n_head\":2,"   \
     "\"n_layer\":1}"
 
-/* The first three also run on slow devices. With more than 1,024 rows a trained head has bands. */
+/* The first three shapes also run on slow devices. A trained head is split into bands of rows only
+   if it has more than 1,024 rows. */
 static const struct shape SHAPES[] = {
     {DECODER("llama", ",\"tie_word_embeddings\":false"), 2, 21, 2, GM_DTYPE_BF16},
     {GPT2("3"), 1, 32, 2, GM_DTYPE_BF16},
@@ -272,7 +274,8 @@ static const char SOFT_CAPPED[] =
     "\"intermediate_size\":24,\"num_hidden_layers\":2,\"global_head_dim\":8,"
     "\"hidden_size_per_layer_input\":0,\"final_logit_softcapping\":3}";
 
-/* No logits are left whole: neither the reference's, nor those of the losses or their gradient. */
+/* Checks that a DPO plan never holds a full tensor of logits, whether for the reference model, the
+   losses or their gradient. */
 static void dpo_try(struct gm_device *device, struct gm_device *reference,
                     const struct shape *shape)
 {
@@ -288,7 +291,8 @@ static void dpo_try(struct gm_device *device, struct gm_device *reference,
     gm_program_free(program);
 }
 
-/* DPO's bands run the head twice, which counts towards the share that plan_of checks. */
+/* Under DPO, splitting the logits into bands runs the head twice. That counts towards the limit on
+   recomputation that plan_of checks. */
 Test(memory_plan, a_large_head_under_dpo_leaves_less_to_recompute)
 {
     static const char qwen3[] =

@@ -1,4 +1,5 @@
-/* Quantized weights on devices: a matmul has the bits that it has with the decoded bf16 tensor. */
+/* On every device, a matmul with quantized weights must give the same bits as with those weights
+   decoded to bf16. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -27,7 +28,8 @@ static struct gm_tensor quantized_new(struct gm_draw *draw, enum gm_dtype dtype,
     return tensor;
 }
 
-/* b goes through a copy first, as it does on its way from host memory. */
+/* Returns the matmul of the two inputs. The weights pass through a copy first, as they do when they
+   are fetched from host memory. */
 static struct gm_tensor product(struct gm_device *device, enum gm_profile profile,
                                 struct gm_tensor *inputs, bool trans_b)
 {
@@ -51,7 +53,7 @@ static struct gm_tensor product(struct gm_device *device, enum gm_profile profil
     return out;
 }
 
-/* Frees b. */
+/* Checks that a matmul with the quantized `b` equals one with its decoded values. Frees `b`. */
 static void expect_as_decoded(struct gm_device *device, enum gm_profile profile, struct gm_tensor a,
                               struct gm_tensor b, bool trans_b)
 {
@@ -64,7 +66,8 @@ static void expect_as_decoded(struct gm_device *device, enum gm_profile profile,
     gm_host_tensors_fini(made, 4);
 }
 
-/* m, and b's rows and columns: an odd number of blocks; more than a segment either way. */
+/* Each shape has m, and the rows and columns of b. They cover an odd number of quantization blocks,
+   and more than one summation segment in either orientation. */
 static const uint64_t SHAPES[][3] = {{1, 5, 64}, {17, 37, 1088}, {15, 1030, 64}};
 
 static void products_check(struct gm_device *device)
@@ -91,8 +94,8 @@ Test(quantized, a_matmul_has_the_bits_of_the_decoded_weights)
     reference->ops->close(reference);
 }
 
-/* One row times 1 shows every weight. The scales have every exponent, those of subnormal numbers,
-   infinity and NaN included. */
+/* Checks the decoding of every weight, by multiplying one row with 1. The scales have every
+   exponent, including subnormal numbers, infinity and NaN. */
 static void scales_check(struct gm_device *device)
 {
     struct gm_draw draw = {.seed = 2};

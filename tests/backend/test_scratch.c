@@ -1,4 +1,5 @@
-/* What a GPU needs beside the plan of an adapter. Nothing is computed. */
+/* Tests how much scratch memory a GPU needs on top of an adapter's memory plan. No tensor is
+   computed. */
 #include "backend/steps.h"
 #include "gm_test.h"
 #include "job/memory.h"
@@ -8,7 +9,8 @@ static const uint64_t MB = 1000000;
 static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR24, GM_PROFILE_INT8};
 enum { KINDS = sizeof PROFILES / sizeof *PROFILES };
 
-/* On a small card and a large one, and in each kind of profile. */
+/* Checks that the plan and its scratch memory fit in `device_bytes`, on a small and a large GPU,
+   and under each kind of profile. */
 static void expect_within(const struct shape *shape, uint64_t host_bytes, uint64_t device_bytes)
 {
     struct gm_program *program = shape_program(shape);
@@ -55,8 +57,8 @@ Test(scratch, an_8b_adapter_fits_its_cards_with_the_scratch_memory_counted)
     TIED_LLAMA("\"vocab_size\":262144,\"hidden_size\":640,\"intermediate_size\":2048,"             \
                "\"num_hidden_layers\":18,\"num_attention_heads\":4,\"num_key_value_heads\":1")
 
-/* With few tokens the widened weights are larger than any activation. A worker that is given a task
-   which it cannot run fails at it again and again. */
+/* With few tokens, the weights converted to a wider type are larger than any activation. The broker
+   must count them, or a worker would fail again and again at a task that does not fit. */
 Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
 {
     struct gm_tuning tuning = {

@@ -1,4 +1,5 @@
-/* A matmul that goes by slices of its weights has the CPU's bits, with every kind of kernels. */
+/* A matmul that processes its weights in slices must match the CPU bit for bit, with every kind of
+   kernel. */
 #include <string.h>
 
 #include "backends/cuda/device.h"
@@ -9,7 +10,7 @@
 #include "devices.h"
 #include "gm_test.h"
 
-/* Two whole slices and a part of one. */
+/* N covers two whole slices of the weights and part of a third. */
 enum { M = 5, N = 320 };
 
 struct product {

@@ -43,7 +43,8 @@ static inline void text_is(struct gm_file *file, const char *expected)
     cr_assert_str_eq(text, expected);
 }
 
-/* Compares the last parts of the names with words that each end in a blank, and frees the list. */
+/* Checks the paths' last components against `expected`, in which each is followed by a space. Frees
+   the list. */
 static inline void names_are(struct gm_names *names, const char *expected)
 {
     char text[256] = "";

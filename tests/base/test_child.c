@@ -1,4 +1,4 @@
-/* Children, with the POSIX shell as the program: their pipes, their logs and their ends. */
+/* Tests child processes, with the POSIX shell as the program: their pipes, logs and termination. */
 #include "gm_test.h"
 
 #include "base/file.h"
@@ -58,7 +58,8 @@ Test(child, killing_the_group_ends_what_an_ended_child_has_left_behind)
     struct gm_child child = shell_start("sleep 100000 &", GM_CHILD_TO_PIPE, NULL);
     cr_assert_eq(gm_child_wait(&child), 0);
     gm_child_kill_group(&child);
-    child_talk(&child, (struct gm_bytes){0}, &output); /* It ends only if `sleep` has. */
+    /* This returns only if `sleep`, which holds the pipe, was killed too. */
+    child_talk(&child, (struct gm_bytes){0}, &output);
     cr_assert_eq(output.size_bytes, 0);
     gm_buf_fini(&output);
 }

@@ -42,7 +42,8 @@ Test(jot, keeps_text_as_text)
         {"\"\\'\n\x7f", "\"\\u0022\\u005c\\u0027\\u000a\\u007f\""},
         {"M\xc3\xbchle \xe2\x82\xac \xf0\x9f\x98\x80",
          "\"M\xc3\xbchle \xe2\x82\xac \xf0\x9f\x98\x80\""},
-        /* alone, cut short, too long for what it is, half a pair, beyond the last */
+        /* Invalid UTF-8: a lone continuation byte, a truncated sequence, an overlong one, a
+           surrogate, and a code point beyond U+10FFFF. */
         {"\xbc", "\"\\ufffd\""},
         {"\xe2\x82", "\"\\ufffd\\ufffd\""},
         {"\xc0\xaf", "\"\\ufffd\\ufffd\""},

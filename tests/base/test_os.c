@@ -1,5 +1,5 @@
-/* The contract of base/os/, as every system must keep it. These tests use nothing else of the
-   system, so that a port can run them unchanged. */
+/* Tests the contract that base/os/ must keep on every operating system. The tests use no other
+   system interface, so a port can run them unchanged. */
 #include "os_fixture.h"
 
 #include <pthread.h>
@@ -70,7 +70,8 @@ Test(os, a_new_private_file_replaces_nothing_and_is_its_owners_alone)
     cr_assert(info.kind == GM_KIND_FILE && info.is_ours && info.is_private && !info.others_write);
     text_write(IN(folder, "public"), "x");
     OK(gm_path_info(IN(folder, "public"), &info, &err));
-    cr_assert(!info.is_private || is_windows()); /* There it has its private folder's rights. */
+    /* On Windows, the file inherits the permissions of its private folder. */
+    cr_assert(!info.is_private || is_windows());
     gm_file_close(&file);
     gm_scratch_remove(folder);
 }
@@ -193,7 +194,8 @@ Test(os, an_open_folder_follows_a_move_until_it_is_redirected)
     struct gm_dir *dir, *other;
     struct gm_file *file;
     struct gm_names names;
-    const bool moves = !is_windows(); /* There an open folder is only its path. */
+    /* On Windows, an open folder is only its path, and does not follow a move. */
+    const bool moves = !is_windows();
     OK(gm_dir_create(IN(folder, moves ? "store" : "moved"), 0755, &err));
     OK(gm_dir_open(IN(folder, moves ? "store" : "moved"), &dir, &err));
     if (moves)
@@ -268,7 +270,8 @@ Test(os, a_long_answer_outlives_its_sender_and_a_silent_server_is_given_up)
     pthread_t thread;
     size_t total_bytes = 0;
     OK(gm_channel_listen(folder, "flood", false, &server, &err));
-    gm_channel_server_free(server); /* A killed server leaves its name behind. */
+    /* This leaves the channel's name behind, as a killed server does. */
+    gm_channel_server_free(server);
     cr_assert_eq(gm_channel_connect(folder, "flood", 60, &channel, &err), GM_UNAVAILABLE);
     OK(gm_channel_listen(folder, "flood", false, &server, &err));
     cr_assert_eq(pthread_create(&thread, NULL, flood_main, server), 0);
@@ -319,7 +322,7 @@ Test(os, a_listening_socket_is_found_by_its_port_and_keeps_it)
     cr_assert_eq(gm_socket_find(port, 0), GM_SOCKET_NONE);
 }
 
-/* ---- the rest ---- */
+/* ---- the machine, memory and time ---- */
 
 Test(os, the_machine_describes_itself)
 {
@@ -351,7 +354,8 @@ Test(os, pages_are_zeroed_and_a_locale_is_restored)
     gm_locale_free(c);
 }
 
-/* Two letters give the most periodic parts, which are the hard case of a linear search. */
+/* An alphabet of two letters gives the most periodic needles, which are the hard case for a
+   linear-time search. */
 Test(os, a_search_in_memory_finds_the_first_place_in_all_short_texts)
 {
     enum { WHOLE = 11, PART_MAX = 7 };
@@ -359,7 +363,8 @@ Test(os, a_search_in_memory_finds_the_first_place_in_all_short_texts)
     for (unsigned text = 0; text < 1 << WHOLE; text++) {
         for (unsigned i = 0; i < WHOLE; i++)
             whole[i] = (char)('a' + (text >> i & 1));
-        for (unsigned word = 1; word < 2 << PART_MAX; word++) { /* Its highest bit ends it. */
+        /* The highest set bit marks the end of the needle. */
+        for (unsigned word = 1; word < 2 << PART_MAX; word++) {
             size_t size = 0, at = 0;
             for (unsigned rest = word; rest > 1; rest >>= 1)
                 part[size++] = (char)('a' + (rest & 1));

@@ -1,10 +1,11 @@
-/* The contract of base/os/ about names, where systems differ most: long ones, patterns, and those
-   of open files. Like test_os.c, it runs unchanged on every system. */
+/* Tests base/os/ on file names, where systems differ most: long names, glob patterns, and renaming
+   or removing open files. Like test_os.c, it runs unchanged on every system. */
 #include "os_fixture.h"
 
 /* ---- open files ---- */
 
-/* These are the steps by which training replaces its best checkpoint, which a chat has open. */
+/* This repeats the steps by which training replaces its best checkpoint while a chat has it
+   open. */
 Test(os, a_checkpoint_is_replaced_while_its_weights_are_open)
 {
     char *out = folder_new();
@@ -60,7 +61,8 @@ Test(os, a_file_of_5_gib_is_committed_and_read_through_a_stream)
     text_write(IN(folder, "a"), "small");
     OK(gm_file_writer_open(&writer, IN(folder, "a"), 0644, &err));
     OK(gm_file_resize(writer.file, size_bytes - 4, &err));
-    OK(gm_file_reserve(writer.file, 0, 1, &err)); /* This must not cut the file. */
+    /* Reserving a smaller range must not truncate the file. */
+    OK(gm_file_reserve(writer.file, 0, 1, &err));
     OK(gm_file_seek(writer.file, size_bytes - 4, &err));
     OK(gm_file_writer_write(&writer, "e\x1a\r\n", 4, &err));
     OK(gm_file_writer_commit(&writer, &err));
@@ -148,7 +150,8 @@ Test(os, files_and_folders_are_not_taken_for_each_other)
     cr_assert_eq(gm_dir_remove(IN(folder, "a"), &err), GM_IO);
     cr_assert_eq(gm_dir_open(IN(folder, "a"), &dir, &err), GM_IO);
     cr_assert_eq(gm_dir_make(IN(folder, "a"), 0755, &err), GM_EXISTS);
-    /* `verify` relies on a path through a file leading nowhere. */
+    /* A path that passes through a regular file must not resolve, and `gradmill verify` relies on
+       that. */
     cr_assert(gm_path_is_file(IN(folder, "sub/../b")) && !gm_path_exists(IN(folder, "a/../b")));
     cr_assert(!gm_path_exists(IN(folder, "sub/../none/../b")) && !gm_path_exists(""));
     gm_buf_fini(&text);
@@ -157,7 +160,7 @@ Test(os, files_and_folders_are_not_taken_for_each_other)
 
 /* ---- patterns ---- */
 
-/* On Linux the C library answers, and so checks this table. */
+/* On Linux the C library does the matching, which validates this table for the other systems. */
 Test(os, patterns_match_as_the_shells_do)
 {
     static const struct {

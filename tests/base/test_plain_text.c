@@ -1,4 +1,4 @@
-/* No character that a terminal obeys gets through, and all others do. */
+/* Text printed for a terminal must lose all control characters, and keep all other characters. */
 #include "gm_test.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Which of a program's requests to stop end it at once. */
+/* Tests which repeated stop requests, such as Ctrl-C or SIGTERM, end a program at once. */
 #include "gm_test.h"
 
 #include "base/stop_rule.h"

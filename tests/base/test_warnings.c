@@ -1,4 +1,4 @@
-/* Warnings keep their order, come once, stay on one line, and never vanish without a word. */
+/* Warnings must keep their order, appear once, stay on one line, and never be dropped silently. */
 #include "gm_test.h"
 
 #include <stdio.h>

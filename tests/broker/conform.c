@@ -17,7 +17,7 @@ struct gm_entry store_entry(int kind, const char *key, const char *value)
 
 struct listing {
     char text[512];
-    size_t stop_after; /* 0: never */
+    size_t stop_after; /* The visitor stops the scan after this many entries; 0 means never. */
     size_t seen;
 };
 
@@ -33,7 +33,8 @@ static enum gm_status list_visit(void *ctx, const struct gm_entry *entry, struct
     return GM_OK;
 }
 
-/* What grows for ever is read from one place to another, and by nobody who loads a broker. */
+/* Checks a range query over log entries. These grow without bound, so they are read only by range,
+   and never when a broker loads its state. */
 static void range_expect(struct gm_store *store, const char *from, const char *to, const char *text)
 {
     struct listing listing = {.text = ""};
@@ -75,7 +76,7 @@ void store_conform(struct gm_store *store)
     range_expect(store, "2", "9", "64:2=y 64:21=z ");
     range_expect(store, "3", "9", "");
 
-    /* A visitor that stops is obeyed, and the next scan begins anew. */
+    /* A visitor can stop a scan, and the next scan starts from the beginning. */
     struct listing listing = {.text = "", .stop_after = 1};
     cr_assert_eq(gm_store_scan(store, list_visit, &listing, NULL), GM_CANCELLED);
     cr_assert_str_eq(listing.text, "1:a=four ");

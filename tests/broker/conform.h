@@ -1,15 +1,16 @@
-/* What every store of a broker's entries must do, told once and run over each. */
+/* Conformance checks that are run against every implementation of the broker's database. */
 #ifndef GM_BROKER_CONFORM_H
 #define GM_BROKER_CONFORM_H
 
 #include "broker/server/store/store.h"
 
-/* An entry of texts; `value` NULL: it is dropped. */
+/* Makes a database entry from strings. If `value` is NULL, the entry deletes the key. */
 struct gm_entry store_entry(int kind, const char *key, const char *value);
-/* All that a broker is loaded from, as "1:key=value 2:key=value ". */
+/* Checks all entries that a broker would load against `text`, as in "1:key=value 2:key=value ". */
 void store_expect(struct gm_store *store, const char *text);
-/* Puts, replaces and drops, in one transaction each, are seen in the order of kind and key. The
-   store was empty; it is left with "1:a=four 1:ab= 2:b=again " and some log. */
+/* Checks that inserts, updates and deletes, each in its own transaction, are read back in the order
+   of kind and key. The store must be empty, and is left with "1:a=four 1:ab= 2:b=again " and some
+   log entries. */
 void store_conform(struct gm_store *store);
 
 #endif

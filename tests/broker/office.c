@@ -31,7 +31,8 @@ void office_open(struct office *office)
     config.rules.house = &office->house_key.public_key;
     config.rules.house_count = 1;
     config.rules.access = office->access;
-    config.rules.audit_samples = 0; /* work by hand has no trace to look into */
+    /* The tests' fake results have no intermediate values to audit. */
+    config.rules.audit_samples = 0;
     cr_assert_eq(gm_broker_runner_new(&config, &office->runner, &err), GM_OK, "%s", err.text);
     office->port = gm_broker_runner_port(office->runner);
     cr_assert_eq(pthread_create(&office->thread, NULL, office_run, office), 0);

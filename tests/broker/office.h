@@ -1,4 +1,4 @@
-/* A broker with its ports, folder and threads. */
+/* A test fixture ("office") that runs a real broker, with its ports, folder and threads. */
 #ifndef GM_BROKER_OFFICE_H
 #define GM_BROKER_OFFICE_H
 
@@ -7,7 +7,8 @@
 #include "broker/server/runner.h"
 #include "person.h"
 
-/* Numbers of people's keys; 1 is the broker's. */
+/* Each participant's key is derived from its number. 1 is the broker, and HOUSE is a trusted
+   worker. */
 enum { HOUSE = 2, WORKER = 3, REQUESTER = 4, STRANGER = 5 };
 
 struct office {
@@ -17,30 +18,32 @@ struct office {
     struct gm_broker_runner *runner;
     pthread_t thread;
     uint16_t port;
-    enum gm_broker_access access; /* from the next office_open on */
-    enum gm_status ended;         /* once it is closed */
+    enum gm_broker_access access; /* takes effect at the next office_open */
+    enum gm_status ended;         /* the broker's exit status, valid after office_close */
     struct gm_error err;
 };
 
-/* In a new folder. Each asserts that all goes well. */
+/* office_init starts a broker in a new folder, and office_fini stops it and removes the folder. Any
+   error fails the test. */
 void office_init(struct office *office);
 void office_fini(struct office *office);
-/* The same folder again, after office_close. */
+/* Restarts the broker in the same folder, after office_close. */
 void office_open(struct office *office);
 void office_close(struct office *office);
-/* How many files it removes. */
+/* Removes a folder and its files, and returns the number of files removed. */
 size_t folder_clear(const char *folder);
 
-/* A small job, one of whose files has several pieces. */
+/* Builds a small test job, one of whose files is large enough to be uploaded in several pieces. */
 void office_lab(struct gm_lab *lab);
 void office_bring(struct gm_person *person, struct gm_lab *lab);
-/* Returns when the hour of every staged blob has ended. */
+/* Expires all staged blobs at once instead of after an hour, and waits until the broker has
+   released them. */
 void office_stages_end(struct gm_broker_runner *runner);
-/* Brings all files and submits; the job's id. */
+/* Uploads all of the job's files, submits it, and stores its id in `job`. */
 void office_submit(struct gm_person *person, struct gm_lab *lab, uint8_t job[GM_ID_BYTES]);
-/* One lease from the question to the verdict. */
+/* Leases one task, computes and delivers it, and returns the broker's verdict. */
 uint64_t office_work(struct gm_person *person, const struct gm_lab *lab, uint8_t request);
-/* Its state. */
+/* Returns the job's state, and stores its current step in `step`. */
 uint64_t office_job(struct gm_person *person, const uint8_t job[GM_ID_BYTES], uint64_t *step);
 
 #endif

@@ -1,5 +1,5 @@
-/* Workers at the desk who are paid for days and weeks of work, and settlements of what is due on
-   chains. */
+/* A test fixture in which workers earn days and weeks of pay at a broker without a network, and
+   their on-chain payouts are settled. */
 #ifndef GM_BROKER_PAYDAY_H
 #define GM_BROKER_PAYDAY_H
 
@@ -11,28 +11,28 @@ enum { PAYDAY_ACCOUNTS_MAX = 16 };
 struct payday {
     struct story story;
     uint8_t request;
-    uint64_t day; /* of the last settlement, and what it told */
+    uint64_t day; /* The last settlement's day; `list` has its payouts. */
     struct gm_payout list[PAYDAY_ACCOUNTS_MAX];
     size_t count;
 };
 
-/* A job with plenty to do, and to pay with. Of the terms all shares and purses count; the price is
-   given. */
+/* Starts a broker and a long, well-funded job. Only the fee shares and the payout contracts are
+   taken from `terms`, and the price is fixed. */
 void payday_open(struct payday *payday, const struct gm_broker_config *terms, uint32_t shard_count);
-/* Written as the broker's --pays-on has it. */
+/* Adds a payout contract to `terms`. `purse` has the syntax of the broker's --pays-on. */
 void payday_purse(struct gm_broker_config *terms, const char *purse);
 void payday_close(struct payday *payday);
 
-/* The key does so many tasks, which are accepted. */
+/* Has worker `who` complete `tasks` tasks, and checks that all are accepted. */
 void payday_work(struct payday *payday, int who, unsigned tasks);
 void payday_wait(struct payday *payday, unsigned days);
 uint64_t payday_free(struct payday *payday, int who);
-/* Money comes in, or goes out. */
+/* Deposits `nano` nano-credits for `who`, or withdraws them if `out` is set. */
 void payday_credit(struct payday *payday, int who, uint64_t nano, bool out);
-/* The broker's answer to a payout token. */
+/* Registers a payout address for `who` with a signed token, and returns the broker's reply. */
 const struct gm_message *payday_name(struct payday *payday, int who, uint64_t chain,
                                      const char *address);
-/* Fills the list; the ledger adds up. */
+/* Runs a settlement, stores its payouts in `list`, and checks that the ledger sums to zero. */
 void payday_settle(struct payday *payday);
 
 #endif

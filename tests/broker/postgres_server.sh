@@ -1,18 +1,18 @@
 # shellcheck shell=sh disable=SC2012,SC2034
-# A real PostgreSQL server for a test, on the loopback, for as long as it runs:
+# Functions that run a real PostgreSQL server on the loopback during a test:
 #
-#   postgres_start FOLDER     an empty database at $postgres_url; exit code 77 where there is no server
-#   postgres_stop [MODE]      fast, or immediate: as if the power went
-#   postgres_start FOLDER     the same one again
-#   replica_start             a streaming replica of it; $postgres_both is the URL of the two
-#   replica_lag               from now on the replica receives nothing
-#   replica_promote           the primary dies, and the replica takes its place
+#   postgres_start FOLDER   starts an empty database at $postgres_url, or exits with 77 if
+#                           PostgreSQL is not installed; a second call restarts the same database
+#   postgres_stop [MODE]    MODE is "fast", or "immediate" to imitate a power cut
+#   replica_start           starts a streaming replica; $postgres_both is a URL with both servers
+#   replica_lag             stops the replica from receiving anything more
+#   replica_promote         kills the primary, and promotes the replica
 set -u
 postgres_bin=${GM_POSTGRES_BIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1)}
 postgres_data=
 replica_data=
 
-# It refuses to run as root.
+# Runs a command as the user postgres if we are root, since PostgreSQL refuses to run as root.
 as_postgres() {
     if [ "$(id -u)" -eq 0 ]; then
         setpriv --reuid=postgres --regid=postgres --clear-groups "$@"

@@ -1,5 +1,5 @@
-/* A TCP proxy on the loopback whose connection goes silent, as when a machine dies: it stays open,
-   and nothing more passes. Connections that come later work. One thread. */
+/* A single-threaded TCP proxy on the loopback that imitates a dead machine: its connections stay
+   open, but stop passing data. Connections that are made later work again. */
 #ifndef GM_TEST_BROKER_PROXY_H
 #define GM_TEST_BROKER_PROXY_H
 
@@ -11,18 +11,19 @@ enum { PROXY_SOCKETS_MAX = 32 };
 
 struct proxy {
     uint16_t port, target;
-    /* Until the silence: reads that go to the client, and bytes that go to the server. Negative:
-       no limit. */
+    /* The proxy goes silent after this many reads forwarded to the client, or bytes forwarded to
+       the server. A negative number means no limit. */
     atomic_long answers_left, bytes_left;
     atomic_bool silent, closing;
     atomic_bool cut; /* set it to close the client's end of all connections, but not the server's */
     int listener;
-    int sockets[PROXY_SOCKETS_MAX]; /* the client's, then the server's, of each connection */
-    int first, count;               /* those before `first` are silent */
+    /* a pair for each connection: the client's socket, then the server's */
+    int sockets[PROXY_SOCKETS_MAX];
+    int first, count; /* The sockets before index `first` have gone silent. */
     pthread_t thread;
 };
 
-/* Each ends the test on failure. */
+/* Starts a proxy to the local port `target`. Both functions fail the test on any error. */
 void proxy_open(struct proxy *proxy, uint16_t target);
 void proxy_close(struct proxy *proxy);
 

@@ -35,7 +35,7 @@ void market_open(struct story *story, uint64_t price)
     options.evaluate_tasks = evaluate_tasks;
     options.save_every = save_every;
     options.patience = patience;
-    options.shard_samples = 1024; /* so that gradients are most of the cost */
+    options.shard_samples = 1024; /* Large shards make the gradients most of the job's cost. */
     memset(story, 0, sizeof *story);
     gm_lab_init(&story->lab, &options);
     gm_desk_init(desk);

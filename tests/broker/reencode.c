@@ -1,6 +1,8 @@
-/* Loads a stored broker, encodes all its records again, and prints their number and a hash:
+/* Loads a broker's database, encodes all its records again, and prints their number and a hash:
+
      reencode STATE.DB
-   Its blobs are left out, so no job is planned anew. */
+
+   The broker's blobs are not loaded, so no job is planned again. */
 #include <stdio.h>
 
 #include "broker/broker.h"

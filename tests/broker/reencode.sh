@@ -1,5 +1,6 @@
 #!/bin/sh
-# The records of every stored broker encode to the bytes that reencode.txt pins: reencode.sh REENCODE
+# Checks that the records of every archived broker database still encode to the bytes whose hashes
+# are in reencode.txt: reencode.sh REENCODE
 set -eu
 here=$(CDPATH='' cd -- "$(dirname "$0")" && pwd)
 dir=$(mktemp -d)

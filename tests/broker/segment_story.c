@@ -259,7 +259,7 @@ bool market_is_right(const struct market *market)
     return memcmp(state, newest->roots, newest->root_count * sizeof *state) == 0;
 }
 
-/* ---- a run ---- */
+/* ---- one worker's run of a segment ---- */
 
 bool run_begin(struct market *market, int who, struct run *out)
 {
@@ -309,7 +309,8 @@ static uint32_t validation_of(const struct market *market, const struct run *run
     return 1000 + market->forged_loss[run->who] + (uint32_t)abs((int)step - (int)market->best_step);
 }
 
-/* Every task's attestation is the text "result". */
+/* Fakes the run's next step, and appends it to `steps`. The text "result" stands in for every
+   task's signed attestation. */
 static void step_add(const struct market *market, struct run *run, struct gm_buf *steps)
 {
     const uint32_t step = run->plan.first + run->head.count;

@@ -1,5 +1,6 @@
-/* Workers at a desk who run segments by hand. A state follows from the one before it by a hash, so
-   the job's last state is right exactly if every step before it is. */
+/* A test fixture of scripted workers that run segments at a broker without a network. Each fake
+   training state is a hash of the one before, so the job's last state is right exactly if every
+   step is. */
 #ifndef GM_BROKER_SEGMENT_STORY_H
 #define GM_BROKER_SEGMENT_STORY_H
 
@@ -12,21 +13,22 @@ enum { OPERATOR = 1, HOUSE = GM_DESK_HOUSE, BUYER = GM_DESK_REQUESTER };
 enum { FIRST = GM_DESK_WORKER, SECOND = GM_DESK_OTHER, THIRD = 6, FOURTH = 7 };
 enum { STATE_MAX = 32, CHECKS_MAX = 256, NO_STEP = UINT32_MAX >> 1 };
 
-#define PRICE GM_COST_UNIT /* a nano-credit for an operation */
+#define PRICE GM_COST_UNIT /* one nano-credit per operation */
 
 struct market {
     struct story story;
-    bool restarts;           /* of the broker, before every request */
-    uint32_t forged[8];      /* by key: the step that it forges; NO_STEP: none */
-    bool collude;            /* all forgeries are those of the second key */
-    uint32_t forged_loss[8]; /* by key: what it adds to every validation loss */
-    int holder;              /* the key that says it has the job's base; 0: none */
-    uint64_t memory_bytes;   /* that every worker offers; 1 GiB at first */
+    bool restarts;           /* If set, the broker restarts before every request. */
+    uint32_t forged[8];      /* for each worker, the step that it forges, or NO_STEP */
+    bool collude;            /* If set, all cheaters forge the same result as worker SECOND. */
+    uint32_t forged_loss[8]; /* for each worker, what it adds to every validation loss */
+    int holder;              /* the worker that claims to have the job's base model, or 0 */
+    uint64_t memory_bytes;   /* the memory that every worker offers; 1 GiB by default */
     uint8_t continues[8][GM_ID_BYTES];
     uint32_t requests;
-    uint32_t best_step; /* the validation loss grows with the distance from it */
+    uint32_t best_step; /* The fake validation loss is lowest at this step. */
     struct gm_hash initial[STATE_MAX];
-    struct gm_broker_checked checks[CHECKS_MAX]; /* that were asked for: lease and query */
+    /* the checks that the broker has requested, each named by its lease and query */
+    struct gm_broker_checked checks[CHECKS_MAX];
     size_t check_count;
 };
 
@@ -36,69 +38,75 @@ struct run {
     struct gm_segment plan;
     struct gm_hash start[STATE_MAX], state[STATE_MAX];
     struct gm_segment_head head;
-    bool wants_state;                                    /* as its receipt said */
-    struct gm_msg_committed said;                        /* last; without its queries */
-    struct gm_query queries[GM_SEGMENT_QUERIES_MAX * 2]; /* of that reply; without their tokens */
+    bool wants_state;             /* whether the broker's receipt asked for the final state */
+    struct gm_msg_committed said; /* the broker's last reply to a commit, without its queries */
+    /* the audit queries of that reply, without their tokens */
+    struct gm_query queries[GM_SEGMENT_QUERIES_MAX * 2];
     size_t query_count;
 };
 
-extern enum gm_segments_policy market_segments; /* of the next market; ALWAYS at first */
-extern bool market_restricts;                   /* its job admits only the first key */
-extern int market_waiting; /* a key that is connected before the job comes; 0: none */
-extern int market_second;  /* the key that its buyer names; 0: none */
+extern enum gm_segments_policy market_segments; /* the next broker's policy; ALWAYS by default */
+extern bool market_restricts;                   /* If set, the next job admits only worker FIRST. */
+extern int market_waiting; /* a worker that connects before the next job is submitted, or 0 */
+extern int market_second;  /* the worker that the buyer names to repeat all steps, or 0 */
 
-/* No replay is drawn. */
+/* Returns options for a job of `step_count` steps, without random replays. */
 struct gm_lab_options market_options(uint32_t step_count);
 void market_open(struct market *market, const struct gm_lab_options *options, uint64_t budget_nano);
 const struct gm_broker_job *market_job(const struct market *market);
 const struct gm_message *market_ask(struct market *market, int who,
                                     const struct gm_message *message);
-/* Time passes in seconds, and these runs send their heartbeats; the list ends with NULL. */
+/* Advances the clock, while the runs in the NULL-terminated list `alive` send heartbeats. */
 void market_wait(struct market *market, uint64_t seconds, const struct run *const *alive);
-/* Answers all checks that were asked for; a comparison finds a chunk that differs. */
+/* Answers all checks that the broker has requested with `outcome`. A comparison of two results
+   always finds a chunk that differs. */
 void market_check(struct market *market, enum gm_broker_outcome outcome);
 void market_checked(struct market *market, size_t at, struct gm_broker_checked checked);
 uint64_t market_earned(struct market *market, int who);
 struct gm_msg_job_audit market_report(struct market *market);
 bool market_explains(struct market *market, const char *words);
 bool market_explains_key(struct market *market, int who, const char *words);
-/* The key is established, and has so much weight. */
+/* Gives the worker enough verified work to count as established, and sets its weight (its recent
+   verified work). */
 void market_establish(struct market *market, int who, double weight);
-/* Days pass, and nobody is heard. */
+/* Advances the clock by whole days, without any heartbeats. */
 void market_sleep(struct market *market, uint64_t days);
-enum gm_message_type market_recheck(struct market *market); /* the type of the reply */
+/* Pays for a recheck of the job, and returns the type of the broker's reply. */
+enum gm_message_type market_recheck(struct market *market);
 void market_cancel(struct market *market);
-void market_ban(struct market *market, int who); /* by the operator */
-/* The key is proven to have lied in some other job. */
+void market_ban(struct market *market, int who); /* The operator bans the worker. */
+/* Bans the worker as if it had been proven to cheat in another job. */
 void market_convict(struct market *market, int who);
 void market_restore(struct market *market);
-/* Of steps [first, first + count). */
+/* Returns the FLOPs of steps [first, first + count). */
 uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count);
 /* Whether the job's newest state is that of an honest run. */
 bool market_is_right(const struct market *market);
 
-/* False: the key gets no segment. */
+/* Leases a segment for the worker, and returns false if it gets none. */
 bool run_begin(struct market *market, int who, struct run *out);
-/* Computes and commits so many steps, or up to the segment's end. */
+/* Computes and commits `count` steps, or fewer if the segment ends first. */
 const struct gm_message *run_commit(struct market *market, struct run *run, uint32_t count);
 /* Uploads the evidence for all open queries. */
 void run_answer(struct market *market, struct run *run);
 const struct gm_message *run_attest(struct market *market, struct run *run, bool diverged);
 const struct gm_message *run_upload(struct market *market, struct run *run);
 uint64_t run_verdict(struct market *market, const struct run *run);
-/* All that is left of a run that has begun, and its checks. */
+/* Takes a run to its end: commits the remaining steps, passes all audits, signs and uploads. */
 void run_deliver(struct market *market, struct run *run);
-/* The key takes segments for as long as it gets any; their number. */
+/* Has the worker run segments for as long as it gets any, and returns their number. */
 uint32_t run_all(struct market *market, int who);
-/* Like run_begin, but it waits a few minutes for replays that nobody comes for. */
+/* Like run_begin, but if there is no segment, it first waits a few minutes so that unclaimed
+   replays time out. */
 bool run_await(struct market *market, int who, struct run *out);
-/* A side of a dispute takes its rerun and computes it. */
+/* Has one side of a dispute lease the rerun of the disputed steps, and compute it. */
 void side_begin(struct market *market, int who, struct run *out);
-/* It answers the round's query, which must be of this kind. */
+/* Has one side of a dispute answer the current round's query, which must be of kind `kind`. */
 void side_answer(struct market *market, struct run *side, enum gm_query_kind kind);
-/* The broker has let it go. */
+/* Checks that the broker needs no more answers from this side of a dispute, and ends its run. */
 void side_end(struct market *market, struct run *side);
-/* Both sides answer the rounds from this one on, and the tile proves the first side wrong. */
+/* Has both sides of a dispute answer all rounds from `round` on, until the final tile proves `liar`
+   wrong. */
 void sides_decide(struct market *market, struct run *liar, struct run *other,
                   enum gm_query_kind round);
 

@@ -1,5 +1,5 @@
-/* What a suspension of the broker excuses, and what it does not. tests/market/test_pool.c has it
-   with real workers. */
+/* Tests which deadlines are extended when the broker's machine is suspended, and which are not.
+   tests/market/test_pool.c tests the same with real workers. */
 #include "gm_test.h"
 
 #include "broker/clock.h"

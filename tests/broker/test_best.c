@@ -1,5 +1,5 @@
-/* A job in shards keeps its best state and its checkpoints, and stops early where its validation
-   losses say, also when a recheck changes them. */
+/* A job that runs in shards must keep its best state and its checkpoints, and stop early according
+   to its validation losses, even when a recheck changes those losses. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,9 +9,10 @@
 #include "recheck_story.h"
 
 static struct story story;
-static uint32_t lowest;          /* the validation loss grows with the distance from this step */
-static float dip = 1;            /* the loss there */
-static int readable, unreadable; /* so many reads of results succeed, and then so many fail */
+static uint32_t lowest; /* The fake validation loss is lowest at this step. */
+static float dip = 1;   /* the validation loss at the step `lowest` */
+/* First `readable` reads of results succeed, and then `unreadable` reads fail. */
+static int readable, unreadable;
 static struct gm_broker_blobs desk_blobs;
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -45,7 +46,8 @@ static void job_open(uint32_t best_step)
     gm_desk_restart(&story.desk);
 }
 
-/* The step of the state that the buyer gets; 0: none. */
+/* Asks for the state at `step`, and returns the step of the one that the buyer gets, or 0 for
+   none. */
 static uint64_t state_step(uint64_t step)
 {
     struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK, .state_ask = {.step = step}};
@@ -63,7 +65,8 @@ static void expect_end(uint32_t last, uint32_t best)
     cr_assert_eq(status_says(&story, "stopped early"), last < STEPS);
     gm_desk_restart(&story.desk);
     cr_assert_eq(state_step(GM_STATE_BEST), best);
-    save_every = patience = 0; /* the same weights as without */
+    /* The reference run has no early stopping or checkpoints, and must give the same weights. */
+    save_every = patience = 0;
     cr_assert(weights_are_right(&story, last));
     story_fini(&story);
 }
@@ -95,7 +98,8 @@ Test(best, no_step_begins_before_an_evaluation_that_may_end_the_job)
     expect_end(20, 10);
 }
 
-/* The newest result is read first, and then the others in their order. */
+/* The broker reads an evaluation's newest result first, and then the others in order, which decides
+   the reads that fail here. */
 Test(best, an_evaluation_keeps_its_results_across_restarts_and_repeats_only_lost_ones)
 {
     patience = 1;
@@ -160,7 +164,7 @@ Test(best, any_job_keeps_its_best_state_while_there_is_room)
     expect_end(STEPS, STEPS);
 }
 
-/* No budget pays for another task then. */
+/* Raises the price so far that no budget can pay for another task. */
 static void price_soar(void)
 {
     story.desk.broker->config.price = (uint64_t)1 << 62;
@@ -178,7 +182,7 @@ Test(best, a_recheck_that_cannot_finish_its_step_ends_although_a_ban_sends_it_ba
     get_caught_elsewhere(&story, LIAR);
     cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     cr_assert(task_do(&story, HOUSE, false));
-    /* What a ban of the second liar does. */
+    /* Mark step 3 as doubtful, as a ban of a second cheater would. */
     cr_assert_eq(gm_broker_provenance_doubt(
                      gm_broker_job_find(story.desk.broker, &job_of(&story)->id), 3, false),
                  GM_OK);
@@ -205,8 +209,8 @@ Test(best, a_recheck_that_cannot_pay_for_the_deciding_evaluation_does_not_end_th
     story_fini(&story);
 }
 
-/* A lie in step 25 moves the lowest loss, and is found when the job has come to `caught`, or has
-   ended. */
+/* A cheat in step 25 moves the lowest validation loss from step `honest` to `lied`. The cheater is
+   caught when the job reaches step `caught`, or after its end if that is 0. */
 static void lie_undo(uint32_t lied, uint32_t caught, uint32_t honest)
 {
     patience = 2;

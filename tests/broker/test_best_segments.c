@@ -50,7 +50,8 @@ Test(best_segments, a_worker_that_still_uploads_the_last_state_gets_no_further_s
     story_fini(&market.story);
 }
 
-/* A key reports the losses of `lied` until step `caught`, with a forged state or without. */
+/* A worker reports validation losses that are lowest at step `lied` instead of `honest`, until it
+   is caught at step `caught`. It also forges the state at step `forged`, unless that is NO_STEP. */
 static void lie_undo(uint32_t forged, uint32_t lied, uint32_t caught, uint32_t honest)
 {
     struct run run;
@@ -79,7 +80,8 @@ Test(best_segments, after_a_ban_the_losses_of_the_recheck_decide)
     lie_undo(20, 50, 75, 150);
 }
 
-/* Of the steps that the two keys have replayed while they took turns. */
+/* Lets two workers take segments in turn until none is left or a dispute begins, and returns the
+   number of steps that they replayed. */
 static uint32_t turns_take(void)
 {
     uint32_t replayed = 0;

@@ -1,4 +1,4 @@
-/* Bonds, and what becomes of a fee that the terms share. */
+/* Tests workers' stakes ("bonds"), and how the broker's fee is split under its terms. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -40,7 +40,7 @@ static void sum_expect(void)
     cr_assert_eq(sum, 0);
 }
 
-/* Whatever the terms say, and however much somebody puts up. */
+/* Trading with oneself must lose money under any fee terms and with any stake. */
 Test(bond, nobody_gains_by_paying_himself)
 {
     uint64_t state = 5;
@@ -85,7 +85,8 @@ Test(bond, is_refused_where_nothing_is_burnt_and_so_nothing_comes_back)
 Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
 {
     payday_open(&payday, &shared, 64);
-    cr_assert_eq(bond(GM_DESK_WORKER, 1, false), GM_MESSAGE_ERROR); /* who has earned nothing */
+    /* The worker has earned nothing to stake yet. */
+    cr_assert_eq(bond(GM_DESK_WORKER, 1, false), GM_MESSAGE_ERROR);
     payday_work(&payday, GM_DESK_WORKER, 8);
     payday_work(&payday, GM_DESK_OTHER, 8);
     payday_wait(&payday, 9);
@@ -102,7 +103,7 @@ Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
     payday_work(&payday, GM_DESK_OTHER, 8);
     payday_wait(&payday, 9);
     const uint64_t more = payday_free(&payday, GM_DESK_OTHER) - earned;
-    const uint64_t fee = more / 9; /* of ten parts */
+    const uint64_t fee = more / 9; /* The fee is a tenth of the gross pay. */
     cr_assert_gt(payday_free(&payday, GM_DESK_WORKER), more + fee / 5);
     cr_assert_lt(payday_free(&payday, GM_DESK_WORKER), more + fee / 3);
 
@@ -119,7 +120,8 @@ Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
     payday_close(&payday);
 }
 
-/* All gradients of a step, one of them by the first key, and what the house does until the next. */
+/* Runs one step. Worker `first` computes one gradient, `others` the rest, and the trusted worker
+   whatever else the step needs. */
 static void step_do(int first, int others)
 {
     struct story *story = &payday.story;
@@ -141,14 +143,16 @@ static void lie(int who)
     cr_assert(story_standing(story, who).banned);
 }
 
-/* Two steps were built on a liar's results when one is found wrong, and are rechecked. */
+/* A worker with a stake of `bond_nano` is caught cheating after two steps were built on its
+   results, so those steps are rechecked. */
 static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
 {
     payday_open(&payday, &shared, 2);
     step_do(GM_DESK_WORKER, GM_DESK_OTHER);
     payday_credit(&payday, GM_DESK_WORKER, bond_nano, false);
     cr_assert_eq(bond(GM_DESK_WORKER, bond_nano, false), GM_MESSAGE_OK);
-    cr_assert_eq(bond(GM_DESK_WORKER, bond_nano, true), GM_MESSAGE_OK); /* it answers until then */
+    /* A withdrawn stake can still be slashed until its notice period ends. */
+    cr_assert_eq(bond(GM_DESK_WORKER, bond_nano, true), GM_MESSAGE_OK);
     step_do(GM_DESK_WORKER, GM_DESK_OTHER);
     lie(GM_DESK_WORKER);
     const struct gm_broker *broker = payday.story.desk.broker;
@@ -203,7 +207,8 @@ Test(bond, that_is_too_small_goes_to_the_harmed_alone)
     payday_close(&payday);
 }
 
-/* A damaged store can hold any numbers; the broker names the fault and does not abort. */
+/* Returns a worker that has been paid, for tests that then corrupt its numbers. A damaged database
+   can hold any values, and the broker must report that instead of aborting. */
 static struct gm_broker_worker *paid_worker(void)
 {
     payday_open(&payday, &shared, 64);

@@ -1,4 +1,4 @@
-/* When a job says that its budget keeps it waiting. */
+/* Tests when a job reports that it is waiting because its budget is too small. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -10,7 +10,7 @@
 
 enum { OPERATOR = 1 };
 
-/* A job at its first step, whose gradients and evaluation are ready. */
+/* Returns a job at its first step, with its gradient and evaluation tasks ready. */
 static const struct gm_broker_job *job_start(struct story *story, uint64_t budget_nano)
 {
     struct gm_lab_options options = story_usual;
@@ -41,7 +41,8 @@ static enum gm_reason reason_with(uint64_t budget_nano)
     return reason;
 }
 
-/* The scheduler may never get to the cheaper task, and the job would then hang without a word. */
+/* It is not enough to afford the cheapest ready task: the scheduler may never get to that one, and
+   the job would then hang silently. */
 Test(budget, a_job_asks_for_credits_unless_it_can_pay_for_each_ready_task)
 {
     struct story story;

@@ -1,4 +1,5 @@
-/* Two established keys try to end or stall a sound job, and no trusted worker is there. */
+/* Two established workers try to end or stall a healthy job by claiming that it diverged to NaN,
+   while no trusted worker is connected. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -39,15 +40,16 @@ static void open_with(uint32_t replicate_ppm)
     market_establish(&market, FIRST, 0);
     market_establish(&market, SECOND, 1e12);
     market_establish(&market, THIRD, 1);
-    market_wait(&market, 60, NULL); /* the trusted worker has left */
+    market_wait(&market, 60, NULL); /* After this wait, the trusted worker counts as gone. */
 }
 
-/* The third key is honest, and has next to no weight. */
+/* Workers FIRST and SECOND both claim NaN after `steps` steps. THIRD is honest, but has almost no
+   weight (recent verified work). */
 static void two_keys_claim(uint32_t steps, bool third_is_there)
 {
     cr_assert(run_begin(&market, FIRST, &run));
     if (third_is_there && run_begin(&market, THIRD, &sides[0]))
-        run_deliver(&market, &sides[0]); /* as a twin */
+        run_deliver(&market, &sides[0]); /* THIRD repeats FIRST's segment. */
     nan_claim(steps);
     cr_assert(run_begin(&market, SECOND, &run) && run.plan.count == 1);
     nan_claim(0);
@@ -100,7 +102,8 @@ Test(claims, claimants_that_stay_away_lose_their_trust_and_delay_no_step)
     cr_assert_eq(market_earned(&market, THIRD), market_flops(&market, CLAIMED, STEPS - CLAIMED));
 }
 
-/* The job is done, and only the third key vouches for the step that the absent keys dispute. */
+/* Finishes the job while the two workers that claimed NaN stay away, so that only THIRD vouches for
+   the disputed step. */
 static void claimants_vanish(void)
 {
     open_with(0);
@@ -216,7 +219,7 @@ Test(claims, established_keys_that_take_turns_at_stalling_stand_back)
     open_with(0);
     for (int i = 0; i < 4; i++) {
         cr_assert(run_begin(&market, i % 2 == 0 ? FIRST : SECOND, &run));
-        run_attest(&market, &run, false); /* of no step */
+        run_attest(&market, &run, false); /* The run ends without a single step. */
     }
     cr_assert(!run_begin(&market, FIRST, &run) && !run_begin(&market, SECOND, &run));
     cr_assert(run_begin(&market, THIRD, &run));

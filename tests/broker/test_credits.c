@@ -1,4 +1,5 @@
-/* Credits: in by the operator's word, through a job's budget to workers and the house, and back. */
+/* Tests the flow of credits: deposits by the operator, payments from a job's budget to workers and
+   the operator, and refunds. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -15,7 +16,7 @@
 
 enum { OPERATOR = 1 };
 
-/* One operation is worth this many nano-credits, and a little more, so that roundings show. */
+/* The price is slightly over 7/3 nano-credits per operation, so that rounding errors show. */
 static const uint64_t PRICE = 7 * GM_COST_UNIT / 3 + 1;
 static const uint64_t DAY_MS = 24 * 60 * 60 * 1000;
 
@@ -46,7 +47,7 @@ static const struct gm_message *budget(struct story *story, int who, uint64_t na
     return gm_desk_ask(&story->desk, who, &message);
 }
 
-/* Until the next one is asked for. */
+/* Returns `text` as a C string, which is valid until the next call. */
 static const char *text_of(struct gm_bytes text)
 {
     static char copy[GM_WIRE_TEXT_MAX + 1];
@@ -54,7 +55,8 @@ static const char *text_of(struct gm_bytes text)
     return copy;
 }
 
-/* A desk with prices, a requester with `nano`, and nothing submitted. */
+/* Starts a broker that charges for work, and gives the buyer `nano` nano-credits. No job is
+   submitted yet. */
 static void desk_open(struct story *story, const struct gm_lab_options *options, uint64_t nano)
 {
     memset(story, 0, sizeof *story);
@@ -78,13 +80,13 @@ static int64_t sum_of(const struct gm_desk *desk)
     return sum;
 }
 
-/* What the task of this size is worth, alone. */
+/* Returns the pay for a task of this size, in nano-credits. */
 static uint64_t worth(uint64_t flops)
 {
     return (uint64_t)((long double)flops * (long double)PRICE / (long double)GM_COST_UNIT);
 }
 
-/* What the house gets for a gradient. */
+/* Returns what the trusted worker is paid for replaying one gradient task. */
 static uint64_t replay_worth(const struct story *story)
 {
     return worth(gm_cost_trusted_flops(story->lab.programs.gradient));
@@ -98,7 +100,7 @@ Test(credits, come_in_and_go_out_by_the_operators_word_alone_and_once)
     story_expect_error(credit(desk, GM_DESK_HOUSE, GM_DESK_HOUSE, 5, false, 2), GM_REFUSED);
     story_expect_error(credit(desk, OPERATOR, GM_DESK_REQUESTER, 1001, true, 2), GM_REFUSED);
     story_expect_error(credit(desk, OPERATOR, GM_DESK_REQUESTER, INT64_MAX, false, 2), GM_LIMIT);
-    for (int i = 0; i < 3; i++) { /* the answers were lost */
+    for (int i = 0; i < 3; i++) { /* Repeat the same request, as if the replies were lost. */
         cr_assert_eq(credit(desk, OPERATOR, GM_DESK_REQUESTER, 300, true, 3)->type, GM_MESSAGE_OK);
         gm_desk_restart(desk);
     }
@@ -108,14 +110,14 @@ Test(credits, come_in_and_go_out_by_the_operators_word_alone_and_once)
     gm_desk_fini(desk);
 }
 
-/* Terms and the ends of days stand between them. */
+/* Copies the ledger and all later kinds of entries into the store `ctx`, but no jobs or leases. */
 static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     return entry->key.kind < GM_ENTRY_ACCOUNT ? GM_OK : gm_store_apply(ctx, entry, 1, err);
 }
 
-/* Last night's state with today's ledger: the job of this morning is gone, and its budget is not.
- */
+/* The broker restarts from an older state with the current ledger, so a job is gone while its
+   budget is still in the ledger. */
 Test(credits, the_budget_of_a_forgotten_job_returns)
 {
     struct story story;
@@ -135,14 +137,15 @@ Test(credits, the_budget_of_a_forgotten_job_returns)
     gm_desk_restart(desk);
     for (int second = 0; second < 2; second++) {
         gm_desk_tick(desk, 1000);
-        cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, all_nano); /* with what it paid */
+        /* The refund includes what the job had already spent. */
+        cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, all_nano);
     }
     cr_assert_eq(sum_of(desk), 0);
     gm_store_close(day);
     story_fini(&story);
 }
 
-/* Ten shards by one worker: to the nano-credit over all of them together. */
+/* One worker computes ten shards, and its total pay must be exact to the nano-credit. */
 Test(credits, accepted_work_is_paid_from_the_budget_and_the_rest_returns)
 {
     struct story story;
@@ -168,7 +171,7 @@ Test(credits, accepted_work_is_paid_from_the_budget_and_the_rest_returns)
     cr_assert_gt(house, 0);
     cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, (UINT64_C(1) << 50) - earned - house);
 
-    /* After a week it is the worker's, less the fee. */
+    /* After a week, the escrowed pay is released to the worker, less the fee. */
     gm_desk_tick(desk, 9 * DAY_MS);
     const struct gm_msg_account after = account(desk, GM_DESK_WORKER);
     cr_assert_eq(after.held_nano, 0);
@@ -189,7 +192,7 @@ Test(credits, a_job_without_credits_waits_says_so_and_goes_on)
     cr_assert_not_null(strstr(text_of(info.text), "waits for credits"));
     story_expect_error(budget(&story, GM_DESK_WORKER, 0, 9), GM_NOT_FOUND);
     story_expect_error(budget(&story, GM_DESK_REQUESTER, UINT64_C(1) << 51, 9), GM_REFUSED);
-    for (int i = 0; i < 2; i++) /* the answer was lost */
+    for (int i = 0; i < 2; i++) /* Repeat the same request, as if the reply was lost. */
         cr_assert_eq(budget(&story, GM_DESK_REQUESTER, UINT64_C(1) << 49, 10)->type, GM_MESSAGE_OK);
     cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, UINT64_C(1) << 49);
     cr_assert_eq(gm_desk_lease(desk, GM_DESK_HOUSE, 2)->type, GM_MESSAGE_LEASE);
@@ -197,7 +200,7 @@ Test(credits, a_job_without_credits_waits_says_so_and_goes_on)
     gm_desk_fini(desk);
 }
 
-/* It never spends more than it has, however many ask at once. */
+/* A job must never promise more than its budget, however many leases are requested at once. */
 Test(credits, a_budget_is_never_overdrawn)
 {
     struct story story;
@@ -209,7 +212,7 @@ Test(credits, a_budget_is_never_overdrawn)
     story_submit(&story);
     const struct gm_broker_job *job = desk->broker->jobs[0];
     const uint64_t task = worth(story_flops(&story));
-    /* What is left is for ten tasks and their replays, and is then asked for by fifty. */
+    /* The open leases must fit in the job's balance, and a cancellation must lose no credits. */
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
     memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
     uint64_t most = 0;
@@ -254,8 +257,8 @@ Test(credits, what_a_liar_still_holds_goes_back_to_the_job)
     story_fini(&story);
 }
 
-/* Replays for the only reason that keys are new take a tenth of a budget; the next new key pays for
-   its own. */
+/* Replays that happen only because a worker's key is new may take a tenth of a job's budget. After
+   that, new keys pay for their own replays. */
 Test(credits, new_keys_pay_for_their_replays_once_these_have_had_their_share)
 {
     struct story story;
@@ -285,8 +288,8 @@ Test(credits, new_keys_pay_for_their_replays_once_these_have_had_their_share)
     story_fini(&story);
 }
 
-/* The owner of a job is its worker, too, lies, and gets all back that is held: that is less than
-   there was. */
+/* A buyer works on its own job, cheats, and gets all its escrowed pay refunded. It must still end
+   with less than it started with. */
 Test(credits, a_fraud_against_oneself_earns_nothing)
 {
     struct story story;
@@ -314,13 +317,13 @@ Test(credits, a_fraud_against_oneself_earns_nothing)
     story_fini(&story);
 }
 
-/* A job that nobody tops up is ended, and its owner has the rest. */
+/* A job whose budget nobody tops up is ended, and the rest is refunded to its owner. */
 Test(credits, a_job_that_waits_for_a_month_ends)
 {
     struct story story;
     desk_open(&story, &story_usual, 1000);
     struct gm_desk *desk = &story.desk;
-    desk->budget_nano = 1; /* of tasks that cost thousands */
+    desk->budget_nano = 1; /* Each task costs thousands of nano-credits. */
     gm_desk_submit(desk, &story.lab, story.job);
     for (int day = 0; day < 30; day++) {
         cr_assert_eq(gm_desk_job(desk, story.job).state, GM_JOB_RUNNING);
@@ -335,7 +338,7 @@ Test(credits, a_job_that_waits_for_a_month_ends)
     gm_desk_fini(desk);
 }
 
-/* A liar whom only a replay finds, after three more steps were built on its result. */
+/* Only a replay catches this cheater, after three more steps were built on its result. */
 Test(credits, work_that_a_lie_undid_costs_the_job_its_share_and_then_waits_for_the_owner)
 {
     struct story story;
@@ -356,7 +359,8 @@ Test(credits, work_that_a_lie_undid_costs_the_job_its_share_and_then_waits_for_t
     story_attest(&story, GM_DESK_WORKER);
     (void)gm_desk_upload(desk, GM_DESK_WORKER, &story.work);
     struct gm_broker_job *job = desk->broker->jobs[0];
-    job->budget.redone_nano = job->budget.given_nano / 2; /* as if many had lied before */
+    /* Pretend that earlier cheats have already cost half of the budget. */
+    job->budget.redone_nano = job->budget.given_nano / 2;
     job->dirty = true;
     gm_desk_tick(desk, 1);
     struct gm_msg_job_info info = gm_desk_job(desk, story.job);
@@ -371,7 +375,7 @@ Test(credits, work_that_a_lie_undid_costs_the_job_its_share_and_then_waits_for_t
     story_fini(&story);
 }
 
-/* Nobody works for less than he asked for, and no job pays more than it said. */
+/* No worker gets a task below its minimum price, and no job pays more than its maximum. */
 Test(credits, both_sides_set_a_price)
 {
     struct story story;
@@ -431,7 +435,8 @@ static uint64_t price_now(struct gm_desk *desk)
     return gm_desk_ask(desk, GM_DESK_OTHER, &message)->terms.price;
 }
 
-/* Whatever the broker is started with: leases name terms that were known before. */
+/* Restarting the broker with a new price must not change it at once, since leases may only use
+   terms that were announced in advance. */
 Test(credits, other_terms_hold_only_once_they_were_announced_for_a_day)
 {
     struct story story;
@@ -476,7 +481,8 @@ static const struct gm_message *assent(struct gm_desk *desk, int who, struct gm_
     return reply;
 }
 
-/* Two of three must agree, whatever the broker is started with; also to other operators. */
+/* Two of three operators must sign any new terms, including a change of the operators, whatever
+   options the broker is started with. */
 Test(credits, terms_follow_others_only_when_enough_operators_have_signed)
 {
     struct story story;
@@ -489,7 +495,7 @@ Test(credits, terms_follow_others_only_when_enough_operators_have_signed)
     desk->config.operators = operators;
     desk->config.operator_count = 3;
     desk->config.operators_needed = 2;
-    gm_desk_restart(desk); /* nobody was asked before there were operators */
+    gm_desk_restart(desk); /* The first list of operators needs no signatures. */
     gm_desk_tick(desk, 1000);
     gm_desk_tick(desk, 1000);
     cr_assert_eq(gm_desk_ask(desk, 4, &ask)->proposed.token.size_bytes, 0);
@@ -527,7 +533,7 @@ Test(credits, terms_follow_others_only_when_enough_operators_have_signed)
     story_fini(&story);
 }
 
-/* Jobs from before there was a price go on as they were agreed upon, and their work is not paid. */
+/* A job that was submitted before the broker had a price stays free, and its work is not paid. */
 Test(credits, work_from_before_there_were_prices_is_never_paid)
 {
     struct story story;
@@ -551,8 +557,8 @@ Test(credits, work_from_before_there_were_prices_is_never_paid)
     story_fini(&story);
 }
 
-/* Nobody can tell whether work under fast/1 is right, so it earns nothing but for those whom the
-   job's owner trusts. */
+/* Work under the profile fast/1 cannot be verified, so it is paid only to workers that the job's
+   owner trusts. */
 Test(credits, unchecked_work_is_paid_to_keys_that_the_owner_names)
 {
     struct story story;
@@ -571,8 +577,8 @@ Test(credits, unchecked_work_is_paid_to_keys_that_the_owner_names)
     story_fini(&story);
 }
 
-/* Both keys of one owner ask all the time for what others are to do, too: they get it no more often
-   than anybody else. */
+/* The worker that repeats a task is chosen by a fair random draw, so an owner of two keys cannot
+   get to check its own work by asking more often. */
 Test(credits, who_does_a_task_a_second_time_is_drawn)
 {
     uint8_t lease[GM_ID_BYTES] = {0};

@@ -1,4 +1,4 @@
-/* Replays of segments, and what happens when two keys differ. */
+/* Tests replays of segments, and the disputes that follow when two workers' results differ. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -30,7 +30,7 @@ static uint64_t pay(uint32_t steps)
     return market_flops(&market, 0, steps);
 }
 
-/* The first key has delivered its segment, and the second one is there. */
+/* Has worker FIRST deliver its segment, while SECOND is connected. Worker `liar` forges a step. */
 static void first_run(int liar)
 {
     struct gm_lab_options options = market_options(STEPS);
@@ -51,7 +51,7 @@ static void replay_run(int who, struct run *run)
     run_deliver(&market, run);
 }
 
-/* Both have delivered, and differ. */
+/* Opens a dispute: the first run and its replay are both delivered, and differ. */
 static void dispute_open(int liar)
 {
     first_run(liar);
@@ -66,7 +66,8 @@ static void sides_begin(void)
     cr_assert_eq(sides[0].plan.count, FORGED + 1, "up to the first step that differs");
 }
 
-/* It answers, waits for the other side for as long as the broker asks it to, and leaves. */
+/* Has one side of the dispute answer a query, wait for the other side for as long as the broker
+   asks it to, and leave. */
 static void side_visit(int who, enum gm_query_kind kind)
 {
     struct run side;
@@ -190,7 +191,7 @@ Test(disputes, a_false_replay_has_the_steps_computed_again_only_once)
     cr_assert_eq(market_earned(&market, THIRD), pay(STEPS));
 }
 
-/* Two keys give the same forged result while the first worker is away. */
+/* Two colluding workers give the same forged result while the honest first worker is away. */
 Test(disputes, a_worker_that_returns_within_a_week_has_lost_nothing)
 {
     dispute_open(SECOND);
@@ -348,7 +349,8 @@ Test(disputes, what_no_tile_decides_accuses_nobody_and_is_recomputed)
     expect_right_end(SECOND);
 }
 
-/* The first key's second segment computes zeros, and so does its replay. */
+/* Makes the first worker's second segment look like trivial work on zeros, both in its run and in
+   its replay. */
 static void zeros_follow(int liar, struct run *zeros)
 {
     const struct gm_lab_options options = market_options(10);

@@ -7,14 +7,14 @@
 static const struct gm_drift_rule rule = {
     .warm = 8, .in_row = 2, .apart = 6, .least = 0.1, .side = 1};
 
-/* -1 to 1, evenly. */
+/* Returns a uniform random number between -1 and 1. */
 static double noise(uint64_t *state)
 {
     *state = *state * 6364136223846793005u + 1442695040888963407u;
     return (double)(int64_t)*state / 0x1p63;
 }
 
-/* The first step after `from` at which a change is noticed; 0: none is. */
+/* Returns the first step at which the drift detector reports a change, or 0 if it never does. */
 static int noticed(double (*value_at)(int step), int steps, uint64_t seed)
 {
     struct gm_drift drift = {.seen = 0};

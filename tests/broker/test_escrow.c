@@ -1,4 +1,4 @@
-/* Pay that is held back: for a week, or until enough was done since. */
+/* Tests escrow, which holds a worker's pay for a week, or until it has done enough further work. */
 #include "gm_test.h"
 
 #include "broker/state/escrow.h"
@@ -40,7 +40,8 @@ Test(escrow, a_week_frees_what_was_accepted_before_it)
     cr_assert_eq(escrow.released, 200);
 }
 
-/* The largest task was released long ago, and still says how much stays. */
+/* The pay for the largest task was released long ago, but its size still determines how much stays
+   in escrow. */
 Test(escrow, a_large_task_is_remembered_for_a_week)
 {
     struct gm_broker_escrow escrow = {0};

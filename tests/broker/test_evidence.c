@@ -1,4 +1,5 @@
-/* What a job with twins reports after bans and restores, and who is paid then. */
+/* Tests jobs whose segments are each repeated by a second worker (a "twin"): what they report after
+   bans and restores from backup, and who is paid then. */
 #include "gm_test.h"
 
 #include "broker/server/store/ledger_mirror.h"
@@ -140,7 +141,7 @@ Test(evidence, a_record_without_its_confirming_keys_is_reported_as_such)
     both_finish();
     struct gm_broker_provenance *block = market_job(&market)->provenance[0];
     for (size_t i = 0; i < block->author_count; i++)
-        block->authors[i].confirmed = 0; /* as store 11 has it */
+        block->authors[i].confirmed = 0; /* Version 11 of the database did not record this. */
     gm_broker_mark_set(&block->mark);
     cr_assert(info().unrecorded_steps == STEPS && info().confirmed_steps == 0);
 }
@@ -161,7 +162,8 @@ static void operator_credit(void)
     market_wait(&market, 1, NULL);
 }
 
-/* Returns a backup that has the first worker's segment, and no commit of its twin. */
+/* Opens a dispute, and returns an earlier backup that has the first worker's segment but no commit
+   of its twin. */
 static struct gm_store *dispute_open(int liar)
 {
     both_begin();
@@ -191,7 +193,8 @@ static void restore(struct gm_store *backup)
     cr_assert_eq(info().doubtful_steps, LONG);
 }
 
-/* The backup has a segment that waits for its twin, and the cancellation pays for it. */
+/* In the backup, a segment still waits for its twin. After the backup, the job is cancelled and
+   that segment is paid, so a restore must not refund it. */
 Test(evidence, a_restore_refunds_no_steps_that_the_buyer_keeps)
 {
     struct gm_desk *desk = &market.story.desk;
@@ -217,12 +220,13 @@ Test(evidence, a_restore_refunds_no_steps_that_the_buyer_keeps)
                  pay(LONG), "the forfeit goes to who has paid");
 }
 
-/* A forger and its twin are paid, and a restore loses the twin. The next one is honest, and has
-   answered in the dispute. The budget covers its run, and `spare_steps` more. */
+/* A forger and its colluding twin are paid, and a restore from backup loses the twin's run. The
+   next twin is honest, and answers in the dispute. The budget covers its run, and `spare_steps`
+   more. */
 static void paid_forgery_dispute(uint32_t spare_steps, uint32_t lease_salt)
 {
     struct gm_desk *desk = &market.story.desk;
-    both_begin(); /* only to learn the prices */
+    both_begin(); /* This first broker only serves to learn the prices. */
     const uint64_t budget_nano = 3 * pay(LONG) + pay(spare_steps);
     market_close();
     both_begin_with(budget_nano);
@@ -248,8 +252,9 @@ static void paid_forgery_dispute(uint32_t spare_steps, uint32_t lease_salt)
     cr_assert_eq(info().disputes, 1);
 }
 
-/* The forger stays away, and so forfeits nothing. After a restart runs are settled in the order of
-   their leases' ids, so the story is repeated until the rerun has come before the twin. */
+/* The forger stays away, and so is not slashed. After a restart, runs are settled in the order of
+   their lease ids, so the scenario is repeated until the dispute's rerun comes before the twin's
+   run. */
 Test(evidence, a_rerun_does_not_take_the_twins_pay_if_the_loser_was_paid_before_a_restore)
 {
     for (uint32_t salt = 0;; salt++) {

@@ -1,5 +1,5 @@
-/* Honest work is paid when its job is cancelled or a backup overtakes it, and nobody has to work
-   for nothing. */
+/* Honest work must be paid even if its job is cancelled or a backup worker finishes first, and no
+   worker may be forced to work without pay. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -65,7 +65,7 @@ static bool says(struct gm_bytes text, const char *part)
     return strstr(copy, part) != NULL;
 }
 
-/* Signs another trace than the right one. */
+/* Corrupts the Merkle root of the result's trace, and signs it again. */
 static void lie(struct story *story, int who)
 {
     story->work.said.work.trace_root.bytes[0] ^= 1;
@@ -84,7 +84,7 @@ Test(fair_pay, a_cancel_pays_once_for_all_that_is_delivered_in_time)
     struct gm_desk *desk = &story.desk;
     uint8_t checked[GM_ID_BYTES];
     market_open(&story, PRICE, GM_PROFILE_EXACT, NEW_KEYS);
-    story_begin(&story, GM_DESK_OTHER, ++next_request); /* and never ends it */
+    story_begin(&story, GM_DESK_OTHER, ++next_request); /* This worker never finishes its task. */
     for (int i = 0; i < 2; i++)
         cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, ++next_request), GM_VERDICT_PENDING);
     desk->checks_held = true;
@@ -130,7 +130,8 @@ Test(fair_pay, a_cancel_does_not_save_a_liar_whom_a_replay_contradicts)
     cancel(&story);
     cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, held);
     gm_desk_restart(&story.desk);
-    house_attests(&story); /* on its device, and then on its CPU */
+    /* The trusted worker replays twice: on its device, and then on its CPU. */
+    house_attests(&story);
     house_attests(&story);
     cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, 0);
     story_fini(&story);
@@ -141,7 +142,8 @@ static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct
     return gm_store_apply(ctx, entry, 1, err);
 }
 
-/* In the backup the result looks payable. The newer ledger has refunded the whole budget. */
+/* In the backup the result still looks payable, but the newer ledger has refunded the whole
+   budget. */
 Test(fair_pay, a_restored_broker_does_not_pay_for_a_cancel_that_the_ledger_has_settled)
 {
     struct story story;
@@ -219,7 +221,8 @@ static void beating_wait(struct story *story, const struct gm_handwork *slow, un
     }
 }
 
-/* A worker holds the step's last gradient, and only sends heartbeats until a backup is due. */
+/* A slow worker holds the step's last gradient task, and only sends heartbeats until the broker is
+   ready to give it to a backup worker. */
 static void stall(struct story *story, struct gm_handwork *slow, bool attests, bool lies)
 {
     market_open(story, PRICE, GM_PROFILE_EXACT, 0);

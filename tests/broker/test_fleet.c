@@ -1,4 +1,5 @@
-/* What a broker knows of workers' machines: clones, disks, troubles, and the bases of new keys. */
+/* Tests what a broker knows about workers' machines: cloned keys, disk sizes, reported problems,
+   and downloads of base models by new keys. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -66,7 +67,9 @@ static const struct gm_message *hello(uint8_t instance)
     return gm_desk_ask(&desk, GM_DESK_WORKER, &message);
 }
 
-/* The second process repeats its HELLO until it has a slot. */
+/* Starts a second process with the same key, which repeats its HELLO until the broker answers.
+   Returns the slot that it is told to move to, if any. The first process stays active for
+   `first_heard_ms`. */
 static uint64_t rival_slot(uint64_t first_heard_ms)
 {
     cr_assert_eq(hello(1)->hello_ok.other_slot, 0);
@@ -132,7 +135,7 @@ Test(fleet, a_trouble_is_shown_while_it_is_repeated)
     cr_assert_str_empty(gm_broker_worker_trouble(peer, desk.now_ms + 15000));
 }
 
-/* ---- bases ---- */
+/* ---- base models ---- */
 
 static uint64_t deadline_ms(uint64_t base_bytes, bool has_base)
 {
@@ -147,7 +150,7 @@ static uint64_t deadline_ms(uint64_t base_bytes, bool has_base)
     uint64_t length_ms = 0;
     for (size_t i = 0; i < own.count; i++)
         length_ms = gm_broker_lease_open(own.at[i]) ? own.at[i]->length_ms : length_ms;
-    gm_desk_tick(&desk, 4 * desk.config.heartbeat_ms); /* without a heartbeat it ends */
+    gm_desk_tick(&desk, 4 * desk.config.heartbeat_ms); /* The lease ends for lack of heartbeats. */
     return length_ms;
 }
 

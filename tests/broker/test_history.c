@@ -1,4 +1,5 @@
-/* Finished jobs are passed by, yet their changes are stored and exactly their blobs are kept. */
+/* The broker skips finished jobs in its regular work, but must still store changes to them and keep
+   exactly their blobs. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -116,7 +117,8 @@ Test(history, a_sweep_keeps_exactly_the_blobs_that_jobs_name)
         else if (what < 9)
             blob_bring(&world, draw(&world, BLOBS));
         else
-            world.archive.current = false; /* as after loading the state again */
+            /* Invalidate the archive, as reloading the state does. */
+            world.archive.current = false;
         if (draw(&world, 3) != 0)
             sweep_check(&world, round);
     }

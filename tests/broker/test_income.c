@@ -1,4 +1,5 @@
-/* A provider's pay over time, and providers with caps on their traffic. */
+/* Tests the reports of a provider's earnings over time, and providers that cap their network
+   traffic. */
 #include <string.h>
 
 #include "broker/billing/income.h"

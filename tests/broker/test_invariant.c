@@ -1,5 +1,5 @@
-/* A broker whose state was broken by hand finds it, says which rule it breaks, and stores nothing.
- */
+/* When a test corrupts the broker's state, the broker must notice, name the violated invariant, and
+   store nothing. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -44,7 +44,7 @@ static void scene_init(struct scene *scene)
     scene->worker = gm_broker_worker_find(scene->broker, &scene->accepted->key);
 }
 
-/* A tick after which everything is to be written, and so to be looked at. */
+/* Marks everything as changed and runs one tick, so that all invariants are checked. */
 static enum gm_status all_step(struct scene *scene)
 {
     struct gm_desk *desk = &scene->story.desk;
@@ -63,7 +63,7 @@ static enum gm_status all_step(struct scene *scene)
     return gm_broker_step(scene->broker, &tick, &desk->out);
 }
 
-/* ---- what is broken, each in one place ---- */
+/* ---- corruptions, each of which breaks one thing ---- */
 
 static void job_over(struct scene *scene)
 {
@@ -197,7 +197,7 @@ Test(invariant, a_step_names_the_rule_that_it_finds_broken)
     }
 }
 
-/* A step looks at what it changed. */
+/* A step of the broker checks the invariants only of the records that it changed. */
 Test(invariant, what_a_step_left_alone_is_not_its_affair)
 {
     struct scene scene;
@@ -217,7 +217,8 @@ Test(invariant, no_task_is_removed_under_an_open_lease)
     story_fini(&scene.story);
 }
 
-/* Earlier versions stored otherwise: what they left must not stop this one. */
+/* Earlier versions could store escrowed pay for a banned key, which must not stop this version from
+   starting. */
 Test(invariant, pay_that_came_to_a_banned_key_is_voided_when_it_is_loaded)
 {
     struct story story;

@@ -1,4 +1,5 @@
-/* What a buyer is told about a job's second key, and about the devices that it waits for. */
+/* Tests what a buyer is told about the second worker that repeats a job's steps, and about the
+   devices that the job waits for. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -72,7 +73,7 @@ Test(job_reports, a_device_is_called_too_small_only_after_it_was_compared_with_t
     story_fini(&market.story);
 }
 
-/* Returns the timeline of one step, whose shards and update these keys have computed. */
+/* Returns the JSON timeline of one step whose shards were computed by worker `shards_by`. */
 static const char *timeline_of(int shards_by)
 {
     static char text[4096];

@@ -24,7 +24,7 @@ Test(journal, keeps_copies_of_the_newest_transactions_that_fit)
         cr_assert_eq(number, ADDED);
     }
 
-    /* Behind one that is too large, the older ones are of no use. */
+    /* A transaction that is too large leaves a gap, so the older ones must be dropped too. */
     for (int i = 0; i <= FIT; i++)
         entries[i] = entries[1];
     gm_journal_add(&journal, entries, FIT + 1);

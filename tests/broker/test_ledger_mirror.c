@@ -1,5 +1,5 @@
-/* The ledger's second place: a broker that was restored from an older copy has all of its ledger
-   again before it pays anybody, and no other history is signed. */
+/* Tests the ledger's mirror in a second folder. A broker that is restored from an older backup must
+   recover its whole ledger before it pays anybody, and must never sign a different history. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -57,7 +57,8 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
     return gm_tlog_books_add(&count->books, &leaf, err);
 }
 
-/* The public files are right by themselves, and add up. */
+/* Verifies the public log in `folder` from its own files alone, and returns the counts from its
+   entries. */
 static struct count log_read(const char *folder)
 {
     char public[256];
@@ -102,7 +103,8 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
         credit(&desk, i);
         gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
         if (i % 60 == 0)
-            gm_desk_tick(&desk, 24 * 3600 * 1000); /* and days end */
+            /* A day passes, so the log also gets end-of-day entries. */
+            gm_desk_tick(&desk, 24 * 3600 * 1000);
         if (i % 60 == 0)
             gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
     }
@@ -113,7 +115,7 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     cr_assert_eq(count.leaves, next);
     gm_tlog_books_fini(&count.books);
 
-    /* The disk of the broker's folder has died, and last night's copy takes its place. */
+    /* The broker's disk has died, and last night's backup takes its place. */
     struct gm_store *lost = desk.store;
     desk.store = backup;
     second_open(&second, folder.path, &desk, &restored);
@@ -123,7 +125,8 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     for (uint64_t i = 1; i < 200; i++)
         sum += 100 + i;
     cr_assert_eq(gm_broker_issued_nano(desk.broker), sum);
-    credit(&desk, 150); /* a request that it had forgotten */
+    /* The restored broker must recognize this repeated request, which the backup lacks. */
+    credit(&desk, 150);
     cr_assert_eq(gm_broker_issued_nano(desk.broker), sum);
     credit(&desk, 201);
     gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
@@ -217,7 +220,8 @@ Test(second, the_log_of_another_broker_is_refused)
 /* A backup was restored without the log folder and has run on. Then the old folder is put back. */
 Test(second, two_histories_are_never_mixed)
 {
-    for (uint8_t count = 1; count <= 3; count++) { /* The new one is shorter, as long, or longer. */
+    /* The new history is shorter than the old one, as long, or longer. */
+    for (uint8_t count = 1; count <= 3; count++) {
         struct gm_desk desk;
         struct gm_broker_ledger_mirror second;
         const struct gm_folder folder = gm_folder_new();

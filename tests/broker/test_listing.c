@@ -86,7 +86,7 @@ static bool row_get(const void *ctx, size_t at, struct gm_row *row)
     return at != 2;
 }
 
-/* The names of the rows, each followed by a space. */
+/* Runs the query, and returns the names of the rows found, each followed by a space. */
 static const char *names(struct gm_listing_query query)
 {
     static char found[64];

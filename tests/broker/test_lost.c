@@ -1,4 +1,4 @@
-/* Jobs whose files are lost, or cannot be read for now. */
+/* Tests jobs whose blobs are lost, or are temporarily unreadable. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -11,7 +11,7 @@
 
 static const uint64_t DAY_MS = 86400000, PRICE = 1000000000000000, BUDGET_NANO = 1000000000000;
 
-/* Until it has done so many steps. */
+/* Has the trusted worker run tasks until the job reaches `step`. */
 static void house_works(struct story *story, uint64_t step, uint8_t request)
 {
     while (gm_desk_job(&story->desk, story->job).step < step)
@@ -110,7 +110,7 @@ static void busy_init(struct story *story)
     story->desk.checks_held = false;
 }
 
-/* The check that the broker asked for last is made. */
+/* Completes the audit that the broker requested last, with a pass. */
 static void audit_end(struct story *story)
 {
     uint8_t lease[GM_ID_BYTES];
@@ -136,7 +136,8 @@ static struct gm_hash kind_lose(struct story *story, enum kind kind)
 
 static struct gm_blob_lookup desk_lookup;
 
-/* The desk reads recipes and programs from the lab, whether they are stored or not. */
+/* Looks up only blobs that are really stored. The fixture's own lookup would also return recipes
+   and programs that were lost. */
 static enum gm_status stored_lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
                                     struct gm_error *err)
 {
@@ -211,7 +212,7 @@ Test(lost, the_same_submit_continues_the_job_and_the_operator_pays_for_what_is_r
         cr_assert(kind <= DATASET || left_nano(&story) < then_nano);
         submit_again(&story);
         cr_assert_eq(gm_desk_job(&story.desk, story.job).step, steps[kind]);
-        submit_again(&story); /* the reply was lost */
+        submit_again(&story); /* Submit again, as if the reply was lost. */
         restart(&story);
         cr_assert(!says(&story, "missing"));
         cr_assert_eq(left_nano(&story) + job_of(&story)->restore.owed_nano, then_nano);

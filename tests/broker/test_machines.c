@@ -1,4 +1,5 @@
-/* Every report gives a machine's true state, also without work and where machines share a key. */
+/* Every status report must show a machine's true state, even when it has no work or shares its key
+   with other machines. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -18,7 +19,7 @@ static void machines_open(void)
     const struct gm_lab_options options = market_options(21);
     market_open(&market, &options, 0);
     market_establish(&market, FIRST, 0);
-    market_wait(&market, 60, NULL); /* the trusted worker has left */
+    market_wait(&market, 60, NULL); /* After this wait, the trusted worker counts as gone. */
 }
 
 static void machines_close(void)
@@ -58,7 +59,8 @@ static struct gm_broker_machines machines(void)
     return gm_broker_machines_of(desk->broker, &desk->keys[FIRST].public_key, desk->now_ms);
 }
 
-/* The operator's list, the page, the metrics, the offers and the job must agree. */
+/* Checks that the operator's list, the status page, the metrics, the offers and the job's status
+   all show this activity. */
 static void expect(enum gm_activity activity, const char *why, bool online)
 {
     const char *name = gm_activity_name(activity);
@@ -175,7 +177,8 @@ Test(machines, a_worker_that_restarts_with_its_broker_soon_gives_up_its_lost_seg
     static struct run other;
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 1);
-    market_wait(&market, 25, (const struct run *[]){&run, NULL}); /* it may be silent as long */
+    /* After this slow step, the broker tolerates as long a silence. */
+    market_wait(&market, 25, (const struct run *[]){&run, NULL});
     run_commit(&market, &run, 1);
     gm_desk_restart(desk);
     market_wait(&market, 16, NULL);
@@ -192,7 +195,8 @@ Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_p
     report(1, 0, GM_ACTIVITY_IDLE, "");
     report(2, 1, GM_ACTIVITY_PAUSED, "on battery");
     market_ask(&market, FIRST, &farewell);
-    report(1, 0, GM_ACTIVITY_IDLE, ""); /* it was on its way */
+    /* This report was sent before the farewell, and arrives late. */
+    report(1, 0, GM_ACTIVITY_IDLE, "");
     expect(GM_ACTIVITY_PAUSED, "on battery", false);
     cr_assert(has_words(listed().machines,
                         "\"desk\",\"activity\":\"gone\",\"activity_why\":\"it was stopped"));

@@ -176,7 +176,7 @@ Test(members, a_long_list_comes_in_parts)
     gm_desk_fini(&desk);
 }
 
-/* ---- what a key loses ---- */
+/* ---- what a banned or excluded key loses ---- */
 
 Test(members, a_ban_ends_leases_and_waiting_requests_but_forfeits_nothing)
 {
@@ -268,7 +268,7 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
                                  .explain_ask.what = {story.job, GM_ID_BYTES}};
     cr_assert(holds(gm_desk_ask(desk, BUYER, &explain)->explain.text, "no admitted worker"));
 
-    /* The name goes to another key, and the job does not. */
+    /* The member name passes to another key, which must not gain access to the job. */
     cr_assert_eq(change(desk, GM_MEMBER_SET, FIRST, "none", ""), GM_OK);
     cr_assert_eq(change(desk, GM_MEMBER_ADD, THIRD, "desk", ""), GM_OK);
     gm_desk_restart(desk);
@@ -308,7 +308,7 @@ Test(members, segments_of_a_restricted_job_go_to_no_other_key)
     story_fini(&market.story);
 }
 
-/* ---- other copies ---- */
+/* ---- backups and other partitions ---- */
 
 static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {

@@ -1,5 +1,5 @@
-/* Models that stay as they are lie on workers' disks: jobs go where theirs is, as long as others do
-   not wait for too long. */
+/* Workers cache frozen base models on disk, so the scheduler prefers jobs whose model a worker
+   already has, unless another job has waited too long. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -15,7 +15,7 @@ static const struct gm_lab_options usual = {.seed = 1,
                                             .checkpoint_every = 1,
                                             .diverge_step = UINT32_MAX};
 
-/* Which job a slot of the worker's would get something of now. */
+/* Returns the job from which the scheduler would give the worker a task now. */
 static const struct gm_broker_job *picked(struct gm_desk *desk)
 {
     const struct gm_broker_event event = {.now = {desk->now_ms, desk->unix_ms, 0}};
@@ -48,14 +48,16 @@ Test(models, jobs_go_where_their_model_is_until_another_has_waited_for_long)
     }
     struct gm_broker_job *first = desk.broker->jobs[0], *second = desk.broker->jobs[1];
     struct gm_broker_peer *peer;
-    (void)gm_desk_work(&desk, GM_DESK_WORKER, &labs[0], 1); /* it is known now */
+    /* After one task, the broker knows this worker. */
+    (void)gm_desk_work(&desk, GM_DESK_WORKER, &labs[0], 1);
     peer = gm_broker_peer_find(desk.broker, &desk.keys[GM_DESK_WORKER].public_key);
     first->work = second->work = 1000;
     first->recipe.frozen = &models[0];
     second->recipe.frozen = &models[1];
     first->recipe.frozen_count = second->recipe.frozen_count = 1;
 
-    gm_broker_model_note(peer, second, GM_TASK_UPDATE); /* reads no model */
+    /* An update task does not read the base model. */
+    gm_broker_model_note(peer, second, GM_TASK_UPDATE);
     cr_assert_eq(picked(&desk), first, "without any model, the jobs' order decides");
     gm_broker_model_note(peer, second, GM_TASK_GRADIENT);
     cr_assert_eq(picked(&desk), second);
@@ -76,7 +78,7 @@ Test(models, jobs_go_where_their_model_is_until_another_has_waited_for_long)
     gm_lab_fini(&labs[1]);
 }
 
-/* The worker's disk is not endless, and neither is what is remembered of it. */
+/* A worker's disk is finite, so the broker remembers only its most recently used models. */
 Test(models, the_newest_are_remembered)
 {
     struct gm_broker_peer peer = {.house = false};
@@ -89,7 +91,7 @@ Test(models, the_newest_are_remembered)
         gm_broker_model_note(&peer, &job, GM_TASK_GRADIENT);
         cr_assert(gm_broker_has_model(&peer, &job));
         if (i == GM_BROKER_MODELS) {
-            model.bytes[0] = 1; /* is used again */
+            model.bytes[0] = 1; /* Model 1 is used again, which leaves model 2 as the oldest. */
             gm_broker_model_note(&peer, &job, GM_TASK_EVALUATE);
         }
     }

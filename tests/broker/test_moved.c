@@ -1,5 +1,5 @@
-/* A job that another broker has begun goes on here from the state that its owner brings, to the end
-   that it has alone; and from no other. */
+/* A job that began at another broker must continue from the state that its owner uploads, and end
+   with the same weights as an unmoved job. Any state that does not belong to it must be refused. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -18,7 +18,8 @@ static const struct gm_lab_options usual = {.name = "moved",
                                             .checkpoint_every = 2,
                                             .diverge_step = UINT32_MAX};
 
-/* In the place of the recipe the lab submits a state of it. */
+/* Makes the test job submit its state at `step`, as a moved job does, instead of its plain
+   recipe. */
 static void lab_leave(struct gm_lab *lab, uint32_t step, const struct gm_hash *roots,
                       uint32_t tensor_count, bool with_state)
 {
@@ -35,12 +36,13 @@ static void lab_leave(struct gm_lab *lab, uint32_t step, const struct gm_hash *r
     (void)gm_lab_file_add(lab, gm_buf_view(&bytes));
     for (uint32_t i = 0; with_state && i < tensor_count; i++) {
         (void)gm_lab_file_add(lab, (struct gm_bytes){roots[i].bytes, GM_HASH_SIZE});
-        lab->files[lab->file_count - 1].root = roots[i]; /* only the name matters */
+        /* The content does not matter, only the blob's hash. */
+        lab->files[lab->file_count - 1].root = roots[i];
     }
     gm_buf_fini(&bytes);
 }
 
-/* The house does all until the job has come so far; then this is its state. */
+/* Has the trusted worker run the job up to `step`, and stores the roots of that state in `out`. */
 static void job_run(struct gm_desk *desk, const struct gm_lab *lab,
                     const uint8_t job[static GM_ID_BYTES], uint32_t step,
                     struct gm_hash out[static TENSORS_MAX])
@@ -132,7 +134,8 @@ Test(moved, a_client_that_cannot_read_the_recipe_is_told_to_update)
     gm_lab_fini(&lab);
 }
 
-/* As gm_desk_submit, for who is refused. */
+/* Submits a moved job that lacks `less` of its tensors, and returns the status of the broker's
+   refusal. */
 static enum gm_status refusal(uint32_t step, uint32_t less, bool with_state)
 {
     struct gm_desk desk;
@@ -141,7 +144,7 @@ static enum gm_status refusal(uint32_t step, uint32_t less, bool with_state)
     uint8_t job[GM_ID_BYTES];
     memset(state, 5, sizeof state);
     gm_desk_init(&desk);
-    gm_lab_init(&first, &usual); /* the same job, with which the files come */
+    gm_lab_init(&first, &usual); /* Submitting the unmoved job first uploads the shared files. */
     gm_desk_submit(&desk, &first, job);
     gm_lab_init(&lab, &usual);
     lab_leave(&lab, step, state, lab.recipe.state_count - less, with_state);

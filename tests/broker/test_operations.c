@@ -1,5 +1,5 @@
-/* Operations and operands that an earlier release lacks: its workers are not given them, and its
-   brokers are not sent them. */
+/* Tests tensor operations and operands that an earlier release lacks. Its workers must not get such
+   tasks, and its brokers must not be sent such jobs. */
 #include "gm_test.h"
 
 #include "broker/devices/fit.h"

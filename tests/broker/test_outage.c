@@ -1,4 +1,4 @@
-/* A broker whose disk is full, slow or cannot be read, or that breaks a rule of its own. */
+/* Tests a broker whose disk is full, slow or unreadable, or whose state violates an invariant. */
 #include "gm_test.h"
 
 #include <sched.h>
@@ -36,7 +36,7 @@ Test(trouble, a_full_disk_is_said_loses_nothing_and_passes)
     gm_person_init(&requester, REQUESTER, office.port, &office.key.public_key);
     office_submit(&requester, &lab, job);
 
-    /* What cannot be stored is not promised. */
+    /* The broker must not grant a lease that it cannot store. */
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
     ask.lease_ask.request[0] = 1;
     ask.lease_ask.memory_bytes = 1 << 30;
@@ -49,7 +49,7 @@ Test(trouble, a_full_disk_is_said_loses_nothing_and_passes)
     cr_assert_gt(reply.message.error.retry_ms, 0);
     gm_reply_fini(&reply);
 
-    /* For a while the broker says why it gives nothing. */
+    /* For a while afterwards, the broker grants no leases and says why. */
     gm_person_ask(&house, &ask, &reply);
     cr_assert_eq(reply.message.type, GM_MESSAGE_LEASE_NONE);
     cr_assert_gt(reply.message.lease_none.reason.size_bytes, 20);
@@ -121,7 +121,8 @@ static size_t staged_count(struct gm_broker_runner *runner)
     return count;
 }
 
-/* The lock is what threads have that wait for a blob's file to be named. */
+/* The test imitates a slow disk by holding the lock under which an uploaded blob's file gets its
+   name. */
 Test(trouble, nobody_else_waits_for_the_disk_under_an_upload)
 {
     struct office office;
@@ -170,8 +171,8 @@ static bool lets_go(struct gm_broker_runner *runner)
     return some;
 }
 
-/* Within a second the clerk lets go of what nobody refers to, in the order of names: once the last
-   is gone, all others had their turn. */
+/* Within a second, the broker deletes unreferenced blobs in the order of their hashes. Once the
+   last one is gone, all others have had their turn. */
 Test(trouble, a_blob_that_is_announced_before_it_is_let_go_stays)
 {
     struct office office;
@@ -185,9 +186,9 @@ Test(trouble, a_blob_that_is_announced_before_it_is_let_go_stays)
         if (gm_hash_compare(&lab.files[i].root, &lab.files[last].root) > 0)
             last = i;
     }
-    struct gm_lab others = lab; /* its files stay the lab's */
+    struct gm_lab others = lab; /* This is a shallow copy, so `lab` still owns the files. */
     others.files[last] = others.files[--others.file_count];
-    do { /* once more where the clerk came first */
+    do { /* Retry if the deletion ran before the second upload. */
         office_bring(&requester, &lab);
         office_stages_end(office.runner);
         office_bring(&requester, &others);
@@ -202,8 +203,8 @@ Test(trouble, a_blob_that_is_announced_before_it_is_let_go_stays)
     gm_lab_fini(&lab);
 }
 
-/* A task that waits for a replay which nobody does: whoever is given the task would hear of a
-   decision that cannot be. */
+/* The test marks a task as waiting for a replay that does not exist. A lease on it would come from
+   an impossible state, so the broker must stop instead. */
 Test(trouble, a_broken_rule_stops_the_broker_and_stores_nothing)
 {
     struct office office;

@@ -1,5 +1,5 @@
-/* Brokers that share one market, by hand: notices and letters go from store to store as the servers
-   carry them. */
+/* Tests brokers that share one market as partitions. The test copies their status notices and
+   messages ("letters") from store to store, as the real servers do. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -64,7 +64,8 @@ static enum gm_status letter_copy(void *ctx, const struct gm_entry *entry, struc
     return GM_OK;
 }
 
-/* All that lies there, taken or not. Returns how many letters. */
+/* Delivers all messages that partition `from` has stored for `to`, even those delivered before, and
+   returns their number. */
 static size_t letters_carry(struct market *market, uint32_t from, uint32_t to)
 {
     static struct bag bag;
@@ -98,7 +99,7 @@ static void all_carry(struct market *market)
     } while (count > 0);
 }
 
-/* The operator takes credits in or out; the answer's status. */
+/* Has the operator deposit credits for `key`, or withdraw them, and returns the reply's status. */
 static enum gm_status credit(struct gm_desk *desk, int key, uint64_t nano, bool out,
                              uint64_t request)
 {
@@ -132,7 +133,8 @@ static void sums_check(const struct market *market, const uint64_t held[KEYS])
     }
 }
 
-/* Brokers die whenever they like, and letters come late and again. */
+/* Runs a random scenario in which brokers crash at any time, and messages between partitions arrive
+   late or twice. */
 static void market_run(uint64_t seed)
 {
     struct gm_desk desks[DESKS];
@@ -212,8 +214,9 @@ Test(desks, credits_come_from_wherever_they_are)
         gm_desk_fini(&desks[i]);
 }
 
-/* The first partition sends 700 credits and dies. Its standby knows of neither them nor the
-   transfer, and answers `requests` requests with nothing. Then the first broker is back. */
+/* The first partition sends 700 credits and dies. Its standby knows of neither the credits nor the
+   transfer, and answers `requests` requests for credits with nothing. Then the first broker's
+   ledger comes back. */
 static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
 {
     struct gm_desk desks[DESKS];
@@ -233,7 +236,8 @@ static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
     struct gm_store *ledger = desks[0].store;
     desks[0].store = lagging;
     gm_desk_restart(&desks[0]);
-    gm_desk_tick(&desks[0], 3000); /* it waits so long for notices, and none comes */
+    /* The standby waits this long for other partitions' notices, and none comes. */
+    gm_desk_tick(&desks[0], 3000);
     for (uint64_t i = 1; i < requests; i++)
         cr_assert_eq(credit(&desks[1], GM_DESK_OTHER, 5, true, 2 + i), GM_BUSY);
     cr_assert_eq(letters_carry(&market, 2, 1), requests);
@@ -309,7 +313,7 @@ Test(desks, the_operators_debt_is_paid_from_other_partitions)
                  GM_OK);
     debt->owner = desks[0].keys[GM_DESK_REQUESTER].public_key;
     debt->nano = 100;
-    for (uint32_t i = 1; i < DESKS; i++) { /* the first credit is not enough */
+    for (uint32_t i = 1; i < DESKS; i++) { /* One deposit is not enough to pay the debt. */
         cr_assert_eq(credit(&desks[i], OPERATOR, 60, false, i), GM_OK);
         gm_desk_tick(&desks[0], 60000);
         all_carry(&market);
@@ -344,7 +348,7 @@ Test(desks, each_log_notes_at_a_days_end_how_far_the_others_are)
         gm_desk_fini(&desks[i]);
 }
 
-/* One has a job with a liar among its workers; the others have nothing to do. */
+/* One partition has a job with a cheater among its workers, and the others have no work. */
 Test(desks, workers_go_where_work_is_and_liars_nowhere)
 {
     struct story story;
@@ -361,7 +365,9 @@ Test(desks, workers_go_where_work_is_and_liars_nowhere)
         .lease_ask = {.request = {1}, .wait_ms = 60000, .profiles = GM_PROFILES_ALL}};
     cr_assert_null(gm_desk_ask(&others[0], GM_DESK_OTHER, &ask));
     notices_carry(&market);
-    cr_assert_eq(others[0].out.reply_count, 0); /* somebody may be about to take them there */
+    /* One notice redirects nobody, since that partition's own workers may be about to take the
+       tasks. */
+    cr_assert_eq(others[0].out.reply_count, 0);
     notices_carry(&market);
     cr_assert_eq(others[0].out.reply_count, 1);
     cr_assert_eq(others[0].out.replies[0].message.lease_none.partition, 1);

@@ -1,4 +1,4 @@
-/* Pay on its way to chains: who is paid where, once, and that the public log tells the same. */
+/* Tests on-chain payouts: each key is paid once at the right address, and the public log agrees. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -34,7 +34,7 @@ static void expect_refusal(const struct gm_message *reply, const char *why)
     cr_assert_not_null(strstr(text, why), "%s", text);
 }
 
-/* What an address has on a chain, by the last settlement. */
+/* Returns the total that the last settlement gives the address `home` on `chain`. */
 static uint64_t has(uint64_t chain, const char *home)
 {
     for (size_t i = 0; i < payday.count; i++) {
@@ -84,7 +84,7 @@ Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
     payday_settle(&payday);
     const uint64_t task = has(10, homes[1]) / 2;
     cr_assert_gt(task, 0);
-    /* To the nano-credit over all tasks together, not for each. */
+    /* Pay is exact over all tasks together, so each single task may be off by a nano-credit. */
     cr_assert_le(has(8453, homes[0]) - 7 * task, 7);
     cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 0);
     payday_close(&payday);
@@ -124,7 +124,8 @@ Test(payout, two_keys_may_have_one_address)
     payday_close(&payday);
 }
 
-/* Credits that came in as money are for jobs, and stay; what was earned and spent is gone. */
+/* Deposited credits are only for buying work and are never paid out. Neither are earnings that have
+   been spent. */
 Test(payout, only_what_was_earned_and_is_there_still_goes)
 {
     open_usual(0);

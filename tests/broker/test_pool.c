@@ -1,4 +1,5 @@
-/* Rented cards: which device gets a key's work, resting those that fail, and who sees what. */
+/* Tests rented GPUs: which of a key's devices gets its work, the backoff for devices that fail, and
+   who may see which details. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -73,7 +74,7 @@ static struct gm_msg_worker_info listed(int who)
 
 /* ---- a key's devices ---- */
 
-/* Both devices of the second key have asked, and then the first key has begun. */
+/* Both devices of worker SECOND ask for work, and then worker FIRST begins a segment. */
 static void two_devices_open(void)
 {
     pool_open(GM_PPM);
@@ -162,7 +163,7 @@ Test(pool, a_broken_card_rests_longer_each_time_and_one_result_clears_it)
     for (size_t i = 0; i < sizeof waits_s / sizeof *waits_s; i++) {
         cr_assert_eq(segment_await(), waits_s[i], "before failure %zu", i + 1);
         audit_fail();
-        hello(FIRST, 0, 0, ""); /* a worker that has opened its device again stays at rest */
+        hello(FIRST, 0, 0, ""); /* Reopening the device does not end the backoff. */
     }
     const struct gm_msg_lease_none none = slot_ask(FIRST, 0)->lease_none;
     cr_assert(none.void_ms >= 570000 && has_words(none.reason, "failed 10 times in a row"));

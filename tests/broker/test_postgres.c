@@ -1,6 +1,6 @@
-/* The store in PostgreSQL: what every store does, and what only several brokers on one store, or a
-   line to it that breaks, can get wrong. GM_POSTGRES_URL names a server (postgres.sh starts one);
-   each test has a schema of its own. */
+/* Tests the broker's PostgreSQL store: the checks common to all stores, and the failures that come
+   from several brokers on one database or from a broken connection. GM_POSTGRES_URL names a server
+   (postgres.sh starts one), and each test has its own schema. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -17,7 +17,7 @@
 
 enum { URL_SIZE = 512 };
 
-/* Somebody with a line of his own. */
+/* Runs `sql` on a separate connection, and returns the number that it yields. */
 static int64_t ask(const char *url, const char *sql)
 {
     struct gm_pq pq;
@@ -56,7 +56,7 @@ Test(postgres, does_what_a_store_does_and_remembers_it)
     struct gm_store *store = store_open(url, false);
     store_conform(store);
     gm_store_close(store);
-    store = store_open(url, true); /* who said farewell is followed at once */
+    store = store_open(url, true); /* After a clean close, a standby takes over at once. */
     store_expect(store, "1:a=four 1:ab= 2:b=again ");
     gm_store_close(store);
 }
@@ -77,7 +77,8 @@ static enum gm_status sum_visit(void *ctx, const struct gm_entry *entry, struct 
     return GM_OK;
 }
 
-/* More than a page, more than the server answers at a time, and as large as an entry may be. */
+/* There are more entries than fit in one page or one reply from the server, and one has the maximum
+   size. */
 Test(postgres, many_entries_and_large_ones)
 {
     enum { COUNT = 5003 };
@@ -88,7 +89,8 @@ Test(postgres, many_entries_and_large_ones)
     schema_make("many", url);
     struct gm_store *store = store_open(url, false);
     for (uint32_t i = 0; i < COUNT; i++) {
-        const uint32_t number = i * 2654435761u; /* in no order; every byte comes up */
+        /* Scrambled keys come in no order, and use every byte value. */
+        const uint32_t number = i * 2654435761u;
         entries[i].key.kind = (enum gm_entry_kind)(1 + i % 3);
         entries[i].key.size_bytes = 4 + i % 2 * 60;
         memcpy(entries[i].key.bytes, &number, 4);
@@ -123,7 +125,7 @@ Test(postgres, one_broker_at_a_time_and_who_is_overtaken_writes_nothing)
         cr_assert_not_null(strstr(err.text, "another broker (process "), "%s", err.text);
     }
 
-    /* It does not move for a minute. */
+    /* Make the first broker look as if it had sent no heartbeat for a minute. */
     (void)ask(url, "UPDATE gradmill_broker SET seen = seen - interval '1 minute'");
     second = store_open(url, true);
     store_expect(second, "1:a=one ");
@@ -142,7 +144,7 @@ Test(postgres, one_broker_at_a_time_and_who_is_overtaken_writes_nothing)
     "SELECT count(pg_terminate_backend(pid)) FROM pg_locks WHERE locktype = 'advisory' AND"        \
     " classid = 'gradmill_broker'::regclass"
 
-/* A line that broke is no reason to give the place to somebody else. */
+/* A broken connection alone must not let a standby take over. */
 Test(postgres, a_lost_connection_comes_back_to_the_same_broker)
 {
     char url[URL_SIZE];
@@ -154,7 +156,7 @@ Test(postgres, a_lost_connection_comes_back_to_the_same_broker)
     cr_assert_eq(gm_store_apply(store, &one, 1, NULL), GM_OK);
     cr_assert_eq(ask(url, KILL_ALL), 1);
     cr_assert_eq(gm_store_postgres_open(url, 0, true, &second, &err), GM_BUSY, "it had no time");
-    /* What was on its way may be lost, and is then said to be. */
+    /* A write during the break may be lost, but must then be reported as failed. */
     enum gm_status status = gm_store_apply(store, &two, 1, &err);
     cr_assert(status == GM_OK || status == GM_IO, "%s", err.text);
     if (status == GM_IO)
@@ -163,10 +165,11 @@ Test(postgres, a_lost_connection_comes_back_to_the_same_broker)
     store_expect(store, "1:a=one 1:b=two ");
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &second, &err), GM_BUSY, "it holds no lock");
 
-    /* Dead, and started again: nobody has to wait. */
+    /* If the broker dies and is restarted, the new process takes over without waiting. */
     cr_assert_eq(ask(url, KILL_ALL), 1);
     second = store_open(url, false);
-    while ((status = gm_store_keep(store, &err)) == GM_IO) /* it finds its line dead first */
+    /* The old broker first notices that its connection is dead. */
+    while ((status = gm_store_keep(store, &err)) == GM_IO)
         continue;
     cr_assert_eq(status, GM_STALE, "%s", err.text);
     gm_store_close(store);
@@ -182,7 +185,7 @@ static enum gm_status mail_visit(void *ctx, const struct gm_entry *entry, struct
     return GM_OK;
 }
 
-/* Two brokers on one database, and each hears the other. */
+/* Two partitions share one database, and each receives the other's messages. */
 Test(postgres, each_desk_has_a_state_of_its_own)
 {
     char url[URL_SIZE];
@@ -207,7 +210,7 @@ Test(postgres, each_desk_has_a_state_of_its_own)
     store_expect(stores[0], "1:a=one ");
     store_expect(stores[1], "1:a=two ");
 
-    for (uint64_t i = 1; i <= 4; i++) { /* the last one is for somebody else */
+    for (uint64_t i = 1; i <= 4; i++) { /* The last message is for another partition. */
         const struct gm_entry letter = {.key = gm_broker_mail_key(i < 4 ? 2 : 3, i),
                                         .value = {(const uint8_t *)"words", 5}};
         cr_assert_eq(gm_store_apply(stores[0], &letter, 1, NULL), GM_OK);
@@ -262,7 +265,7 @@ Test(postgres, what_cannot_be_used_is_named)
     cr_assert_null(strchr(err.text, '\n'), "%s", err.text);
 }
 
-/* ---- from one place to another ---- */
+/* ---- moving the state between stores ---- */
 
 static void move_expect(const char *from, const char *to, enum gm_status wanted)
 {
@@ -299,7 +302,7 @@ Test(postgres, a_state_moves_there_and_back)
     gm_store_close(store);
     move_expect("/tmp/gm-nowhere", url, GM_NOT_FOUND);
 
-    /* A part of the log from a move that was killed is no state. */
+    /* Log entries left by an interrupted move must not count as an existing state. */
     store = store_open(url, false);
     const struct gm_entry part = store_entry(GM_ENTRY_LOG, "zz", "of another day");
     cr_assert_eq(gm_store_apply(store, &part, 1, NULL), GM_OK);

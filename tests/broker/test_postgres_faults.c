@@ -22,7 +22,7 @@ static uint16_t server_port(void)
     return (uint16_t)strtoul(strrchr(server, ':') + 1, NULL, 10);
 }
 
-/* `database` may have parameters behind it. */
+/* Formats a connection URL. `database` may be followed by URL parameters. */
 static const char *url_of(char out[static URL_SIZE], uint16_t port, const char *database)
 {
     (void)snprintf(out, URL_SIZE, "postgres://gradmill@127.0.0.1:%u/%s", port, database);
@@ -44,7 +44,7 @@ static int64_t ask(const char *database, const char *sql)
     return number;
 }
 
-/* Asks until the number is not 0. */
+/* Repeats a query until it yields a nonzero number, and returns that. */
 static int64_t await(const char *database, const char *sql)
 {
     int64_t number;
@@ -70,7 +70,8 @@ static void put(struct gm_store *store, const char *key)
     cr_assert_eq(gm_store_apply(store, &entry, 1, &err), GM_OK, "%s", err.text);
 }
 
-/* What a broker does in a thread: it writes to `store`, or without one it looks as a standby. */
+/* A broker's database call in a thread. It writes to `store`, or tries to take over as a standby if
+   that is NULL. */
 struct call {
     char url[URL_SIZE];
     struct gm_store *store;
@@ -102,7 +103,7 @@ static enum gm_status call_end(struct call *call)
     return call->status;
 }
 
-/* The active broker would rather fail than wait for a lock. */
+/* The active broker has a short lock_timeout, so the test fails if the standby ever blocks it. */
 Test(postgres_faults, a_standby_that_dies_at_any_moment_holds_nobody_up)
 {
     (void)ask("postgres", "CREATE DATABASE standby");
@@ -127,7 +128,8 @@ Test(postgres_faults, a_standby_that_dies_at_any_moment_holds_nobody_up)
     gm_store_close(active);
 }
 
-/* The dead broker's session has the row locked, and waits for the rest of its pipeline. */
+/* The dead broker's database session still holds the row lock, while it waits for the rest of its
+   pipelined batch. */
 Test(postgres_faults, a_broker_that_dies_amid_a_large_batch_is_followed)
 {
     enum { COUNT = 2000, VALUE_BYTES = 1000 };
@@ -166,7 +168,8 @@ Test(postgres_faults, a_broker_that_dies_amid_a_large_batch_is_followed)
     proxy_close(&proxy);
 }
 
-/* First the answer is lost, then the transaction itself: each is stored once. */
+/* First a commit's reply is lost, and then a whole transaction. Each must be stored exactly
+   once. */
 Test(postgres_faults, a_server_that_goes_silent_is_left_for_a_new_connection)
 {
     struct proxy proxy;
@@ -191,8 +194,8 @@ static void server_set(const char *sql)
     (void)ask("postgres", "SELECT pg_reload_conf()");
 }
 
-/* A commit that waits for a synchronous replica cannot be undone, and is not visible yet. Its
-   session is frozen there until the broker's next one waits for it. */
+/* A commit that waits for a synchronous replica cannot be undone, but is not visible yet. The test
+   freezes its session in that state until the broker's next session is waiting for it. */
 Test(postgres_faults, a_commit_that_is_still_under_way_counts)
 {
     const struct gm_entry entry = store_entry(1, "a", "x");
@@ -201,7 +204,8 @@ Test(postgres_faults, a_commit_that_is_still_under_way_counts)
     proxy_open(&proxy, server_port());
     struct call call = {.store = store_open(proxy.port, "late"), .entries = &entry, .count = 1};
     server_set("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
-    (void)ask("postgres", "CHECKPOINT"); /* the checkpointer is who tells sessions of it */
+    /* Sessions learn of this setting through the checkpointer. */
+    (void)ask("postgres", "CHECKPOINT");
     call_start(&call);
     const pid_t session =
         (pid_t)await("late", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
@@ -252,7 +256,8 @@ Test(postgres_faults, the_server_gets_timeouts_unless_the_user_has_set_them)
     cr_assert_eq(ask("settings?options=-clock_timeout%3D0", SETTING("lock_timeout")), 0);
 }
 
-/* Advisory locks are numbered by a table's oid, which a copy of a database shares. */
+/* The broker's advisory lock is numbered by a table's oid, which is the same in a copy of the
+   database. */
 Test(postgres_faults, a_broker_on_a_copy_of_the_database_is_left_alone)
 {
     static const char holder[] =
@@ -261,7 +266,8 @@ Test(postgres_faults, a_broker_on_a_copy_of_the_database_is_left_alone)
     struct proxy proxy;
     (void)ask("postgres", "CREATE DATABASE original");
     gm_store_close(store_open(server_port(), "original"));
-    (void)ask("original", "UPDATE gradmill_broker SET fence = 9e15"); /* both take the next one */
+    /* Both brokers will now take the same next fencing number. */
+    (void)ask("original", "UPDATE gradmill_broker SET fence = 9e15");
     (void)ask("postgres", "CREATE DATABASE copy TEMPLATE original");
     proxy_open(&proxy, server_port());
     struct gm_store *original = store_open(server_port(), "original");

@@ -1,5 +1,5 @@
-/* The price that moves: it settles, and what has been tried on others of its kind moves it little.
- */
+/* Tests the dynamic price: it must settle, and the manipulations known from similar markets must
+   barely move it. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -11,7 +11,7 @@ enum { EPOCHS_A_DAY = 144 };
 
 static const uint64_t START = 5555000000;
 
-/* A day of epochs that are all alike. */
+/* Returns the factor by which the price changes after a day of identical epochs. */
 static double after_a_day(struct gm_broker_epoch epoch)
 {
     uint64_t price = START;
@@ -32,7 +32,8 @@ Test(price, it_stays_while_a_tenth_is_idle_and_nothing_waits)
     cr_assert_float_eq(after_a_day((struct gm_broker_epoch){0, 0, 0, 0}), 1, 1e-9);
 }
 
-/* Without deliveries there is nothing to measure by, but which side waits is known. */
+/* If no work was delivered, the imbalance has no scale, so the price moves by an eighth in the
+   direction that attracts the missing side. */
 Test(price, without_deliveries_an_eighth_finds_the_other_side)
 {
     const struct gm_broker_epoch waits = {500, 0, 0, 0};
@@ -46,13 +47,13 @@ Test(price, without_deliveries_an_eighth_finds_the_other_side)
 enum { PROVIDERS = 300, UNIT = 1000 };
 
 struct market {
-    double floors[PROVIDERS]; /* below which each does not work */
-    double idle, waiting;     /* means of the second half */
+    double floors[PROVIDERS]; /* the lowest price at which each provider works */
+    double idle, waiting;     /* means over the second half of the run */
     uint64_t price;
 };
 
-/* Buyers who want less when it is dear, providers who come when it pays; weekends are quieter, and
-   after two weeks demand changes for good. */
+/* Simulates four weeks in which a higher price lowers demand and attracts providers. Weekends are
+   quieter, and after two weeks demand changes permanently by the factor `change`. */
 static void market_run(struct market *market, uint64_t seed, double change)
 {
     uint64_t state = seed;

@@ -1,4 +1,4 @@
-/* Quotas, priorities and usage, with a broker that is driven by hand. */
+/* Tests quotas, priorities and fair-share usage, by feeding events directly to a broker. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -8,7 +8,8 @@
 #include "desk.h"
 
 enum { OPERATOR = 1, CROWD = 3000, CREDIT = 1000000000, HOUR_MS = 3600000, MIB = 1 << 20 };
-enum { BUYER_A = 100000, BUYER_B }; /* the crowd's keys are numbered from 1 */
+/* The keys 1 to CROWD belong to the crowd of anonymous users. */
+enum { BUYER_A = 100000, BUYER_B };
 
 static struct gm_desk desk;
 static struct gm_lab lab;
@@ -44,7 +45,7 @@ static struct gm_key_public key_of(uint32_t who)
     return key;
 }
 
-/* NULL: the request waits. */
+/* Gives the broker an event, and returns its reply, or NULL if the request is left waiting. */
 static const struct gm_message *happen(struct gm_broker_event event)
 {
     gm_desk_event(&desk, &event);
@@ -75,7 +76,7 @@ static bool stages(uint32_t who, uint8_t name, uint64_t size_bytes)
     return stage(who, (struct gm_hash){{name}}, size_bytes)->type == GM_MESSAGE_OK;
 }
 
-/* Each of the job's files counts as a MiB. */
+/* Stages the job's files, each counted as one MiB, and submits the job. */
 static const struct gm_message *submit(uint32_t who, uint64_t budget_nano, uint64_t priority)
 {
     struct gm_message message = {.type = GM_MESSAGE_SUBMIT,
@@ -154,7 +155,8 @@ Test(quotas, a_crowd_of_new_keys_keeps_no_paying_buyer_out)
     desk.config.quotas.disk_bytes = (uint64_t)1024 * MIB;
     gm_desk_restart(&desk);
     for (uint32_t who = 1; who <= CROWD; who++) {
-        const uint64_t nano = who % 100 == 0; /* makes no difference */
+        /* A deposit of one nano-credit must not raise a key's quota. */
+        const uint64_t nano = who % 100 == 0;
         if (nano != 0)
             credit(who, nano);
         jobs += submit(who, nano, 0)->type == GM_MESSAGE_SUBMITTED;
@@ -242,7 +244,8 @@ Test(quotas, a_strangers_upload_removes_no_job_of_a_paying_buyer)
 Test(quotas, cancelling_frees_a_disk_that_is_short)
 {
     open_at(0);
-    desk.config.quotas.disk_bytes = (uint64_t)1024 * MIB; /* the desk says that most is in use */
+    /* The fixture reports that most of this disk is in use. */
+    desk.config.quotas.disk_bytes = (uint64_t)1024 * MIB;
     gm_desk_restart(&desk);
     cancel(BUYER_A, admitted(submit(BUYER_A, 0, 0)));
     gm_desk_tick(&desk, 1000);
@@ -294,9 +297,9 @@ Test(quotas, a_trusted_worker_can_wait_among_a_crowd)
     cr_assert_eq(desk.broker->lease_count, 1);
 }
 
-/* ---- whose turn it is ---- */
+/* ---- fair share and priorities ---- */
 
-/* Of a worker who has not asked before. */
+/* Returns the lease that the broker gives to a new worker. */
 static const struct gm_broker_lease *next_lease(void)
 {
     const struct gm_message message = lease_ask(0);
@@ -313,7 +316,7 @@ static uint32_t leases_for(struct gm_broker_id job, uint32_t of)
     return count;
 }
 
-/* Its gradients are ready. */
+/* Submits a job, and runs it until its gradient tasks are ready. */
 static struct gm_broker_id job_begin(uint32_t who, uint64_t priority)
 {
     const struct gm_broker_id job = admitted(submit(who, 0, priority));
@@ -346,7 +349,7 @@ Test(quotas, priority_orders_only_a_buyers_own_jobs)
     const uint32_t got = leases_for(other, 20);
     cr_assert(got >= 12 && got <= 14, "%u: by factors of 1 and 0.5, not by priorities", got);
     cr_assert(explains(BUYER_B, other, "fair share: "));
-    (void)leases_for(other, 64 * 3 - 38); /* no worker is turned away while a task is left */
+    (void)leases_for(other, 64 * 3 - 38); /* No worker may be turned away while a task is left. */
 }
 
 Test(quotas, usage_decays_and_favors_a_newcomer_within_bounds)

@@ -1,4 +1,5 @@
-/* A ban discards only what proves wrong, and weights that may be wrong are marked. */
+/* When a worker is banned, its steps are recomputed ("rechecked"). Only results that prove wrong
+   may be discarded, and weights that may be wrong must be marked. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -24,7 +25,7 @@ Test(recheck, honest_results_of_a_banned_key_cost_only_their_own_steps)
     cr_assert(info(&story).doubtful_steps == 4 && info(&story).rechecking);
     cr_assert_eq(job_of(&story)->step, 0);
     cr_assert(info(&story).step == 120 && weights_are_right(&story, 120));
-    /* Steps 0 to 4, steps 64 to 67, and the rest of the job. */
+    /* The honest worker recomputes steps 0 to 4 and 64 to 67, and then finishes the job. */
     cr_assert_eq(run(&story, true), (5 + 4 + STEPS - 120) * SHARDS);
     expect_clean_end(&story);
     cr_assert_eq(info(&story).rewinds, 0);
@@ -81,7 +82,8 @@ Test(recheck, a_second_ban_does_not_skip_the_steps_that_the_first_has_made_stale
     story_fini(&story);
 }
 
-/* A lie at step 10 of 120 is found, and redoing all that follows would pass --redo. */
+/* A cheat at step 10 is found at step 120, when redoing all later steps would cost more than --redo
+   allows. */
 static void dear_lie(struct story *story)
 {
     market_open(story, PRICE);
@@ -161,7 +163,7 @@ Test(recheck, a_wrong_result_behind_an_unanswered_challenge_puts_the_keys_others
 Test(recheck, the_forfeit_pays_for_the_recheck_of_a_finished_job)
 {
     struct story story;
-    /* Replays confirm the results that fill the liar's escrow. */
+    /* The cheater's first 20 results are right and confirmed by replays, which fills its escrow. */
     replay_first = 20;
     market_open(&story, PRICE);
     replay_first = 0;
@@ -228,7 +230,7 @@ Test(recheck, checkpoints_are_kept_only_before_unverified_results_and_within_the
     struct story story;
     market_open(&story, 0);
     while (task_do(&story, HOUSE, false))
-        cr_assert_leq(job_of(&story)->kept_count, 5 + 1); /* and the best one */
+        cr_assert_leq(job_of(&story)->kept_count, 5 + 1); /* The extra one is the best state. */
     cr_assert_leq(job_of(&story)->kept_count, 2 + 1);
     story_fini(&story);
 
@@ -254,8 +256,8 @@ Test(recheck, a_full_disk_takes_the_checkpoints_but_not_the_mark)
     story_fini(&story);
 }
 
-/* Released brokers stored no provenance, only the first step with an unverified result of each key.
- */
+/* Released brokers did not record who computed each step, but only each key's first step with an
+   unverified result. */
 Test(recheck, a_job_of_an_earlier_release_is_rechecked_from_that_step_on)
 {
     struct story story;

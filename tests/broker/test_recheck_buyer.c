@@ -1,4 +1,5 @@
-/* What a buyer sees of doubtful weights and pays for a recheck, also with an older client. */
+/* Tests what a buyer sees of weights that may be wrong, and what it pays to have them recomputed,
+   also with an older client. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -14,7 +15,8 @@
 
 enum { LIE = 10, FOUND = 120, TENSORS_MAX = 256 };
 
-/* The job waits for its buyer's choice. */
+/* A cheat is found so late that the job waits for its buyer to decide whether to pay for redoing
+   the steps. */
 static void dear_lie(struct story *story)
 {
     market_open(story, PRICE);

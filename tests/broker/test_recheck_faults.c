@@ -1,4 +1,5 @@
-/* Rechecks together with missing blobs, cancels, limits and a buyer who changes their mind. */
+/* Tests the recomputation of a banned worker's steps when blobs are missing, jobs are cancelled,
+   limits are reached, or the buyer changes their mind. */
 #include "gm_test.h"
 #include "gm_trials.h"
 
@@ -12,7 +13,7 @@
 
 static const uint64_t DAY_MS = 86400000;
 
-/* The broker starts again without it. */
+/* Removes a blob, and restarts the broker without it. */
 static void blob_lose(struct story *story, struct gm_hash root)
 {
     struct gm_blob_set rest = {.count = 0};
@@ -53,7 +54,8 @@ static void price_limit(struct story *story, uint64_t price_max)
     cr_assert_eq(gm_desk_ask(&story->desk, BUYER, &ask)->type, GM_MESSAGE_OK);
 }
 
-/* With another id; the story goes on with the job that the broker names. */
+/* Submits the same job under a new request id. The test continues with the job that the broker's
+   reply names. */
 static void submit_again(struct story *story)
 {
     struct gm_message ask = {.type = GM_MESSAGE_SUBMIT,
@@ -117,7 +119,7 @@ Test(recheck_faults, the_same_submit_after_a_cancel_is_a_new_job)
     story_fini(&story);
 }
 
-/* The job has failed at step 20, and is submitted again. */
+/* Makes the job fail at step 20 by losing its dataset, and then submits it again. */
 static void fail_and_resume(struct story *story)
 {
     dataset_lose(story);
@@ -191,15 +193,16 @@ Test(recheck_faults, status_shows_the_loss_of_the_newest_step_during_a_recheck)
     story_fini(&story);
 }
 
-/* As chance might have for the step's first result. */
+/* Forces a replay of the step's first gradient, as if it had been drawn at random. */
 static void replay_draw(struct story *story, uint32_t step)
 {
     const struct gm_task_id id = {GM_TASK_GRADIENT, step, 0, 0};
     gm_broker_task_find(job_of(story), id)->replay = GM_BROKER_DRAWN;
 }
 
-/* The buyer keeps the weights while step 15 is recomputed, and pays after all while its replays
-   hold the job at step 16, whose results of the first run are still kept. */
+/* The buyer chooses to keep the weights while step 15 is recomputed. It then pays after all, while
+   that step's replays hold the job at step 16, whose results from the first run are still
+   stored. */
 Test(recheck_faults, a_step_that_is_taken_up_late_forgets_its_earlier_results)
 {
     struct story story;
@@ -221,7 +224,8 @@ Test(recheck_faults, a_step_that_is_taken_up_late_forgets_its_earlier_results)
     story_fini(&story);
 }
 
-/* Its result of step 19 is in the weights and waits for a replay, which the cancel drops. */
+/* The cheater's result for step 19 is already in the weights and waits for a replay, which the
+   cancellation drops. */
 Test(recheck_faults, a_cancel_does_not_clear_a_key_that_was_found_wrong)
 {
     struct story story;
@@ -262,14 +266,14 @@ Test(recheck_faults, the_last_doubt_of_a_range_is_the_one_that_a_search_by_steps
     story_fini(&story);
 }
 
-/* ---- all of it, by chance ---- */
+/* ---- random mixtures of all these events ---- */
 
 enum { KEYS = 8, EVENTS = 700, SEEDS = 6 };
 
 struct chance {
     struct story story;
     uint64_t state;
-    struct gm_handwork held[KEYS]; /* work that is under way */
+    struct gm_handwork held[KEYS]; /* each worker's task in progress */
     int stage[KEYS];               /* 0: none, 1: computed, 2: attested */
     struct gm_hash lost;
     bool lacking;

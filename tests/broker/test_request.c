@@ -1,4 +1,5 @@
-/* A request's id books once: for good, for its sender alone, and after a restore. */
+/* A request id makes a ledger request idempotent: permanently, only for its sender, and also after
+   a restore from backup. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -90,7 +91,8 @@ Test(request, a_restore_brings_ids_back_with_their_postings)
     gm_desk_init(desk);
     cr_assert_eq(gm_store_mem_open(&backup), GM_OK);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
-    /* The copy of the ledger was cut off between the next request's record and its balances. */
+    /* Imitate a copy of the ledger that was cut off between the next request's record and its
+       balances. */
     const struct gm_message second = credit_of(GM_DESK_WORKER, 7, false, 2);
     const struct gm_broker_event event = {
         .kind = GM_BROKER_REQUEST, .peer = desk->keys[OPERATOR].public_key, .message = &second};
@@ -110,7 +112,7 @@ Test(request, a_restore_brings_ids_back_with_their_postings)
     gm_desk_fini(desk);
 }
 
-/* A broker starts on this database, with that ledger.db. */
+/* Restarts the broker on `database`, with `ledger` as its ledger.db. */
 static void broker_start(struct gm_store *database, struct gm_store *ledger)
 {
     bool copied;
@@ -131,8 +133,9 @@ static void cancel(const uint8_t job[static GM_ID_BYTES])
     cr_assert_eq(ask(OPERATOR, &message), GM_OK);
 }
 
-/* The job is free, so its cancel has no posting that would show the two histories to differ. The
-   first broker's ledger.db is longer than the database's ledger, or just as long. */
+/* The job is free, so its cancellation has no ledger posting that would reveal that the two
+   histories differ. The first broker's ledger.db is either longer than the database's ledger, or
+   equally long. */
 Test(request, a_cancel_at_the_standby_survives_a_later_restore)
 {
     const struct gm_lab_options options = {.name = "free",
@@ -154,7 +157,8 @@ Test(request, a_cancel_at_the_standby_survives_a_later_restore)
             cancel(other);
         struct gm_store *first_ledger = gm_desk_store_copy(desk);
 
-        broker_start(replica, backup); /* the standby knows no more than the replica */
+        /* The standby's own ledger.db has nothing that the replica lacks. */
+        broker_start(replica, backup);
         cancel(job);
         broker_start(replica, first_ledger);
         broker_start(backup, first_ledger);
@@ -169,7 +173,8 @@ Test(request, a_retry_after_an_upgrade_books_once)
 {
     gm_desk_init(desk);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
-    for (size_t i = 0; i < desk->out.entry_count; i++) { /* which an earlier version lacks */
+    /* Drop the request records, which an earlier version did not store. */
+    for (size_t i = 0; i < desk->out.entry_count; i++) {
         const struct gm_entry drop = {.key = desk->out.entries[i].key, .drop = true};
         if (drop.key.kind == GM_ENTRY_REQUEST)
             cr_assert_eq(gm_store_apply(desk->store, &drop, 1, NULL), GM_OK);
@@ -206,7 +211,7 @@ Test(request, a_key_has_a_daily_quota_of_ids)
     payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .stake_ppm = 1}, 4);
     payday_work(&payday, GM_DESK_WORKER, 1);
     for (uint64_t id = 1; id <= GM_BROKER_REQUESTS_PER_DAY; id++) {
-        desk->now_ms += 100; /* within its quota of requests */
+        desk->now_ms += 100; /* Stay below the rate limit. */
         cr_assert_eq(bond(0, true, id), GM_OK);
     }
     gm_desk_restart(desk);
@@ -270,7 +275,7 @@ static enum gm_status next_expect(void *ctx, const char *file, struct gm_bytes t
     return GM_OK;
 }
 
-/* The first page holds none of them, and they fill more than one. */
+/* The operator's entries start after the first page of the ledger, and fill more than one page. */
 Test(request, the_operators_account_lists_its_own_entries_once)
 {
     const uint64_t each = 260;

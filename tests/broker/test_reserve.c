@@ -1,4 +1,5 @@
-/* When a slot is held for a buyer who is behind, and for how long. */
+/* Tests when the scheduler keeps a worker's slot free for a buyer who has had less than a fair
+   share, and for how long. */
 #include "gm_test.h"
 
 #include "broker/schedule/reserve.h"

@@ -1,5 +1,5 @@
-/* Every request against every kind of key, over both ports of a running broker. The expected table
-   is written here anew, apart from the broker's own. */
+/* Tests every request from every kind of key, over both ports of a running broker. The table of
+   expected permissions is written independently of the broker's own. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -22,7 +22,8 @@ enum { KINDS = sizeof numbers, OPERATOR_AT = 5 };
 static const struct row {
     enum gm_port port;
     enum gm_message_type type;
-    const char *closed, *open; /* who may send it */
+    /* the kinds of keys that may send it to a closed and to an open broker */
+    const char *closed, *open;
 } table[] = {
 #define CONTROL(NAME, ...)                                                                         \
     {                                                                                              \
@@ -93,11 +94,12 @@ static const struct row {
     CONTROL(INVITE, OPERATOR),
     CONTROL(INVITATIONS_ASK, OPERATOR),
     CONTROL(REVOKE, OPERATOR),
-    BLOBS(PUT_BEGIN, BUYERS), /* without a lease it is for a submission */
+    BLOBS(PUT_BEGIN, BUYERS), /* An upload without a lease belongs to a job's submission. */
     CONTROL(REDEEM, "swb2tor", "swb2tor"),
 };
 
-/* FEATURES is answered by the session, before any broker. */
+/* These message types are not requests. FEATURES is answered by the session layer, and never
+   reaches the broker. */
 static const char no_requests[] =
     " error ok features hello_ok lease lease_none heartbeat_ok receipt verdict committed submitted"
     " job_info job_listed feeds state_info broker_info job_audit kept result worker_info terms "
@@ -124,7 +126,8 @@ Test(roles, every_message_has_a_row_or_is_no_request)
 #undef GM_MESSAGE
 }
 
-/* The requests are empty, so many fail for reasons of their own. */
+/* Returns whether the key is permitted to send this request. The requests are empty and often fail
+   for other reasons, so only errors about permissions count. */
 static bool is_allowed(struct gm_person *person, const struct row *row, struct gm_error *err)
 {
     static const char *const refusals[] = {"this broker is closed", "the broker's own key) may",

@@ -1,5 +1,6 @@
-/* Who gets a segment: a slow worker that has the job's base, or a fast one that must download it.
-   The holder needs 2,800 s for the job. The newcomer downloads 1 GB in 100 s. */
+/* Tests who gets a segment: a slow worker that already has the job's base model (the holder), or a
+   fast newcomer that must download it. The holder needs 2,800 s for the job. The newcomer downloads
+   1 GB in 100 s. */
 #include "gm_test.h"
 
 #include "broker/state/table.h"
@@ -8,7 +9,7 @@
 enum { HOLDER = FIRST, NEWCOMER = SECOND, STEP_COUNT = 700, HOLDER_STEP_S = 4 };
 
 static struct market market;
-static struct run run; /* the holder's first */
+static struct run run; /* the holder's first segment */
 
 static void market_close(void)
 {
@@ -87,10 +88,11 @@ Test(segment_holders, a_newcomer_that_finishes_sooner_takes_over)
 Test(segment_holders, a_holder_that_keeps_failing_loses_the_job)
 {
     market_begin(30);
-    run_answer(&market, &run); /* so that it stays established */
+    run_answer(&market, &run); /* Answering the audits keeps the holder established. */
     for (int turn = 0; turn < 100 && !newcomer_has_lease(); turn++) {
         market_wait(&market, 5, NULL);
-        (void)run_begin(&market, HOLDER, &run); /* which gives up the segment before it */
+        /* Asking for a new segment abandons the previous one. */
+        (void)run_begin(&market, HOLDER, &run);
         if (market.story.desk.broker->parked_count == 0 && !newcomer_has_lease())
             newcomer_wait();
     }

@@ -31,7 +31,7 @@ static struct gm_msg_job_info info(void)
     return gm_desk_job(&market.story.desk, market.story.job);
 }
 
-/* The four steps that a new key begins with. */
+/* Completes the four fully audited steps that a new key must begin with. */
 static void probation_pass(int who)
 {
     struct run run;
@@ -94,7 +94,8 @@ Test(segments, the_next_segment_begins_before_the_state_has_arrived)
     cr_assert_eq(run_verdict(&market, &next), GM_VERDICT_PENDING);
     cr_assert_eq(market_earned(&market, FIRST), 0);
 
-    market_wait(&market, 200, NULL); /* it withholds the first state and its evidence */
+    /* The worker never uploads its first segment's state or audit evidence. */
+    market_wait(&market, 200, NULL);
     cr_assert_eq(run_verdict(&market, &next), GM_VERDICT_VOID);
     cr_assert_eq(market_earned(&market, FIRST), 0);
     cr_assert_eq(info().step, 0);
@@ -133,7 +134,8 @@ Test(segments, there_is_no_way_out_of_a_draw)
     while (run.query_count == 0);
     cr_assert_eq(run.query_count, 1);
     story_expect_error(run_attest(&market, &again, false),
-                       GM_UNTRUSTED); /* as if it had one step */
+                       /* The worker signs only the first step, to dodge the later audit. */
+                       GM_UNTRUSTED);
     cr_assert_eq(market_earned(&market, FIRST), earned);
     cr_assert_eq(market_report(&market).silent, 1);
     cr_assert_not(story_standing(&market.story, FIRST).banned);
@@ -175,7 +177,8 @@ Test(segments, a_state_that_nobody_could_load_is_refused)
 {
     struct run run;
     open_with(700);
-    market.story.desk.filling = 1; /* also in the padding */
+    /* The uploaded state has nonzero bytes even in its padding, which is invalid. */
+    market.story.desk.filling = 1;
     cr_assert(run_begin(&market, FIRST, &run));
     run_deliver(&market, &run);
     cr_assert_eq(run_verdict(&market, &run), GM_VERDICT_VOID);
@@ -359,7 +362,7 @@ Test(segments, a_drawn_established_key_confirms_a_divergence)
     struct run none;
     open_with(700);
     market_establish(&market, SECOND, 1);
-    market_wait(&market, 60, NULL); /* the trusted one has left */
+    market_wait(&market, 60, NULL); /* After this wait, the trusted worker counts as gone. */
     nan_claim(FIRST, 2);
     cr_assert_not(run_begin(&market, FIRST, &none), "its word counts once");
     nan_claim(SECOND, 0);
@@ -424,7 +427,7 @@ Test(segments, a_new_key_that_is_late_loses_its_segment_to_an_established_one)
     cr_assert_eq(other.plan.first, 0);
 }
 
-/* ---- the choice ---- */
+/* ---- choosing between shards and segments ---- */
 
 static const struct gm_message *work_ask(int who, uint64_t memory_bytes, uint64_t segment_bytes)
 {
@@ -449,7 +452,8 @@ static void auto_open(enum gm_profile profile)
     market_ask(&market, FIRST, &hello);
 }
 
-/* A step in shards, of which the upload takes so long; false: the worker is given a segment. */
+/* Runs one step in shards, with an upload that takes `upload_ms`. Returns false if the worker is
+   given a segment instead. */
 static bool shard_step(uint64_t upload_ms, uint64_t segment_bytes)
 {
     struct story *story = &market.story;

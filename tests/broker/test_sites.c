@@ -1,4 +1,4 @@
-/* Whose task is which, where the data stays at its sites. */
+/* Tests the scheduling of federated jobs, where each task must go to the site that has its data. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -45,7 +45,7 @@ static void scene_close(struct scene *s)
     gm_lab_fini(&s->lab);
 }
 
-/* The shard that is leased to who has these data sets, or NONE. */
+/* Asks for work as a site that has the datasets `sets`, and returns the shard leased, or NONE. */
 static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_t count)
 {
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
@@ -63,7 +63,7 @@ static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_
     return (int)gm_broker_lease_find(s->desk.broker, &id)->task.index;
 }
 
-/* The first `count` sites ask for work, but have no memory for any. */
+/* Connects the first `count` sites. They offer no memory, so they get no task yet. */
 static void sites_come(struct scene *s, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -109,7 +109,8 @@ Test(sites, each_gets_the_task_about_its_data_and_no_other)
 {
     struct scene s;
     struct gm_hash strange[2] = {{{0}}};
-    memset(&strange[1], 0xff, sizeof strange[1]); /* before all, and behind all */
+    /* Two unknown datasets, which sort before and after all real ones. */
+    memset(&strange[1], 0xff, sizeof strange[1]);
     scene_open(&s);
     sites_come(&s, SITES);
     const struct gm_hash *sets = s.lab.recipe.sites;

@@ -1,11 +1,12 @@
-/* What people are told of their jobs, and the operator of everybody's and of the workers. */
+/* Tests the status that buyers get about their own jobs, and the operator about all jobs and
+   workers. */
 #include "gm_test.h"
 
 #include <string.h>
 
 #include "story.h"
 
-enum { OPERATOR = 1 }; /* holds the broker's own key */
+enum { OPERATOR = 1 }; /* The operator uses the broker's own key. */
 
 static uint64_t workers_known(struct gm_desk *desk, int who)
 {

@@ -1,4 +1,4 @@
-/* How far a key's word about its speed lets it take work from others. */
+/* Tests how far a worker's claimed speed lets it take work away from other workers. */
 #include "gm_test.h"
 
 #include "broker/devices/choice.h"

@@ -1,4 +1,5 @@
-/* Jobs with "replicate": 1: the second key, and its runs beside those of the first. */
+/* Tests jobs with "replicate": 1, where a second worker (the "twin") runs every segment alongside
+   the first. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -37,7 +38,8 @@ static bool is_second(int who)
                                &market.story.desk.keys[who].public_key);
 }
 
-/* The first key has its lease, and the second one has weight. */
+/* Opens the job, gives worker FIRST its lease, and makes SECOND eligible to be drawn as the
+   twin. */
 static void first_begin(void)
 {
     struct gm_lab_options options = market_options(STEPS);
@@ -258,7 +260,8 @@ Test(twins, the_twin_of_a_worker_that_dies_is_compared_with_the_next_one)
     cr_assert_eq(market_earned(&market, SECOND), pay(STEPS), "no step twice");
 }
 
-/* The first worker is the job's second key here, so the twin is the next one in the draw. */
+/* The first worker happens to be the key drawn to check this job, so the next key in the draw
+   becomes the twin. */
 Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
 {
     first_begin();
@@ -274,7 +277,7 @@ Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
     cr_assert_eq(market_earned(&market, SECOND), pay(STEPS));
 }
 
-/* The twin was drawn only because the first worker was the job's second key. */
+/* This twin was drawn only because the key chosen to check the job was itself the first worker. */
 Test(twins, a_lost_first_worker_costs_the_buyer_at_most_its_twin)
 {
     first_begin();
@@ -498,7 +501,8 @@ Test(twins, without_a_second_key_the_job_waits_and_says_so)
     cr_assert_eq(market_report(&market).segment_replayed, STEPS);
 }
 
-/* A notice counts only what the one before it wanted too. */
+/* Returns how many workers this partition asks the others for. It makes two notices, since one
+   reports only demand that the previous one saw too. */
 static uint64_t workers_wanted(void)
 {
     struct gm_broker_notice notice;

@@ -1,5 +1,5 @@
-/* A worker owes an answer and does not give one: the house does the task, too, and what it finds
-   decides what that costs. */
+/* Tests workers that leave an audit challenge unanswered. A trusted worker then recomputes the
+   task, and the comparison decides the penalty. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -11,7 +11,7 @@
 
 enum exit { SILENT, SUSPENDED, FAULTY, GARBAGE, LATE, EXIT_COUNT };
 
-/* Requests are numbered, as each is answered once. */
+/* Each request needs a new id, since the broker treats a repeated id as a retry. */
 static uint8_t next_request;
 
 static struct gm_key_public key_of(const struct story *story, int who)
@@ -19,7 +19,7 @@ static struct gm_key_public key_of(const struct story *story, int who)
     return story->desk.keys[who].public_key;
 }
 
-/* Whether answers of the worker's are owed. */
+/* Returns whether the worker has unanswered challenges. */
 static bool owes(const struct story *story)
 {
     struct gm_key_public key = key_of(story, GM_DESK_WORKER);
@@ -41,7 +41,8 @@ static uint64_t deliver(struct story *story, int who)
     return gm_desk_upload(&story->desk, who, &story->work)->verdict.state;
 }
 
-/* The house gets a task, by its device or its processor, and gives what is right, or is not. */
+/* Has the trusted worker do the next task, correctly unless `wrong` is set. `by_processor` says
+   whether the lease must be for its CPU instead of its usual device. */
 static void house_does(struct story *story, bool by_processor, bool wrong)
 {
     const struct gm_message *reply = gm_desk_lease(&story->desk, GM_DESK_HOUSE, ++next_request);
@@ -66,7 +67,7 @@ static void standing_expect(const struct story *story, uint64_t verified, uint64
     cr_assert_eq(found.void_flops, lost * story_flops(story));
 }
 
-/* A worker with some trust, and the pay of two results that is held back. */
+/* Sets up a worker with one verified result, and the pay for two results in escrow. */
 static void scene_init_of(struct story *story, uint32_t shard_count)
 {
     struct gm_lab_options options = story_usual;
@@ -86,7 +87,7 @@ static void scene_init_of(struct story *story, uint32_t shard_count)
     standing_expect(story, 1, 2, 0);
 }
 
-/* A job that lasts longer than the test. */
+/* Sets up a job with more shards than any test completes. */
 static void scene_init(struct story *story)
 {
     scene_init_of(story, 12);
@@ -106,7 +107,7 @@ static void release(struct story *story, uint64_t reason)
     cr_assert_eq(gm_desk_ask(&story->desk, GM_DESK_WORKER, &message)->type, GM_MESSAGE_OK);
 }
 
-/* The challenge is known, and no valid answer comes. */
+/* Has the worker, who has seen its challenge, give no valid answer, in the manner `how`. */
 static void leave(struct story *story, enum exit how)
 {
     struct gm_desk *desk = &story->desk;
@@ -142,12 +143,13 @@ static void cancel(struct story *story)
     cr_assert_eq(gm_desk_ask(&story->desk, GM_DESK_REQUESTER, &message)->type, GM_MESSAGE_OK);
 }
 
-/* A lid was closed for a minute. */
+/* The worker is silent for a while, as when a laptop's lid is closed. */
 Test(owed, a_late_answer_counts_while_others_have_other_work)
 {
     for (int others = 0; others < 2; others++) {
         struct story story;
-        scene_init_of(&story, 3); /* it has the last gradient */
+        /* With three shards, the worker's next task is the step's last gradient. */
+        scene_init_of(&story, 3);
         begin(&story, GM_DESK_WORKER, false);
         gm_desk_tick(&story.desk, 60000);
         gm_desk_restart(&story.desk);
@@ -168,7 +170,8 @@ Test(owed, a_late_answer_counts_while_others_have_other_work)
     }
 }
 
-/* A closed lid, a machine that is needed, a device that was thought sick, a line that broke. */
+/* An honest worker may leave because a lid closes, the owner needs the machine, its device seems
+   faulty, or the network fails. */
 Test(owed, who_had_nothing_to_hide_loses_the_task_and_no_more)
 {
     for (int how = 0; how < EXIT_COUNT; how++) {
@@ -185,8 +188,8 @@ Test(owed, who_had_nothing_to_hide_loses_the_task_and_no_more)
         cr_assert_eq(audit_of(&story).sampled_wrong, 8, "nobody knows yet");
         cr_assert(owes(&story));
         gm_desk_restart(&story.desk);
-        /* The task is ready again. Here the house does it, which shows both what it wants to know
-           and what the job needs. */
+        /* The task is ready again. The trusted worker's run of it serves both the job and the
+           comparison with the unanswered result. */
         begin(&story, GM_DESK_HOUSE, false);
         cr_assert(gm_hash_equal(&task, &story.work.said.work.task));
         cr_assert(!owes(&story));
@@ -196,8 +199,8 @@ Test(owed, who_had_nothing_to_hide_loses_the_task_and_no_more)
     }
 }
 
-/* The third to do the task is the house's device, for the new result's sake, too; the fourth its
-   processor. */
+/* The task runs four times: on the cheater, on another worker, on the trusted worker's device
+   (which also checks the second result), and on its CPU. */
 Test(owed, who_had_something_to_hide_loses_pay_and_from_the_second_time_on_trust)
 {
     for (int how = 0; how < EXIT_COUNT; how++) {
@@ -216,10 +219,11 @@ Test(owed, who_had_something_to_hide_loses_pay_and_from_the_second_time_on_trust
             house_does(&story, true, false);
             cr_assert(!owes(&story));
             standing_expect(&story, time == 0, 0, 2);
-            if (time == 0) /* its unverified result is replayed now */
+            if (time == 0) /* The cheater's earlier unverified result is replayed now. */
                 house_does(&story, false, false);
-            gm_desk_tick(&story.desk, 31000); /* a slot that failed rests from the job */
-            gm_desk_restart(&story.desk);     /* and what was thought of its line is forgotten */
+            gm_desk_tick(&story.desk, 31000); /* Wait out the backoff of the failed slot. */
+            /* The restart clears the broker's estimate of the worker's bandwidth. */
+            gm_desk_restart(&story.desk);
         }
         cr_assert_eq(audit_of(&story).sampled_wrong, 2 * 8);
         story_fini(&story);
@@ -243,7 +247,8 @@ Test(owed, a_sick_device_of_the_houses_costs_nobody_anything)
     story_fini(&story);
 }
 
-/* It lies, does not like the challenge, and gives the same again. */
+/* The worker cheats, leaves when it sees the challenge, and later delivers the same wrong
+   result. */
 Test(owed, who_comes_back_with_the_same_lie_is_replayed)
 {
     struct story story;
@@ -278,7 +283,7 @@ static bool is_live(const struct story *story, struct gm_hash root)
     return search.found;
 }
 
-/* The buyer cancels, the house is away for a day, the broker is started anew. */
+/* The buyer cancels the job, the trusted worker is away for a day, and the broker restarts. */
 Test(owed, the_comparison_outlives_the_job)
 {
     const uint64_t day_ms = 24 * 3600000;
@@ -289,7 +294,8 @@ Test(owed, the_comparison_outlives_the_job)
         for (int time = 0; time < 2; time++) {
             begin(&story, GM_DESK_WORKER, true);
             leave(&story, SUSPENDED);
-            (void)deliver(&story, GM_DESK_OTHER); /* or it would be the same task again */
+            /* Otherwise the worker would get the same task again. */
+            (void)deliver(&story, GM_DESK_OTHER);
         }
         cancel(&story);
         gm_desk_tick(&story.desk, day_ms);
@@ -300,7 +306,8 @@ Test(owed, the_comparison_outlives_the_job)
         gm_desk_tick(&story.desk, comes ? 1000 : story.desk.config.job_kept_ms + 1);
         cr_assert(!owes(&story), "nothing waits for ever");
         cr_assert(!is_live(&story, data));
-        standing_expect(&story, !comes, 0, comes ? 2 : 0); /* or free, after a week */
+        /* If no trusted worker comes, the pay is released after a week. */
+        standing_expect(&story, !comes, 0, comes ? 2 : 0);
         cr_assert_eq(gm_desk_lease(&story.desk, GM_DESK_HOUSE, ++next_request)->type,
                      GM_MESSAGE_LEASE_NONE);
         story_fini(&story);
@@ -314,9 +321,9 @@ Test(owed, no_job_waits_for_the_comparison)
     begin(&story, GM_DESK_WORKER, true);
     leave(&story, SUSPENDED);
     cr_assert_eq(deliver(&story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
-    house_does(&story, false, false); /* adds up */
+    house_does(&story, false, false); /* the task that sums the gradients */
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_RUNNING);
-    house_does(&story, false, false); /* updates */
+    house_does(&story, false, false); /* the task that updates the weights */
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_DONE);
     cr_assert(owes(&story));
     gm_desk_restart(&story.desk);
@@ -335,7 +342,8 @@ static const char *refusal(struct story *story, int who, char text[static GM_WIR
     return text;
 }
 
-/* Or who comes and goes would have the house compute for nothing. */
+/* Without this limit, a worker that keeps leaving could make the trusted worker compute for
+   nothing. */
 Test(owed, nobody_owes_more_answers_than_a_slot_may_hold_leases)
 {
     struct story story;
@@ -347,13 +355,14 @@ Test(owed, nobody_owes_more_answers_than_a_slot_may_hold_leases)
     }
     cr_assert_not_null(strstr(refusal(&story, GM_DESK_WORKER, text), "unanswered challenges"), "%s",
                        text);
-    house_does(&story, false, false); /* it was the same task each time */
+    /* One run settles all challenges, since they were for the same task. */
+    house_does(&story, false, false);
     begin(&story, GM_DESK_WORKER, false);
     standing_expect(&story, 1, 2, 0);
     story_fini(&story);
 }
 
-/* Keys cost nothing, so the work of the house's that they could ask for must not, either. */
+/* New keys are free to make, so they must not be able to cause work for the trusted worker. */
 Test(owed, a_key_without_trust_or_pay_has_nothing_to_answer_for)
 {
     struct story story;
@@ -372,7 +381,8 @@ Test(owed, held_pay_stays_held_until_the_house_has_compared)
     leave(&story, SUSPENDED);
     story.desk.config.audit_full_every = 1;
     gm_desk_restart(&story.desk);
-    begin(&story, GM_DESK_OTHER, false); /* the same task, so that the next one is another */
+    /* Another worker takes the abandoned task, so that the first one gets a different task next. */
+    begin(&story, GM_DESK_OTHER, false);
     (void)gm_desk_upload(&story.desk, GM_DESK_OTHER, &story.work);
     (void)deliver(&story, GM_DESK_WORKER);
     standing_expect(&story, 2, 3, 0);
@@ -383,8 +393,8 @@ Test(owed, held_pay_stays_held_until_the_house_has_compared)
     story_fini(&story);
 }
 
-/* It lives, and its answer does not arrive: it gets no more such tasks for a while, instead of
-   keeping the job waiting with each of them. */
+/* The worker sends heartbeats, but its answer never finishes uploading. It must get no such tasks
+   for a while, so that it cannot delay the job with each of them. */
 Test(owed, an_upload_that_never_ends_tells_how_slow_the_line_is)
 {
     struct story story;
@@ -398,7 +408,7 @@ Test(owed, an_upload_that_never_ends_tells_how_slow_the_line_is)
     story_fini(&story);
 }
 
-/* The house is at it when the broker's blobs are lost. */
+/* The broker's blobs are lost while the trusted worker is recomputing the task. */
 Test(owed, a_job_that_cannot_be_read_any_more_leaves_nothing_to_compare)
 {
     struct story story;

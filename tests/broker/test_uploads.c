@@ -1,5 +1,5 @@
-/* Uploads over a slow link. No test waits for one: the broker forgets an upload while the sender
-   reads a chosen piece. */
+/* Tests uploads over a slow link without waiting in real time: a hook makes the broker time the
+   upload out just as the sender reads a chosen piece. */
 #include "gm_test.h"
 #include "gm_trials.h"
 
@@ -27,8 +27,9 @@ struct upload {
     struct gm_blob_name names[COUNT];
     uint8_t *bytes[COUNT];
     void (*forget)(struct gm_broker_runner *runner);
-    size_t forget_blob;       /* `forget` runs once, when this blob's fifth piece is to be sent */
-    uint64_t read_next_piece; /* of a pass that hashes that blob */
+    size_t forget_blob; /* `forget` runs once, when this blob's fifth piece is to be sent */
+    /* counts the pieces read by the first pass, which only hashes that blob */
+    uint64_t read_next_piece;
     atomic_ullong moved_bytes;
 };
 
@@ -37,7 +38,8 @@ static void minute_pass(struct gm_broker_runner *runner)
     gm_broker_arrivals_close(runner, UINT64_MAX);
 }
 
-/* The blob stays open for pieces, as it does while another key uploads it too. */
+/* Expires this key's upload, but leaves the blob open for pieces, as happens while another key is
+   uploading it too. */
 static void shared_minute_pass(struct gm_broker_runner *runner)
 {
     (void)pthread_mutex_lock(&runner->arriving);
@@ -59,7 +61,8 @@ static size_t entry_count(struct gm_blob_store *store)
     return count;
 }
 
-/* The blob that is arriving stays open, though nothing refers to it, as after a void segment. */
+/* Ends all references to the blobs, as after a void segment, and waits until only the one that is
+   still arriving is left. */
 static void references_end(struct gm_broker_runner *runner)
 {
     office_stages_end(runner);
@@ -107,7 +110,7 @@ static void upload_init(struct upload *upload)
     }
 }
 
-/* Afterwards a job of this key could name every blob. */
+/* Uploads all blobs, and checks that a job of this key could then use every one. */
 static void upload_run(struct upload *upload)
 {
     const struct gm_blob_source source = {upload, piece_read};
@@ -212,7 +215,7 @@ Test(uploads, finished_uploads_do_not_hold_up_the_next_ones)
         struct gm_uploader *uploader;
         cr_assert_eq(numbered_begin(&runner->bearers, i, &uploader), GM_OK);
         gm_uploader_note(uploader, 0);
-        uploader->used_ms = UINT64_MAX; /* it never expires */
+        uploader->used_ms = UINT64_MAX; /* This upload never expires. */
     }
     (void)pthread_mutex_unlock(&runner->arriving);
     upload_run(&upload);
@@ -246,7 +249,7 @@ Test(uploads, a_piece_that_does_not_count_for_its_sender_is_not_acknowledged)
     each_large_blob_try(shared_minute_pass);
 }
 
-/* Returns the bytes that were moved. */
+/* Runs an upload that constantly renews its announcements, and returns the bytes transferred. */
 static uint64_t renewing_try(void (*forget)(struct gm_broker_runner *runner))
 {
     struct upload upload = {.forget = forget, .forget_blob = LAST};
@@ -272,7 +275,8 @@ Test(uploads, renewals_send_nothing_twice)
     cr_assert_lt(renewing_try(NULL), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
 }
 
-/* The time that is left for a gradient of this size, once it is attested. */
+/* Returns the time that a worker gets to upload a gradient of this size, once it has signed the
+   result. */
 static uint64_t upload_left_ms(int who, uint64_t size_bytes, uint64_t cap_bytes_per_s)
 {
     struct story story;

@@ -1,4 +1,5 @@
-/* The weight by which a key is drawn as a job's second key. */
+/* Tests a worker's weight (its recent paid work), which sets its chance of being drawn to repeat a
+   job's steps. */
 #include "gm_test.h"
 
 #include "broker/state/table.h"

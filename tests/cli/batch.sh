@@ -1,5 +1,6 @@
 #!/bin/sh
-# train as a batch job: time limits, requeues, and the signals of schedulers.
+# Tests `gradmill train` as a batch job: time limits, requeues, and the signals that schedulers
+# send.
 # shellcheck disable=SC1091,SC2154 # what lib.sh sets
 set -eu
 . tests/cli/lib.sh
@@ -7,8 +8,8 @@ export GRADMILL_THREADS=1
 pid=
 trap '[ -z "$pid" ] || kill -KILL "$pid" 2>/dev/null; rm -rf "$folder"' EXIT
 
-# requeued JOB DIR OPTION...: repeats one command as a scheduler would, and counts its runs. The limit has
-# always passed by the end of the first step, so every run takes exactly one.
+# requeued JOB DIR OPTION...: repeats one command as a scheduler would, and counts its runs. The
+# time limit has always passed by the end of the first step, so every run takes exactly one step.
 requeued() {
     job=$1 runs=0 status=75
     shift
@@ -20,7 +21,8 @@ requeued() {
     [ $status = 0 ] || fail "$job: exit code $status: $(cat said.txt)"
 }
 
-# as_unbroken JOB RUNS OPTION...: so many runs leave the files of one, and a further run repeats its result.
+# as_unbroken JOB RUNS OPTION...: checks that the job takes RUNS requeued runs and leaves the same
+# files as an uninterrupted one, and that a further run repeats its result.
 as_unbroken() {
     name=$1 wanted=$2
     shift 2
@@ -44,7 +46,8 @@ as_unbroken rounds 4 --half
 job_write flat 40 ', "eval_every": 1, "early_stopping": 2'
 as_unbroken flat 4 --set train.optimizer.lr=0
 
-# Without the options, the exit codes are the released ones. With them, only this very job is accepted.
+# Without --for, --until or --grace, an existing result gives the same exit codes as in earlier
+# releases. With them, it is accepted only if it is from exactly this job.
 expect 4 'exists already' train job.json --out job
 expect 4 'its run is complete' train job.json --out job --resume
 expect 0 'already holds the finished run' train job.json --out job --until 07:00 --resume
@@ -73,7 +76,7 @@ head -c 100 job-whole/model.safetensors >stopped/model.safetensors
 expect 0 . train job.json --out stopped --for 1h
 diff -r -x runs -x log.jsonl job-whole stopped || fail "the result was not written again"
 
-# A limit ends a job that would run for hours.
+# A time limit stops a job that would otherwise run for hours.
 job_write long 1000000
 expect 75 'the time is up: stopped after step' train long.json --out timed --for 300ms
 expect 75 'stopped after step 1 of' train long.json --out no-time --for 0s
@@ -95,7 +98,8 @@ send() {
     done
 }
 
-# A run that writes to this full pipe stands still, so it cannot end before all signals have come.
+# Makes a full pipe. A run that writes to it blocks, and so cannot end before all signals have
+# arrived.
 pipe_fill() {
     rm -rf pipe held
     mkfifo pipe
@@ -168,13 +172,14 @@ sleep 2.1
 send TERM
 ends 143
 
-# A step that outlasts the grace period does not.
+# A step that outlasts the grace period is abandoned.
 held_in_step --grace 100ms
 send TERM
 ends 75 'grace is over'
 
-# timeout signals its child and then its process group; SIGALRM tells it that the time is over. Those two
-# may merge into one, so a third follows. A turn counts only if the machine has let all come in time.
+# timeout(1) signals its child and then its process group, and SIGALRM makes it do so now. The two
+# signals may merge into one, so a third follows. An attempt counts only if all of them arrived in
+# time.
 for turn in $(seq 20) none; do
     [ "$turn" != none ] || fail "the signals never came within two seconds"
     pipe_fill
@@ -195,7 +200,8 @@ for turn in $(seq 20) none; do
 done
 ends 9 'held/checkpoint-1 loads as a model'
 
-# Before the first step there is nothing to save. If the limit was the reason, a requeue would not help.
+# Before the first step there is nothing to save. If the time limit ran out that early, a requeue
+# would not help.
 held_in_start --for 1h
 send USR1
 release

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Every verb goes on without a card that cannot be opened, and offers only memory that it can have. The cards are the
-# stand-in driver's (tests/cuda/fake): busy_card.sh GRADMILL FAKE-FOLDER
+# Every command must carry on without a GPU that cannot be opened, and offer only memory that it can
+# really get. The GPUs come from the fake CUDA driver (tests/cuda/fake): busy_card.sh GRADMILL
+# FAKE-FOLDER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -30,7 +31,7 @@ until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\) (.*/\1/p' broker.log | he
 done
 market="--key worker.key --broker tcp://127.0.0.1:$port --broker-key broker.key.pub"
 
-# The driver's card 1 is cuda:0, so the verbs meet the bad card first.
+# The driver's card 1 is listed as cuda:0, so the commands meet the busy card first.
 touch cards/busy.1
 why=CUDA_ERROR_DEVICE_UNAVAILABLE
 goes_on() { # PATTERN VERB ARGUMENT...
@@ -58,7 +59,7 @@ expect 5 '1 of 3 devices failed' selftest --only relu
 expect 0 "cuda:0 is left out: .*$why" selftest --only relu --device gpus --report gpu.json
 grep -q '"device": *"cuda:1"' gpu.json || fail "the report lacks the card that works"
 
-# Measuring the stand-in takes long, so here both cards are busy and the CPU remains.
+# Benchmarking a fake GPU takes long, so here both are busy and only the CPU remains.
 touch cards/busy.0
 # shellcheck disable=SC2086
 for verb in "bench --quick --sustain 100ms --memory 64MiB --key worker.key --out report" "price $market"; do
@@ -70,7 +71,7 @@ done
 expect 5 "no device can be used; cuda:0: .*$why" train job.json --dry-run --device gpus
 expect 5 'no GPU can be used' selftest --only relu --device gpus
 
-# A worker starts with the CPU, of which it offers less than all RAM.
+# A worker starts with only the CPU, and must offer less than all of the RAM.
 ram=$("$gradmill" devices --no-test --json | sed 's/},.*//' | json memory_bytes -)
 below() { # FIELD BYTES
     [ "$(json "$1" said.txt)" -lt "$2" ] || { cat said.txt; fail "$1 is not below $2"; }
@@ -91,7 +92,7 @@ said '"device":"cpu"'
 below memory_bytes $((ram - (128 << 20)))
 rm cards/busy.*
 
-# A card that does not answer at all hides no other, whichever the driver lists first.
+# A card that does not respond at all must not hide the others, whichever the driver lists first.
 touch cards/mute.0
 expect 0 'cuda:1 is left out: .*CUDA_ERROR_UNKNOWN' train job.json --out trained --overwrite --device gpus
 said 'on cuda:0, Fake 1'
@@ -101,7 +102,8 @@ expect 0 '^cuda:1: a card that does not answer' devices --no-test
 rm cards/mute.0
 [ -z "$(ls cards)" ] || fail "a context was left open: $(ls cards)"
 
-# An integrated card that shows a petabyte is the default, and plans only for the RAM that there is.
+# An integrated GPU that reports a petabyte is the default device, but plans only for the RAM that
+# really exists.
 export GM_FAKE_CUDA_DEVICES=1 GM_FAKE_CUDA_INTEGRATED=1 GM_FAKE_CUDA_MEMORY=$((1 << 50))
 expect 0 'on cuda:0' train job.json --dry-run --json
 below limit_bytes $((ram - (128 << 20)))

@@ -1,5 +1,6 @@
 #!/bin/sh
-# What submit and verify make of a broker's answers: buyer_report.sh GRADMILL HOSTILE_BROKER
+# Tests how `submit` and `verify` report a mock broker's replies: buyer_report.sh GRADMILL
+# HOSTILE_BROKER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -14,8 +15,8 @@ export GRADMILL_BROKER="tcp://127.0.0.1:$port" GRADMILL_BROKER_KEY=broker.key.pu
 says() { grep -q -- "$1" said.txt || fail "expected \"$1\": $(cat said.txt)"; }
 lacks() { ! grep -q -- "$1" said.txt || fail "did not expect \"$1\": $(cat said.txt)"; }
 
-# The first byte of the id asks this broker for segments (2: all replayed), the second for shards, and
-# the third for a finished job of 2000 steps.
+# The job id selects the mock broker's reply. The first byte asks for segments (2: all replayed),
+# the second for shards, and the third for a finished job of 2000 steps.
 zeros=0000000000000000000000000000
 expect 0 '^segments  *1000 steps by untrusted workers: 40 audited, 250 replayed .*, 100 drawn but not replayed' verify "0100$zeros"
 says ' 25 % for a subtle forgery'
@@ -27,7 +28,8 @@ says '^tasks  *5 results'
 says '^wrong work'
 expect 0 'replayed: a forged one is found, unless the two keys collude' verify "0200$zeros"
 lacks '%'
-# Only the record says what trusted workers ran. A fourth byte asks for one in which they ran it all.
+# Only the job's record tells which steps trusted workers ran. The id's fourth byte asks the mock
+# for a record in which they ran all.
 expect 0 "leaves out the job's other steps" verify "010501${zeros#00}"
 lacks 'on trusted workers\|operator\|owner'
 expect 0 '^checks  *none to report' verify "000001${zeros#00}"

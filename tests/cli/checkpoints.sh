@@ -1,5 +1,6 @@
 #!/bin/sh
-# A model learns random letters by heart, so an early step is its best. checkpoints.sh GRADMILL
+# Tests checkpoints and early stopping with a model that overfits random letters, so that an early
+# step has the best validation loss: checkpoints.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
@@ -19,7 +20,8 @@ grep -q '^{"step":7,"loss":[0-9.]*,"learning_rate":0\.0[0-9]*,"grad_norm":[0-9.]
     fail "the log lacks figures: $(sed -n 8p plain/log.jsonl)"
 expect 0 . generate plain/best --prompt ab --tokens 3
 
-# Checkpoints change nothing; those of one step share their weights.
+# Saving checkpoints must not change the result, and two checkpoints of one step share their weights
+# file.
 expect 0 "^best  *step $best was better, with a validation loss of [0-9.]*: all/best" \
     train job.json --out all --set train.save_every=10 --keep-checkpoints 100
 grep -q '^loss .*, validation [0-9]' said.txt || fail "the validation loss is not said"
@@ -41,8 +43,8 @@ last=$(sed -n 's/.*stopped early, after step \([0-9]*\) of 200.*/\1/p' said.txt)
 cmp early/model.safetensors "all/checkpoint-$last/model.safetensors"
 expect 3 'early_stopping needs validation data' train job.json --out no --set train.early_stopping=3 --set data.validation=0
 
-# Ctrl-C, then kill -9: the best step and the patience are remembered. The pipe holds some 600
-# steps, so the run cannot end before the signals.
+# The best step and the early-stopping patience must survive Ctrl-C and kill -9. The pipe holds only
+# some 600 steps of output, so the run cannot end before the signals.
 job_write long 3000 ', "eval_every": 10, "early_stopping": 160, "save_every": 500'
 sed -i 's/"lr": 0.003/"lr": 0.03/; s/"validation": 0.1/"validation": 0.2/' long.json
 stop_at() { # STEP SIGNAL
@@ -65,7 +67,7 @@ stop_at $((${model##*-} + 1)) KILL
 cmp whole/best/model.safetensors stopped/best/model.safetensors
 same_log whole stopped || fail "a resumed run has another log"
 
-# What somebody else has put there stays.
+# Folders that are not our checkpoints must never be overwritten or removed.
 mkdir -p taken/best other/checkpoint-1
 expect 4 'taken/best: exists, and is not a checkpoint' train job.json --out taken
 expect 4 'checkpoint-1: exists, and is not a checkpoint' train job.json --out other --set train.save_every=50

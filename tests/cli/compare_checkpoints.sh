@@ -1,6 +1,8 @@
 #!/bin/sh
-# Checkpoints and event files in the programs that people open them with: compare_checkpoints.sh GRADMILL
-# GM_PYTHON is a Python that has peft, tensorboard, torch and transformers; skipped where there is none.
+# Checks that transformers, PEFT and TensorBoard can read our checkpoints and event files:
+# compare_checkpoints.sh GRADMILL
+# GM_PYTHON names a Python with peft, tensorboard, torch and transformers. The test is skipped
+# without one.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import importlib.util as u

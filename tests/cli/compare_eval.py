@@ -1,4 +1,4 @@
-"""Each record's loss, token accuracy and margin under `eval`, against transformers with PEFT.
+"""Compares `eval`'s loss, token accuracy and margin for each record with transformers and PEFT.
 
 compare_eval.py GRADMILL
 """
@@ -35,13 +35,14 @@ def evaluate(rows):
 
 
 def turn(role, content):
-    """The tokenizer has a token for each byte, and 257 and 258 begin and end a turn."""
+    """Returns the tokens of one chat turn. Each byte is a token, and 257 and 258 delimit a turn."""
     return [257, *f"{role}\n{content}".encode(), 258, *b"\n"]
 
 
 @torch.no_grad()
 def score(model, question, answer):
-    """Returns the mean loss of all that follows the prompt, its tokens, and the right ones."""
+    """Returns the answer's mean loss, its number of tokens, and how many are predicted correctly.
+    """
     prompt = turn(**SYSTEM) + turn("user", question)
     ids = torch.tensor([prompt + turn("assistant", answer)])
     first = len(prompt) + 1 + len("assistant\n")

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The figures of `eval` against those of transformers and PEFT: compare_eval.sh GRADMILL
-# GM_PYTHON is a Python that has peft, torch and transformers; skipped where there is none.
+# Compares the metrics of `gradmill eval` with those of transformers and PEFT: compare_eval.sh
+# GRADMILL
+# GM_PYTHON names a Python with peft, torch and transformers. The test is skipped without one.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import importlib.util as u

@@ -1,5 +1,6 @@
 #!/bin/sh
-# From the user's files to samples: compression, tables, validation data, and what is said of them.
+# Tests how a user's data files become samples: compression, CSV tables, validation splits, and the
+# messages about them.
 set -eu
 . tests/cli/lib.sh
 
@@ -9,7 +10,7 @@ expect 0 params train job.json --out base
 cp "$sources/tests/text/gpt2.json" base/tokenizer.json
 echo '{"eos_token": "<|end|>"}' >base/tokenizer_config.json
 
-# text_job DATA [REST OF "train"]: writes text.json.
+# text_job DATA [TRAIN]: writes the job text.json, with these extra fields in "data" and "train".
 text_job() {
     printf '{"name": "text", "model": {"base": "./base"}, "data": {"kind": "text", %s},
  "train": {"steps": 1, "batch": 2, "seq": 16%s}}\n' "$1" "${2:-}" >text.json
@@ -18,7 +19,7 @@ weights() {
     rm -rf out
     params text.json out --threads 1
 }
-# says TEXT: the last run said it, wherever its lines were broken.
+# says TEXT: checks that the last command printed TEXT, ignoring line breaks.
 says() {
     tr '\n' ' ' <said.txt | grep -qF -e "$1" || fail "\"$1\" is not in: $(cat said.txt)"
 }
@@ -42,7 +43,7 @@ text_job '"path": "table.csv.gz", "columns": {"prompt": "question", "completion"
 text_job '"path": "table.csv.gz", "columns": {"question": "prompt"}'
 expect 3 'data.columns.question: is no field of a record' train text.json --dry-run
 
-# Rows that cross the pieces in which a file is read, one of them longer than two pieces.
+# CSV rows may cross the boundaries of the read buffer. One row here is longer than two buffers.
 awk 'BEGIN { print "text,pad"; for (i = 1; i <= 600; i++) {
     printf "\"a\r\n%d\",\"", i; for (j = 0; j < (i == 300 ? 90000 : 150); j++) printf "%d\"\"\r\n", j
     printf "\"\r\n" } }' | gzip -1 >long.csv.gz
@@ -52,7 +53,7 @@ long=$(weights)
 text_job '"path": "long.csv.gz"'
 [ "$(weights)" = "$long" ] || fail "long rows"
 
-# A damaged archive is never read in part.
+# A damaged gzip file must be refused, and never used in part.
 gzip <sorted.jsonl >whole.gz
 text_job '"path": "bad.jsonl.gz"'
 head -c $(($(wc -c <whole.gz) - 1)) whole.gz >bad.jsonl.gz
@@ -62,7 +63,8 @@ expect 3 'bad.jsonl.gz: the gzip file is damaged' train text.json --dry-run
 tar -czf bad.jsonl.gz sorted.jsonl
 expect 3 'is a tar archive' train text.json --dry-run
 
-# A sorted file is warned of, unless the job says what it wants.
+# A sorted file gives an unrepresentative validation split. That draws a warning, unless the job
+# sets "shuffle" explicitly.
 text_job '"path": "sorted.jsonl"'
 expect 0 'warning: the last 5 samples' train text.json --dry-run
 expect 0 'warning: the last 5 samples' grad text.json --out g.safetensors
@@ -75,7 +77,8 @@ says 'reads the same 8 of the 20 validation samples; "eval_batches": 10'
 ! grep warning said.txt | grep -qv "times as much" || fail "a shuffled share is warned of"
 [ "$(weights)" = "$(weights)" ] || fail "the draw is not repeatable"
 
-# With a validation file all of the data is trained on, and the loss is that of the file.
+# With a separate validation file, all of the data is used for training, and the validation loss
+# comes from that file.
 text_job '"path": "en.jsonl", "validation": 0'
 want=$(weights)
 text_job '"path": "en.jsonl", "validation": "fr.*"'
@@ -94,14 +97,14 @@ expect 0 'a copy of the training data' train text.json --out copied
 text_job '"path": "en.jsonl", "validation": "0.1"'
 expect 3 'write a share as a number' train text.json --dry-run
 
-# Bytes have validation files, too.
+# A dataset of raw bytes can have a validation file too.
 seq 7000 7100 >held.txt
 sed 's/"validation": [0-9.]*/"validation": "held.txt"/' job.json >bytes.json
 expect 0 'validation' train bytes.json --out bytes
 echo 1 >held.txt
 expect 3 'held.txt is too short for one sample' train bytes.json --dry-run
 
-# The dry run shows what is learned, and nothing that a terminal would obey.
+# The dry run shows which text counts in the loss, with terminal control characters escaped.
 cat >shown.jsonl <<'END'
 {"prompt": "\u001b[2J\n", "completion": "\u202e\""}
 {"prompt": "q", "completion": "zqxjkvzqxjkvzqxjkvzq"}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What happens without options where there is a GPU, here the stand-in driver (tests/cuda/fake):
+# Tests the default behaviour on a machine with a GPU, using the fake CUDA driver (tests/cuda/fake):
 # defaults_cuda.sh GRADMILL FAKE-FOLDER LIBRARY
 set -eu
 . tests/cli/lib.sh
@@ -27,7 +27,7 @@ said 'cuda:0, .* stays idle: --device cuda:0 uses it'
 
 expect 4 nothing generate nothing --prompt 12
 
-# A GPU that cannot run the job.
+# If the GPU cannot run the job, the user is told why.
 GM_FAKE_CUDA_VERSION=11000 expect 0 'the driver serves CUDA 11.0' train job.json --dry-run
 GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 0 "$expected" train job.json --out lost
 said 'is not used: .*start-up test.*; the CPU takes its place'
@@ -42,7 +42,8 @@ sed 's/"n_embd": 18/"n_embd": 512/' config.json >wide-config.json
 expect 0 '' train wide.json --out wide --device cpu
 GM_FAKE_CUDA_OCCUPIED=2140000000 expect 0 'is not used: .*the CPU takes its place' \
     generate wide --prompt 12 --tokens 2
-# Host memory never raises the least memory, although plans with it are not fused.
+# Allowing host memory must never raise the minimum device memory, although plans that offload
+# cannot fuse operations.
 mkdir llama
 echo '{"model_type": "llama", "vocab_size": 3001, "hidden_size": 32, "intermediate_size": 160, "num_hidden_layers": 3,
   "num_attention_heads": 2, "num_key_value_heads": 1, "head_dim": 16, "max_position_embeddings": 512, "tie_word_embeddings": true}' >llama/config.json
@@ -57,7 +58,7 @@ least() {
 [ "$(least 1GiB)" -le "$(least 0)" ] || fail "with host memory it needs $(least 1GiB) bytes, and without $(least 0)"
 expect 0 '' train least.json --dry-run --device cuda:0 --host-memory 1GiB --memory "$(least 1GiB)"
 
-# The factor and the remedy, where bf16 is emulated.
+# If a device has to emulate bf16, the warning gives the slowdown and the remedy.
 sed 's|"name": "job",|& "precision": "bf16",|' job.json >bf16.json
 expect 0 '25 to 60 times' train bf16.json --dry-run --json
 said '"precision": "f32" is fast there'
@@ -65,7 +66,7 @@ expect 0 'a CPU 5 to 9 times' train bf16.json --dry-run --json --device cpu
 GM_FAKE_CUDA_CAPABILITY=89 expect 0 '' train bf16.json --dry-run
 unsaid emulate
 
-# Python says the same without being asked to.
+# The Python package prints the same messages by default.
 in_python() { # STATEMENTS
     PYTHONPATH=$sources/python GRADMILL_LIBRARY=$library python3 -B -c "import gradmill; $1" >said.txt 2>&1 ||
         { cat said.txt; fail "$1"; }
@@ -82,7 +83,8 @@ said 'is not used: .*the CPU takes its place'
 GM_FAKE_CUDA_INIT_CODE=803 in_python 'gradmill.dry_run("job.json", device="all")'
 said 'the driver does not start'
 
-# worker_until PATTERN OPTION...: what a worker says as it starts.
+# worker_until PATTERN OPTION...: runs a worker until it prints PATTERN, and saves that output in
+# said.txt.
 worker_until() {
     pattern=$1
     shift
@@ -104,7 +106,8 @@ mkfifo lines
 worker_until 'cuda:0, .* stays idle: --device cuda:0 lends it'
 said 'it may keep up to .* of models and data in'
 
-# A trusted worker's GPU is listed nowhere, and would emulate all the same.
+# `submit` must also warn of emulation on a trusted worker's GPU, although no listing shows that
+# GPU.
 set -- --key worker.key --broker "tcp://127.0.0.1:$port" --broker-key broker.key.pub
 "$gradmill" worker "$@" --device cuda:0 >worker.log 2>&1 &
 for _ in $(seq 600); do

@@ -1,10 +1,10 @@
 #!/bin/sh
-# gradmill demo as a newcomer meets it: what it says is there, and its keys stay out of git.
-# tests/e2e/test_demo.sh disturbs it. demo.sh GRADMILL
+# Runs `gradmill demo` as a new user would, and checks that its output is true and that its keys
+# stay out of git. tests/e2e/test_demo.sh tests it with faults. Usage: demo.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
-# As the shell finds it, in a clone of something.
+# Run the program through PATH, inside some git repository.
 ln -s "$gradmill" gradmill
 git init -q . 2>/dev/null || echo "git is not here: what it would offer is not looked at"
 PATH=$folder:$PATH gradmill demo --steps 12 --workers 2 >out.txt 2>err.txt ||
@@ -17,7 +17,7 @@ for run in market alone; do
     grep -qx "$run  *$params" out.txt || fail "the weights $run are not $params: $(cat out.txt)"
 done
 
-# A line for every worker, with what its log says it has.
+# The summary has a line for every worker, whose task count must match that worker's log.
 for worker in worker-1 worker-2 house liar; do
     grep -q "^$worker  " out.txt || fail "no line of $worker: $(cat out.txt)"
 done
@@ -38,7 +38,7 @@ grep -q '^liar  *unpaid: an audit proved' out.txt || fail "the liar was not caug
 sh -c "$(grep '^  .* verify ' odd.txt)" >pasted.txt 2>&1 || fail "its verify command gives: $(cat pasted.txt)"
 rm -r "it's \$here"
 
-# killed WHO MESSAGE: without one of its processes, the demo ends and says why.
+# killed WHO MESSAGE: kills one of the demo's processes, and checks that the demo ends with MESSAGE.
 killed() {
     rm -rf short
     : >short.txt # or the loop below may read the steps of the demo before
@@ -58,12 +58,12 @@ killed() {
 killed 'broker --listen' 'the broker has ended'
 killed house.key 'the trusted worker has ended'
 
-# Keys lie there.
+# The demo's folder holds private keys, so git must ignore it.
 if [ -d .git ]; then
     [ -z "$(git status --porcelain gradmill-demo)" ] || fail "git offers $(git status --porcelain gradmill-demo)"
 fi
 
-# The advice at the end can be followed.
+# The commands that the demo suggests at its end must work.
 sed -n 's/^  gradmill /gradmill /p' out.txt >next.sh
 [ "$(wc -l <next.sh)" -eq 3 ] || fail "no advice: $(cat out.txt)"
 sed -i 's/train .*/& --threads 1/' next.sh

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A broker takes all the files that it may have open, not the few that it was started with.
+# A broker must raise its soft limit on open files to the hard limit.
 #
 #   descriptors.sh GRADMILL
 set -eu

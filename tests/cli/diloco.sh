@@ -1,5 +1,6 @@
 #!/bin/sh
-# train with DiLoCo: what it says and writes, early stopping, Ctrl-C, and adapters in little memory.
+# Tests `train` with DiLoCo: its output and files, early stopping, Ctrl-C, and adapters under a
+# small memory limit.
 # shellcheck disable=SC1091,SC2154 # what lib.sh sets
 set -eu
 . tests/cli/lib.sh

@@ -1,7 +1,8 @@
 #!/bin/sh
-# train --dry-run and the refusal of a job that does not fit. Every limit that a dry run accepts runs
-# and gives the same hash, and every remedy that a refusal names makes the job fit.
-# With "all" as the second argument more jobs and limits are tried; GM_SEED draws other limits.
+# Tests `train --dry-run` and the refusal of a job that does not fit in memory. Under every limit
+# that a dry run accepts, the job must run and give the same hash. Every remedy that a refusal
+# suggests must make the job fit. With "all" as the second argument, more jobs and limits are tried.
+# GM_SEED changes the random limits.
 # shellcheck disable=SC1091,SC2154,SC2086,SC2013 # what lib.sh sets; words are split on purpose
 set -eu
 . tests/cli/lib.sh
@@ -24,7 +25,8 @@ job() { # NAME MODEL-AND-ADAPTER TRAIN [DATA]
 
 dry() { "$gradmill" train "$@" --dry-run --json --threads 1 >dry.txt 2>said.txt; }
 
-# sweep JOB COUNT [OPTIONS]: the least limit, the peak without a limit, and COUNT drawn between them.
+# sweep JOB COUNT [OPTIONS]: trains the job at its minimum memory, at its unconstrained peak, and at
+# COUNT random limits between them.
 sweep() {
     name=$1 count=$2
     shift 2
@@ -45,7 +47,8 @@ sweep() {
     echo "ok: $name $*: from $least to $most bytes"
 }
 
-# remedies_hold JOB OPTIONS: it is refused, and fits with each of the changes that the refusal names.
+# remedies_hold JOB OPTIONS: checks that the job is refused, and fits with each change that the
+# refusal suggests.
 remedies_hold() {
     name=$1
     shift
@@ -78,7 +81,7 @@ job llama '"model": {"config": "llama.config"}' '"batch": 2, "seq": 64, "shards"
 job lora '"model": {"base": "base"}, "adapter": {"rank": 4}' \
     '"batch": 6, "seq": 64, "shards": 3, "eval_batches": 1'
 
-# The figures, and no file.
+# A dry run prints its estimates, and writes no file.
 expect 0 '^tokens  *768, 64 in a sample' train lora.json --dry-run --out never --memory 900GiB
 [ ! -e never ] || fail "a dry run made its --out"
 dry lora.json
@@ -88,14 +91,15 @@ dry lora.json --memory "$(json least_bytes dry.txt)"
 awk -v share="$(json recompute_share dry.txt)" 'BEGIN { exit !(share > 0.1 && share <= 0.35) }' ||
     fail "the share that is recomputed: $(cat dry.txt)"
 
-# The least memory is printed as an option takes it, and a quantized base counts as it is stored.
+# The printed minimum memory can be passed to --memory as it is, and a quantized base counts at its
+# stored size.
 least=$("$gradmill" train lora.json --dry-run --threads 1 2>/dev/null | sed -n 's/.* runs in is //p')
 dry lora.json --memory "$least" || fail "the job does not fit its least memory, $least"
 sed 's/"base":/"quantize": "nf4", &/' lora.json >nf4.json
 dry nf4.json
 [ "$(json peak_bytes dry.txt)" -lt "$(json peak_bytes with_weights.txt)" ] || fail "NF4: $(cat dry.txt)"
 
-# A model in the Hub's cache, of which only the config is there.
+# A dry run needs only the config of a model in the Hugging Face cache.
 export HF_HUB_CACHE="$folder/hub"
 commit=0123456789012345678901234567890123456789
 mkdir -p hub/models--a--b/refs "hub/models--a--b/snapshots/$commit"
@@ -106,7 +110,7 @@ dry hub.json || fail "a model without weights: $(cat said.txt)"
 cmp dry.txt with_weights.txt || fail "other figures without the weights"
 expect '[1-9]*' 'gradmill pull a/b' train hub.json --out out
 
-# The refusal comes before the weights are missed.
+# A job that does not fit is refused for that reason, before its missing weights are noticed.
 least=$(json least_bytes dry.txt)
 remedies_hold hub --memory $((least * 97 / 100))
 refusal_names '--memory' '"shards": 6' '"seq"' '"quantize"' '--host-memory'
@@ -136,7 +140,7 @@ for family in mlp convnet; do
     sweep $family 6
 done
 
-# The shape of Llama 3.1 8B, where no single change is enough.
+# For a model with the shape of Llama 3.1 8B, no single remedy is enough.
 mkdir large
 llama 4096 14336 32 32 8 128256 >large/config.json
 head -c 400000 /dev/zero >tokens.bin

@@ -1,5 +1,6 @@
 #!/bin/sh
-# The cards that large mixtures of experts and Gemma 4 need in NF4 at 2,048 tokens, by the dry run.
+# Uses dry runs to check how much GPU memory large mixtures of experts and Gemma 4 need, in NF4 at
+# 2,048 tokens.
 # shellcheck disable=SC1091,SC2154 # what lib.sh sets
 set -eu
 . tests/cli/lib.sh
@@ -23,7 +24,7 @@ echo '{"model_type": "gemma4", "dtype": "bfloat16", "text_config": {"hidden_size
   "num_hidden_layers": 42, "num_attention_heads": 8, "num_key_value_heads": 2, "num_kv_shared_layers": 18,
   "final_logit_softcapping": 30}}' >gemma4-e4b/config.json
 
-# A driver and a desktop take about a gigabyte of a card.
+# The limits leave room for the driver and a desktop, which take about a gigabyte of a GPU.
 fits qwen3-30b-a3b --memory 22GiB
 fits qwen3-30b-a3b --memory 11GiB --host-memory 24GiB
 fits gemma4-e4b --memory 11GiB --host-memory 6GiB # for its second table

@@ -1,4 +1,4 @@
-"""`eval` against a job's own evaluation and against `generate`, and what it says of unusual input.
+"""Compares `eval` with a job's own validation and with `generate`, and tries unusual input.
 
 eval.py GRADMILL
 """
@@ -59,7 +59,8 @@ def only_the_data_that_was_trained_on_is_warned_of():
     rows = [{"prompt": word, "completion": "Aye."} for word in tiny.WORDS]
     os.mkdir("elsewhere")
     learned = write(os.path.abspath("elsewhere/learned.jsonl"), rows)
-    write("unrelated.jsonl", [row | {"completion": "Nay."} for row in rows])  # of the same size
+    # This file has the same size as the training data, but different content.
+    write("unrelated.jsonl", [row | {"completion": "Nay."} for row in rows])
     write("copy.jsonl", rows)
     write("learned.jsonl", rows[1:])
     for path, namesake in (os.path.abspath("elsewhere/*"), None), (learned, "name"):
@@ -67,9 +68,10 @@ def only_the_data_that_was_trained_on_is_warned_of():
         run("train", "job.json", "--out", "far")
         assert warning("unrelated.jsonl") is None
         assert warning(learned) == warning("copy.jsonl") == "certain"
-        # A wildcard finds the copy of the training file, which shows these records to be in it.
+        # The job's wildcard finds the training file, so `eval` can tell for certain that these
+        # records were trained on.
         assert warning("learned.jsonl") == (namesake or "certain")
-        os.remove("far/provenance.json")  # The results of earlier builds have none.
+        os.remove("far/provenance.json")  # Results from earlier builds lack this file.
         assert (warning("unrelated.jsonl"), warning("learned.jsonl")) == (None, namesake)
         shutil.rmtree("far")
 

@@ -1,5 +1,6 @@
 #!/bin/sh
-# eval.sh GRADMILL [SCRIPT]: runs eval.py or that script, in the clean environment of this folder's.
+# eval.sh GRADMILL [SCRIPT]: runs SCRIPT (eval.py by default) in the clean environment that lib.sh
+# sets up.
 set -eu
 command -v python3 >/dev/null || exit 77
 # shellcheck source=tests/cli/lib.sh

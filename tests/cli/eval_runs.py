@@ -1,4 +1,4 @@
-"""Runs the program that is the script's first argument, for the tests of `eval`."""
+"""Helpers for the tests of `eval`, which run the gradmill program named by sys.argv[1]."""
 
 import json
 import pathlib

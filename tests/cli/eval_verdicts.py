@@ -1,4 +1,4 @@
-"""What the verdicts of `eval` compare, and on which records. eval.py tests the figures themselves.
+"""Tests which models and records the verdicts of `eval` compare. eval.py tests the metrics.
 
 eval_verdicts.py GRADMILL
 """
@@ -15,7 +15,7 @@ from eval_runs import evaluate, lines, refusal, run, write
 
 
 def judged(*words):
-    """Returns the result, and all that was said beside it."""
+    """Runs `eval`, and returns its JSON result and its stderr."""
     out, said = run("eval", *words, "--json")
     return json.loads(out), said
 

@@ -1,9 +1,10 @@
-/* Writes a signed benchmark report with made-up figures, which no load on the machine can change:
+/* Writes a signed benchmark report with fixed numbers, so that tests do not depend on the machine's
+   load:
 
      fixed_report KEY FILE STREAM
 
-   Its CPU has 64 MiB, copies 10 GB/s, streams STREAM GB/s, and multiplies at 1 GFLOP/s under the
-   first profile, at 2 under the second, and so on. */
+   The reported CPU has 64 MiB, copies 10 GB/s, streams STREAM GB/s, and multiplies at 1 GFLOP/s
+   under the first numerics profile, at 2 under the second, and so on. */
 #include <stdio.h>
 #include <stdlib.h>
 

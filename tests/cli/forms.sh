@@ -1,6 +1,7 @@
 #!/bin/sh
-# A command warns of exactly those options that its form ignores. It does so before it begins, so most of these
-# commands lack a file or a broker and end at once.
+# A command must warn of exactly those options that have no effect in the way it was called. The
+# warning comes before any work, so most of these commands can lack a file or a broker and end at
+# once.
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -60,7 +61,7 @@ expect 2 '--half has no effect with --state$' fetch $job --out out --state --hal
 GRADMILL_THREADS=1 ignores '' price none
 GRADMILL_HTTP=127.0.0.1:0 ignores '' worker --http-token none
 
-# These would report a success that they did not have.
+# These commands must fail, since exit code 0 would claim a success that did not happen.
 expect 2 'cannot --wait' status $job --worker --wait
 job_write job 1
 expect 0 params train job.json --out model --threads 1

@@ -1,6 +1,5 @@
-/* A broker whose every text tries to control the terminal:  hostile_broker KEY TOKEN
-
-   It writes a signed ledger entry with such a note to TOKEN, prints its port on the loopback, and
+/* A mock broker that puts terminal control sequences in every text: hostile_broker KEY TOKEN
+   It writes a signed ledger entry with such a note to the file TOKEN, prints its loopback port, and
    serves until its standard input ends. */
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +8,8 @@
 #include "trust/token/token_posting.h"
 #include "wire/server.h"
 
-/* ESC, LF, CR, DEL, CSI, a right-to-left override and its end; then a letter. */
+/* The text has ESC, LF, CR, DEL, CSI, a right-to-left override and its terminator, and then a
+   harmless non-ASCII letter. */
 #define HOSTILE "<\033[2J\n\r\177\302\233\342\200\256\342\200\254\303\251>"
 
 static void money_reply(const struct gm_message *request, struct gm_bytes token,
@@ -62,7 +62,9 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         break;
     case GM_MESSAGE_JOB_AUDIT_ASK:
         reply->type = GM_MESSAGE_JOB_AUDIT;
-        if (request->job_audit_ask.job[0] != 0) /* segments, and so many shards */
+        /* A nonzero first byte of the job id selects a report with segments, and the second byte is
+           its number of shards. */
+        if (request->job_audit_ask.job[0] != 0)
             reply->job_audit = (struct gm_msg_job_audit){.results = request->job_audit_ask.job[1],
                                                          .segment_steps = 1000,
                                                          .segment_audits = 40,
@@ -72,7 +74,8 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         if (request->job_audit_ask.job[0] == 2)
             reply->job_audit.segment_replayed = 1000;
         break;
-    case GM_MESSAGE_REQUEST_ASK: /* so a submission with an id uploads nothing */
+    /* Claim to know every request id, so that a submission with an id uploads nothing. */
+    case GM_MESSAGE_REQUEST_ASK:
         reply->type = GM_MESSAGE_OK;
         break;
     case GM_MESSAGE_SUBMIT:

@@ -1,6 +1,7 @@
 #!/bin/sh
-# hub_server.py and `gradmill pull` beside Hugging Face's own client: it downloads from the same server,
-# each reads the cache that the other wrote, and both find the same token. hub_client.sh GRADMILL
+# Checks hub_server.py and `gradmill pull` against Hugging Face's own client. That client must be
+# able to download from the mock server, each must read the cache that the other wrote, and both
+# must find the same token. Usage: hub_client.sh GRADMILL
 set -eu
 python=$PWD/build-hub/bin/python
 [ -x "$python" ] || { echo "huggingface_hub is not here: scripts/install-deps --lint"; exit 77; }
@@ -17,7 +18,7 @@ for name in good/ours good/ours@v1 good/theirs good/theirs@v1 gated/tiny busy/ti
 done
 echo tagged | tee hub/good/ours@v1/model.safetensors >hub/good/theirs@v1/model.safetensors
 
-# The client takes the server for the Hub: files, revisions, and each kind of refusal.
+# huggingface_hub must accept the mock as the Hub, for files, revisions, and each kind of error.
 client <<'END'
 for repo, tag in [("good/theirs", None), ("good/theirs", "v1"), ("mirror/tiny", None), ("terse/tiny", None)]:
     snapshot = pathlib.Path(hf.snapshot_download(repo, revision=tag))
@@ -41,7 +42,8 @@ assert (response.status_code, limit.remaining, limit.reset_in_seconds) == (429, 
 END
 [ "$(gets '^hub GET /api/resolve-cache/')" -gt 0 ] || fail "the client was never redirected"
 
-# What it fetched is not fetched again, and is found without the network.
+# Gradmill does not download again what huggingface_hub has cached, and finds it without the
+# network.
 : >hub/log
 for name in good/theirs good/theirs@v1; do
     expect 0 theirs pull $name --json
@@ -52,7 +54,8 @@ for name in good/theirs good/theirs@v1; do
 done
 [ "$(gets ' GET ')" = 0 ] || fail "what the client had fetched was fetched again"
 
-# It finds what we fetched, offline and online, and has nothing to say against the cache.
+# huggingface_hub finds what Gradmill downloaded, offline and online, and reports no fault in the
+# cache.
 expect 0 ours pull good/ours
 expect 0 ours pull good/ours --revision v1
 : >hub/log
@@ -69,7 +72,7 @@ assert [set(repo.refs) for repo in cache.repos if repo.repo_id == "good/ours"] =
 END
 [ "$(gets ' GET /\(good\|api/resolve\)')" = 0 ] || fail "the client fetched again what we had fetched"
 
-# The token, wherever the client would keep it.
+# Checks that Gradmill finds the access token wherever huggingface_hub would store it.
 token_check() {
     client <<'END'
 path = pathlib.Path(hf.constants.HF_TOKEN_PATH)
@@ -86,7 +89,8 @@ with "HF_TOKEN_PATH=$folder/elsewhere/key" token_check
 (unset HF_HOME XDG_CACHE_HOME && with "HOME=$folder/user" token_check)
 (unset HF_HOME && export HOME="$folder/nobody" && with "XDG_CACHE_HOME=$folder/xdg" token_check)
 
-# Waits that take real seconds. The first three refuse until a time, so who asks early is refused twice.
+# These retries wait for real seconds. The first three servers refuse until a fixed time, so a
+# client that retries too early is refused twice.
 : >hub/log
 processes=
 for org in limited later dated hiccup drops; do

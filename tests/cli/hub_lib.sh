@@ -1,5 +1,6 @@
-# What the tests of `pull` share: . tests/cli/hub_lib.sh starts hub_server.py for the folder hub/ and
-# points HF_ENDPOINT at it, with an empty cache in home/. Descriptor 3 has what the server prints.
+# The tests of `pull` source this file. It starts hub_server.py for the folder hub/ and points
+# HF_ENDPOINT at it, with an empty cache in home/. The server's output can be read from descriptor
+# 3.
 # shellcheck shell=sh disable=SC2034 # the variables are for those who read this file
 . tests/cli/lib.sh
 command -v python3 >/dev/null || { echo "python3 is not here: no hub to pull from"; exit 77; }
@@ -18,7 +19,7 @@ export HF_ENDPOINT="http://127.0.0.1:$port/" HF_HOME="$folder/home"
 cache=home/hub/models--
 revision=$(printf '5ee1%.0s' 1 2 3 4 5 6 7 8 9 10)
 
-# model ORG/NAME: a small one, whose weights are the same for all.
+# model ORG/NAME: adds a small model to the mock Hub. All models have the same weights.
 seq 1 60000 >weights
 model() {
     mkdir -p "hub/$1"

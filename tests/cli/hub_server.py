@@ -1,12 +1,12 @@
-"""A model hub on the loopback that answers as huggingface.co does: hub_server.py FOLDER [CERT KEY]
+"""A mock of huggingface.co on the loopback: hub_server.py FOLDER [CERT KEY]
 
 FOLDER/ORG/NAME is the branch main of a model, and FOLDER/ORG/NAME@TAG one of its tags. A file that
-is kept in git is a relative 307 to /api/resolve-cache/, which names the hash but not the size. A
-large file is a 302 to a CDN on a second port, whose ETag is not the file's hash. hub_client.sh
-holds all this to huggingface_hub.
+is kept in git gets a relative 307 to /api/resolve-cache/, which gives the hash but not the size. A
+large file gets a 302 to a CDN on a second port, whose ETag is not the file's hash. hub_client.sh
+checks all of this against huggingface_hub.
 
-Prints the hub's port, and "half" when it has sent half a file and stalls. FOLDER/log lists the
-requests. The name of an ORG chooses a way to misbehave.
+The server prints its port, and "half" when it has sent half a file and stalls. FOLDER/log lists the
+requests. The name of an ORG selects a way to misbehave.
 """
 
 import collections
@@ -36,7 +36,7 @@ def note(line: str) -> None:
 
 
 def count(what: str) -> int:
-    """How often this was asked before."""
+    """Counts a request, and returns how often it was made before."""
     with lock:
         counts[what] += 1
         return counts[what] - 1
@@ -51,7 +51,7 @@ def is_large(path: pathlib.Path) -> bool:
 
 
 def revision_find(repo: str, revision: str) -> tuple[str, pathlib.Path] | None:
-    """The commit, and the folder with its files."""
+    """Returns a revision's commit and the folder with its files, or None if it does not exist."""
     if revision in ("main", "refs/pr/1", MAIN) or repo.startswith("stale/"):
         return MAIN, folder / repo
     for path in folder.glob(f"{repo}@*"):
@@ -62,7 +62,7 @@ def revision_find(repo: str, revision: str) -> tuple[str, pathlib.Path] | None:
 
 
 def overload(org: str, request: str) -> tuple[int, dict[str, str]] | None:
-    """The status and headers with which a request is turned away for now."""
+    """Returns the status and headers of a temporary refusal, or None to serve the request."""
     if org == "down":
         return 503, {"Retry-After": "0"}
     if org == "spent":
@@ -71,13 +71,15 @@ def overload(org: str, request: str) -> tuple[int, dict[str, str]] | None:
         return (429, 503)[before], {"Retry-After": "0"}
     if org == "hiccup" and count(org) == 0:
         return 502, {}
-    if org in ("limited", "later", "dated"):  # until a time, however often it is asked
+    # These refuse until a fixed time, however often they are asked.
+    if org in ("limited", "later", "dated"):
         until = reopens.setdefault(org, math.ceil(time.time()) + 2)
         left = math.ceil(until - time.time())
         headers = {
             "limited": {"RateLimit": f'"resolvers";r=0;t={left - 1}', **POLICY},
             "later": {"Retry-After": str(left)},
-            # Readers ignore the day's name. This one begins like a weak ETag.
+            # Parsers ignore the weekday. "Wed" begins with W like a weak ETag, which must not
+            # confuse the client.
             "dated": {"Retry-After": "Wed" + email.utils.formatdate(until, usegmt=True)[3:]},
         }
         return (429, headers[org]) if left > 0 else None
@@ -89,11 +91,11 @@ class Server(http.server.BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
 
     def log_message(self, format: str, *args: object) -> None:
-        """Says nothing: what counts is in the log."""
+        """Silences the default logging, since the requests that matter go to FOLDER/log."""
 
     def answer(self, code: int, headers: dict[str, str], body: bytes = b"") -> None:
         self.send_response(code)
-        # A response that might be compressed does not say its length beforehand.
+        # A HEAD response has no Content-Length if the body might be compressed.
         plain = self.headers.get("Accept-Encoding") == "identity" and "/unsized/" not in self.path
         if self.command == "GET" or plain:
             self.send_header("Content-Length", str(len(body)))
@@ -156,7 +158,8 @@ class Server(http.server.BaseHTTPRequestHandler):
             self.answer(401, {"X-Error-Message": "Invalid credentials in Authorization header"})
         elif org == "gated" and token != "Bearer_secret":
             self.answer(403 if token != "-" else 401, {"X-Error-Code": "GatedRepo"}, b"{}")
-        elif not (folder / repo).exists():  # strangers are not told which private models exist
+        # Without a token the answer is 401, which hides whether a private model exists.
+        elif not (folder / repo).exists():
             self.answer(404 if token != "-" else 401, {"X-Error-Code": "RepoNotFound"})
         elif found is None:
             self.answer(404, {"X-Error-Code": "RevisionNotFound"})
@@ -211,7 +214,7 @@ class Server(http.server.BaseHTTPRequestHandler):
         if org in ("slow", "whole") and count(org) == 0:
             self.wfile.write(data[start:half])
             print("half", flush=True)
-            self.rfile.read(1)  # until the other side has gone
+            self.rfile.read(1)  # Stall until the client disconnects.
             self.close_connection = True
         elif org == "drops" and count(org) == 0:
             self.close_connection = True
@@ -224,7 +227,7 @@ class Server(http.server.BaseHTTPRequestHandler):
 
 class Port(http.server.ThreadingHTTPServer):
     def handle_error(self, request: object, client_address: object) -> None:
-        """Who goes away in the midst of an answer is no fault."""
+        """Only logs the error, since clients in these tests may disconnect in mid-response."""
         note(f"error {sys.exc_info()[1]!r}")
 
 

@@ -1,4 +1,4 @@
-"""`init` on data as it is published, on adapters, and on devices that are too small.
+"""Tests `gradmill init` on common dataset formats, on adapters, and on too small devices.
 
 init.py GRADMILL
 """
@@ -29,7 +29,8 @@ def save(path, rows):
 
 
 def init(data, *settings, base="base", more=(), code=0):
-    """The result with the warnings, or the refusal."""
+    """Runs `init`, and returns its JSON result with the warnings, or its error if `code` is not 0.
+    """
     pathlib.Path("new.json").unlink(missing_ok=True)
     sets = [word for setting in settings for word in ("--set", setting)]
     out, err = run("init", base, data, "--out", "new.json", "--json", *sets, *more, code=code)
@@ -365,7 +366,8 @@ def test_a_job_that_fits_a_tiny_memory_gets_its_estimate():
 
 
 def test_a_plan_writes_neither_tokens_nor_epochs():
-    save("many.jsonl", [chat(400) for _ in range(1000)])  # an epoch has over 3 MB
+    # One tokenized epoch would take over 3 MB.
+    save("many.jsonl", [chat(400) for _ in range(1000)])
     assert written_bytes("init", "base", "many.jsonl", "--out", "many.json") < 1e6
     assert written_bytes("train", "many.json", "--dry-run") < 1e6
 

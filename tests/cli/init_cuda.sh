@@ -1,5 +1,6 @@
 #!/bin/sh
-# init takes the bf16 that is native to a GPU, only names int8, and adds shards for equal cards: init_cuda.sh GRADMILL FAKE-FOLDER
+# Tests that `init` chooses the bf16 profile that is native to a GPU, only suggests int8, and adds
+# shards for identical GPUs: init_cuda.sh GRADMILL FAKE-FOLDER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -12,7 +13,8 @@ GM_FAKE_CUDA_CAPABILITY=86 expect 0 'profile  *tensor24/2' init base data.jsonl 
 ! grep int8 said.txt || fail "int8 is named beside native bf16"
 GM_FAKE_CUDA_CAPABILITY=75 expect 0 'precision  *f32, .*"int8" would be much faster' init base data.jsonl --out turing.json
 
-# Equal cards get shards, unless each shard's room for the longest sample would raise the batch.
+# Each of several identical GPUs gets a shard, unless the batch would have to grow because every
+# shard needs room for the longest sample.
 export GM_FAKE_CUDA_CAPABILITY=61 GM_FAKE_CUDA_DEVICES=4 GM_FAKE_CUDA_ALIKE=1
 for _ in $(seq 20); do cat data.jsonl; done >many.jsonl
 expect 0 'shards  *4, so that 4 cards can share each step' init base many.jsonl --out four.json

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Lines that name a broker, or do not; and a shell's completion: join.sh GRADMILL
+# Tests the parsing of --join lines, which name a broker, and bash completion: join.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
@@ -12,7 +12,7 @@ expect 2 'omit --broker' worker --join "broker $key at tcp://host:7700" --broker
 [ ! -e gradmill-worker ] || fail "a wrong line made a folder"
 
 command -v bash >/dev/null || exit 0
-# completes WORD... : what a shell offers for the last word.
+# completes WORD...: prints what bash offers to complete the last word.
 cat >complete.sh <<'END'
 . "$1"
 shift

@@ -1,10 +1,11 @@
 #!/bin/sh
-# JSON that would take too much memory is refused by its cause, in every file that holds JSON.
+# JSON that would take too much memory to parse must be refused with that reason, in every kind of
+# input file.
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
 
-# nested COUNT: an object that holds so many empty objects.
+# nested COUNT: prints a JSON object with an array of COUNT + 1 empty objects.
 nested() {
     printf '{"a":['
     yes '{},' | head -n "$1" | tr -d '\n'
@@ -32,7 +33,7 @@ expect 5 "tokenizer.json:1: $cause 1.00 GiB" train text.json --out refused
 sed 's/"init_seed": 5/"weights": "large.safetensors"/' job.json >weights.json
 expect 5 "large.safetensors: its header: $cause 256 MiB" train weights.json --out refused
 
-# Brackets in a string are text, also after an escaped quote.
+# Braces inside a string must not count as objects, even after an escaped quote.
 rm base/tokenizer_config.json
 cp "$sources/tests/text/gpt2.json" base/tokenizer.json
 {

@@ -1,4 +1,4 @@
-"""Nothing that loses training or data is silent: no_silent_loss.py GRADMILL"""
+"""Tests that no training or data is ever discarded without a message: no_silent_loss.py GRADMILL"""
 
 import contextlib
 import csv
@@ -33,7 +33,7 @@ STORED = pathlib.Path(__file__).resolve().parents[1] / "stored"
 
 
 def table(rows):
-    """As pandas writes them, with json.dumps for the lists."""
+    """Returns the rows as CSV, the way pandas writes it, with lists encoded by json.dumps."""
     text = io.StringIO()
     writer = csv.DictWriter(text, list(rows[0]))
     writer.writeheader()
@@ -51,7 +51,9 @@ class Case(unittest.TestCase):
         model("base")
 
     def run_(self, *words, code=0):
-        """Returns the last line of the output, as JSON if it is that. `self.told` has the rest."""
+        """Runs gradmill. Returns its stdout, or with --json the parsed last line. `self.told` gets
+        all output.
+        """
         done = subprocess.run([PROGRAM, *words], capture_output=True, check=False)
         out = done.stdout.decode(errors="replace")
         self.told = " ".join((done.stderr.decode() + out).split())
@@ -407,7 +409,9 @@ class Resuming(Case):
 
 class Records(Case):
     def sources(self, rows, **fields):
-        """Writes the job for JSON Lines, for the frame of a table, and for that table."""
+        """Writes the job three times, and yields each data file's name: for JSON Lines, for JSON
+        Lines with lists as strings (as in a data frame), and for CSV.
+        """
         for content, file in (
             (rows, "a.jsonl"),
             (map(stringified, rows), "b.jsonl"),

@@ -1,6 +1,6 @@
-"""Runs a notebook's cells as Colab does, where a shell command that fails stops nothing.
+"""Runs a notebook's cells as Colab does, where a failing shell command does not stop the run.
 
-notebook.py NOTEBOOK     The user uploads the archive in the working directory.
+Usage: notebook.py NOTEBOOK. The simulated user uploads the archive in the working directory.
 """
 
 import json

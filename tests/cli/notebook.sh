@@ -1,6 +1,7 @@
 #!/bin/sh
-# Runs the cells of examples/gpu-report.ipynb on the stand-in driver, with a tiny base under the published one's name.
-# The archive brings the program ready built, and its report is cut to one operation.
+# Runs the cells of examples/gpu-report.ipynb on the fake CUDA driver, with a tiny model under the
+# real one's name. To save time, the archive contains a prebuilt program, and the GPU report covers
+# only one operation.
 #
 #   notebook.sh GRADMILL FAKE-FOLDER
 set -eu
@@ -33,7 +34,8 @@ said 'on cuda:0, '
 said '^GPU: [0-9a-f]\{64\}$'
 said 'The weights are the same'
 
-# The start-up test does not run this kernel.
+# Corrupt a kernel that the start-up test does not run, so that the comparison of the weights must
+# catch it.
 ! with GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count cells_run || said 'a failure'
 said 'AssertionError: The weights differ'
 ! with GM_FAKE_CUDA_DEVICES=0 cells_run || fail "the CPU was compared with itself"

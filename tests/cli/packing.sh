@@ -1,5 +1,6 @@
 #!/bin/sh
-# Packed rows give the loss, the validation loss and the update of the same samples in rows of their own.
+# Packing several samples into a row must give the same loss, validation loss and update as one
+# sample per row.
 set -eu
 . tests/cli/lib.sh
 

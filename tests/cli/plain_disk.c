@@ -1,5 +1,6 @@
-/* Loaded before the C library: every file system is as those of shares, sticks and Windows may be.
-   Folders cannot be synced, files cannot be locked, linked or given a mode. */
+/* An LD_PRELOAD library that makes every file system as limited as a network share, a USB stick or
+   a Windows drive may be: folders cannot be synced, and files cannot be locked, linked or given a
+   mode. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -39,7 +40,7 @@ SHOWN int link(const char *from, const char *to)
     return refuse(EPERM);
 }
 
-/* Where SHUT is set nothing can be renamed either. */
+/* If the environment variable SHUT is set, renaming fails too. */
 SHOWN int rename(const char *from, const char *to)
 {
     if (getenv("SHUT") != NULL)

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Where folders cannot be synced, nor files locked, linked or given a mode: keys are made, and a job ends
-# in the same weights, alone and through a market. plain_disk.sh GRADMILL LIBRARY
+# On a file system without folder syncs, locks, links or modes, keys must still be created, and a
+# job must end with the same weights, locally and through a broker. Usage: plain_disk.sh GRADMILL
+# LIBRARY
 set -eu
 . tests/cli/lib.sh
 job_write job 4
@@ -33,7 +34,7 @@ job=$(json job said.txt)
 expect 0 "$whole" fetch "$job" --out fetched --json --key me.key $at
 grep -q 'house: this file system has no locks' house.log || { cat house.log; fail "nothing is said of locks"; }
 
-# A folder that takes no file says so before anything is computed.
+# An output folder that cannot take files is reported before any training.
 export SHUT=yes
 expect 4 'shut/.*rename' train job.json --out shut --json
 ! grep -q '"step"' said.txt || fail "it was computed first"

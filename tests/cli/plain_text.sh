@@ -1,5 +1,6 @@
 #!/bin/sh
-# What a broker says reaches the terminal as text, whatever the verb: plain_text.sh GRADMILL HOSTILE_BROKER
+# No command may pass a broker's control characters on to the terminal: plain_text.sh GRADMILL
+# HOSTILE_BROKER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -16,7 +17,8 @@ job=00000000000000000000000000000000
 controls=$(printf '[\001-\011\013-\037\177]\\|\302\233\\|\342\200\256')
 shown=$(printf '<?\\[2J??????*\303\251>')
 
-# plain CODE COUNT ARGUMENT...: the verb shows the text COUNT times, each on one line, and no control.
+# plain CODE COUNT ARGUMENT...: checks that the command exits with CODE and shows the broker's text
+# COUNT times, each on one line and without control characters.
 plain() {
     code=$1
     count=$2
@@ -26,7 +28,8 @@ plain() {
     [ "$(grep -o "$shown" said.txt | wc -l)" -eq "$count" ] || fail "$*: $(cat said.txt)"
 }
 
-# exact ARGUMENT...: with --json the text keeps its value, in escapes.
+# exact ARGUMENT...: checks that --json keeps the broker's text intact, with its control characters
+# escaped.
 exact() {
     expect 0 'u001[bB]\[2J.*u009[bB]\\u202[eE]' "$@" --json
     ! grep -q "$(printf '\033\\|\302\233\\|\342\200\256')" said.txt || fail "$* --json: $(od -c said.txt)"

@@ -1,4 +1,5 @@
-"""A result remembers how it was prompted, and chat and batch generation prompt it alike.
+"""A trained model must remember its system prompt and template variables, and chat and batch
+generation must both use them.
 
 prompting.py GRADMILL
 """
@@ -14,7 +15,7 @@ from tiny_chat import said
 
 SYSTEM = ' It\'s "{{ 7 * 7 }}" {% endif -%} #} \\n \\\r\n\t"""\né\u00a0\U0001f30a\''
 VARIABLES = {"think": False, "style": {"a": [1, -0.5, None, {"b": "}}'"}]}, "no name": 1, "if": 2}
-# It begins with white space, which the lines before it must not swallow.
+# The template begins with white space, which must survive when the defaults are put in front of it.
 TEMPLATE = "\n {{ style | tojson if style }}{{ '/direct' if think is false }}" + tiny.TEMPLATE
 DEFAULTS = {"system": SYSTEM, "chat_template_kwargs": VARIABLES}
 TOOLS = json.dumps([{"type": "function", "function": {"name": "tide"}}])
@@ -52,7 +53,7 @@ def batch(model, *words, prompt="fog?"):
 
 
 def told(system=SYSTEM, **variables):
-    """The prompt of the base when it is told all of it."""
+    """Returns the prompt that the base model gets when these settings are passed explicitly."""
     variables = json.dumps(VARIABLES | variables)
     return chat("base", "--system", system, "--chat-template-kwargs", variables)
 
@@ -108,7 +109,8 @@ def test_a_continued_result_passes_them_on():
         assert "remember" not in train("next", data=changes, **fields)[1]
         assert chat("next") == told("Shout.", think=True)
         assert Path("next/chat_template.original.jinja").read_text() == TEMPLATE
-    Path("tuned/README.md").unlink()  # the card of a fetched result has no job either
+    # `init` must work without the job in the model card, since a fetched result lacks that too.
+    Path("tuned/README.md").unlink()
     run("init", "tuned", "data.jsonl", "--out", "more.json")
     assert DEFAULTS.items() <= tiny.read("more.json")["data"].items()
 
@@ -155,7 +157,8 @@ def test_an_older_job_warns_and_leaves_nothing_of_an_earlier_result():
     assert 'not remember "system" and "chat_template_kwargs"' in train("old", version=2)[1]
     left = {path.name for path in Path("old").iterdir()}
     assert not left & {"prompt_defaults.json", "chat_template.original.jinja", "Modelfile"}
-    assert chat("old") == batch("old") == told()  # Gradmill itself reads them in the record.
+    # Gradmill itself still finds the settings, in provenance.json.
+    assert chat("old") == batch("old") == told()
     run("merge", "old", "--out", "old-merged")
     assert "7 * 7" in Path("old-merged/Modelfile").read_text(encoding="utf-8")
     tiny.write("old-merged/provenance.json", "{")
@@ -172,7 +175,7 @@ def test_a_users_file_with_the_originals_name_stays():
 
 
 def test_the_files_keep_their_bytes():
-    """A job's hash covers them, so a run could not resume after any change."""
+    """A job's hash covers the generated template files, so any change would break resuming."""
     record = {"chat": True, "system": "Shout.", "chat_template_kwargs": {"think": True}}
     train("next", data=record)
     assert Path("next/chat_template.jinja").read_text() == (
@@ -206,7 +209,8 @@ def test_the_modelfile():
     path = Path("plain/Modelfile")
     lines = ("FROM .", 'SYSTEM """Be brief.\nSay "aye"."""', 'PARAMETER stop """<|im_end|>"""')
     assert all(f"\n{line}\n" in path.read_text() for line in (*lines, "PARAMETER repeat_penalty 1"))
-    # A prompt that cannot be quoted is in the template alone, and does not end it.
+    # A system prompt that the Modelfile cannot quote goes only into its template, and must not
+    # close that template's quotes.
     hostile = Path("whole/Modelfile").read_text(encoding="utf-8")
     assert "SYSTEM" not in hostile and "7 * 7" in hostile and hostile.count('"""') == 4
     path.write_text("FROM mine\n")
@@ -292,7 +296,7 @@ def test_answers_that_were_begun_without_the_record_go_on_so():
 
 
 def test_only_a_result_of_version_3_stays_unmerged():
-    """The refusal says how much memory the weights need, which shows how they are held."""
+    """The out-of-memory error gives the weights' size, which shows whether they were merged."""
 
     def need(model, *words):
         refusal = run("generate", model, "--prompt", "a", "--memory", "1KiB", *words, code=5)[1]

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs prompting.py, in the clean environment of this folder's scripts.
+# Runs prompting.py in the clean environment that lib.sh sets up.
 set -eu
 command -v python3 >/dev/null || exit 77
 # shellcheck source=tests/cli/lib.sh

@@ -1,4 +1,6 @@
-"""Local results replay, and forged ones do not. tests/e2e/test_provenance.sh has a broker's.
+"""Tests that `verify` can replay local training results, and rejects forged ones.
+
+tests/e2e/test_provenance.sh does the same for results from a broker.
 
 GM_PROGRAM=GRADMILL provenance.py CLASS...
 """
@@ -53,7 +55,8 @@ def edited(path):
 
 @contextlib.contextmanager
 def forged(folder, source=None):
-    """Lets a forger change the folder and its record, and then repairs the digests."""
+    """Lets the caller tamper with a result and its provenance.json, and then repairs the digests.
+    """
     if source is not None:
         shutil.rmtree(folder, ignore_errors=True)
         shutil.copytree(source, folder)
@@ -67,7 +70,8 @@ def forged(folder, source=None):
 def bit_flip(path):
     content = bytearray(Path(path).read_bytes())
     content[-2] ^= 1
-    Path(path).unlink()  # Folders of one step share their weights.
+    # Break the hard link, since folders of the same step share their weights file.
+    Path(path).unlink()
     Path(path).write_bytes(content)
 
 
@@ -114,7 +118,7 @@ class Case(unittest.TestCase):
         self.run_("train", "job.json", "--out", out, *words)
 
     def verify(self, level, *words, code=0, says=""):
-        """The level that was established must be exactly this one."""
+        """Runs `gradmill verify`, and checks that it establishes exactly the assurance `level`."""
         self.run_("verify", *words, "--json", code=code, says=says)
         outcome = json.loads(self.out)
         self.assertEqual(outcome["level"], level, self.said)
@@ -131,7 +135,10 @@ class Case(unittest.TestCase):
         self.assertFalse(list(Path("home/cache").glob("gradmill/replays/*")))
 
     def stop(self, out, *words):
-        """Returns the step. A job of 600 steps cannot end while nobody reads its output."""
+        """Interrupts training at step 70 or later, and returns the step at which it stopped.
+
+        A job of 600 steps cannot finish first, since it blocks while nobody reads its output.
+        """
         words = [PROGRAM, "train", "job.json", "--out", out, "--json", *words]
         with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as run:
             while json.loads(run.stdout.readline()).get("step", 0) < 70:
@@ -144,7 +151,8 @@ class Case(unittest.TestCase):
     def replay_stop(self, job_write, *inputs):
         """Trains "model", and interrupts its replay. Returns its output."""
         words = [PROGRAM, "verify", "model", *inputs, *ALL]
-        for steps in (2000, 20000, 200000):  # The replay must outlast this process's next turn.
+        # Retry with longer jobs until the replay is still running when the signal arrives.
+        for steps in (2000, 20000, 200000):
             job_write(steps)
             self.train("model", "--overwrite")
             with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as run:
@@ -182,13 +190,15 @@ class Quick(Case):
         self.differs("model", [1, 2])
 
     def test_a_stored_result_replays(self):
-        """No release may lose this: it is what published models rely on."""
+        """Every release must replay this archived result, since published models rely on that."""
         stored_unpack("provenance1.txz")
         self.replays("adapter")
         self.replays("merged")
 
     def test_stored_results_with_a_modelfile_and_prompt_defaults_replay(self):
-        """Their records have no commit, so that of their cards finds the base after it has moved."""
+        """These results' provenance lacks the base's commit, so the one in their model card is used
+        to find the base after its branch has moved.
+        """
         stored_unpack("provenance1-prompted.txz")
         os.environ["HF_HUB_CACHE"] = str(Path("hub").resolve())
         self.assertIn("<not text>", Path("data.jsonl").read_text())
@@ -206,7 +216,7 @@ class Quick(Case):
 
 
 class Scope(Case):
-    """The output says what a downloader may load although nothing has checked it."""
+    """`verify` must name the files that a downloader might load although they were not checked."""
 
     def test_files_that_could_be_loaded_or_run_are_named(self):
         self.train("model")
@@ -289,7 +299,8 @@ class Stranger(Case):
         tiny.model("site/org/base@then")
         tiny.model("site/org/base", seed=2)
         commit = self.pull("org/base@then").name
-        tiny.write("home/hub/hub/models--org--base/refs/main", commit)  # The branch was there.
+        # Pretend that main pointed to this commit at training time.
+        tiny.write("home/hub/hub/models--org--base/refs/main", commit)
         self.train("site/org/tuned", "--set", "model.base=org/base")
         tiny.write("site/org/tuned/README.md", "The publisher has rewritten the card.")
         prompt = ("--prompt", "fog", "--tokens", "9", "--temperature", "0")
@@ -328,7 +339,8 @@ class Stranger(Case):
         tiny.job(version=3, data={"system": "Be brief."}, train={"seq": 96})
         self.train("site/org/whole", "--merge")
         self.train("site/org/parent")
-        shutil.copy("base/config.json", "site/org/parent")  # Some publishers add the base's.
+        # Some publishers add the base model's config to an adapter.
+        shutil.copy("base/config.json", "site/org/parent")
         listed = {file["name"] for file in record_of("site/org/whole")["subject"]}
         self.assertLessEqual({"Modelfile", "prompt_defaults.json"}, listed)
         self.assertLessEqual(listed, {path.name for path in self.pull("org/whole").iterdir()})
@@ -491,7 +503,7 @@ class Modes(Case):
 
 
 class Copies(Case):
-    """Honest results, as people pass them on."""
+    """Honest results must still verify after people have copied or moved their files."""
 
     def test_a_stopped_replay_does_not_accuse_another_copy_of_the_base(self):
         shutil.copytree("base", "moved")
@@ -703,7 +715,9 @@ class Forgeries(Case):
         self.differs("model", [0, 3], *BYTES)
 
     def test_one_forged_state_and_then_honest_training(self):
-        """The weights and moments of another run go on under this job, after honest roots."""
+        """Resumes this job from another run's weights and optimizer state, while the record keeps
+        the honest hashes of the earlier states.
+        """
         bytes_job(600)
         self.train("honest")
         step = self.stop("model", "--set", "train.seed=2")
@@ -744,7 +758,7 @@ class Forgeries(Case):
 
 
 class Folders(Case):
-    """What a stranger's folder holds is never obeyed. Opening one of these pipes would hang."""
+    """`verify` must never follow paths from an untrusted folder. Opening these FIFOs would hang."""
 
     def setUp(self):
         super().setUp()

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs classes of provenance.py, in the clean environment of this folder's scripts: provenance.sh GRADMILL CLASS...
+# Runs test classes of provenance.py in the clean environment that lib.sh sets up: provenance.sh
+# GRADMILL CLASS...
 set -eu
 command -v python3 >/dev/null || exit 77
 if [ "$2" = InToto ] && [ ! -x build-in-toto/bin/python ]; then

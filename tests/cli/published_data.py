@@ -1,4 +1,4 @@
-"""`init` on what the library `datasets` saves, and on what it loads from a Hub on the loopback.
+"""Tests `init` on datasets that the library `datasets` has saved, or loads from a mock Hub.
 
 published_data.py GRADMILL
 """
@@ -47,7 +47,7 @@ def entry(path):
 
 
 class Hub(http.server.BaseHTTPRequestHandler):
-    """Has the one dataset org/sums."""
+    """A mock Hugging Face Hub that serves the single dataset org/sums."""
 
     def log_message(self, *_):
         pass
@@ -176,7 +176,8 @@ def test_a_saved_dataset():
     labelled = datasets.Dataset.from_list(rows).cast_column("label", classes)
     splits = {"train": labelled.select(range(7)), "test": labelled.select(range(7, 10))}
     datasets.DatasetDict(splits).save_to_disk("saved")
-    datasets.load_from_disk("saved").map(lambda row: {"more": 1})  # it leaves a cache there
+    # map() leaves a cache file in the folder, which `init` must ignore.
+    datasets.load_from_disk("saved").map(lambda row: {"more": 1})
     setting = init("saved")["choices"]["columns"].split("'")[1]
     data = init("saved", "--set", setting)["dry_run"]["data"]
     assert data["documents"] == 7 and evaluated("saved") == 3

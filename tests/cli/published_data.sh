@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs published_data.py: published_data.sh GRADMILL LIBRARY
-# GM_PYTHON is a Python that has datasets and jsonschema; skipped where there is none.
+# GM_PYTHON names a Python with datasets and jsonschema. The test is skipped without one.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import importlib.util as u, sys

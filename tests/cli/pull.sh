@@ -1,11 +1,11 @@
 #!/bin/sh
-# Models from a hub on the loopback: what is taken, what is checked, what is continued or retried, and who
-# sees the token. pull.sh GRADMILL
+# Tests `gradmill pull` against a mock Hub: which files are downloaded and verified, what is resumed
+# or retried, and which servers see the access token. Usage: pull.sh GRADMILL
 set -eu
 . tests/cli/hub_lib.sh
 for org in good gated login liar breaks slow whole mirror terse unsized stale busy; do model $org/tiny; done
 
-# What training needs and nothing else, under the names where it is looked for.
+# Only the files that training needs are downloaded, into the standard cache layout.
 expect 0 "^model   $folder/${cache}good--tiny/snapshots/$revision\$" pull good/tiny
 found=${cache}good--tiny/snapshots/$revision
 for name in "$found"/*; do echo "${name##*/}"; done >taken.txt
@@ -18,7 +18,8 @@ expect 0 '"model":"good/tiny","folder":"/' pull good/tiny --json --revision refs
 [ "$(gets ' GET ')" = 0 ] || fail "what was there was fetched again"
 [ -f ${cache}good--tiny/refs/refs/pr/1 ] || fail "the branch was not kept"
 
-# The config is looked at first. A field that a job can override is no reason to stop.
+# The config is checked before the weights are downloaded. A fault in a field that a job can
+# override does not stop the download.
 grep -q 'hidden_size: is missing; a job can override that' said.txt || fail "a fault of the config was not told"
 model good/experts
 echo '{"model_type": "gpt_oss"}' >hub/good/experts/config.json
@@ -30,8 +31,8 @@ printf '\377' >hub/good/pieces/tokenizer.model
 expect 0 good--pieces pull good/pieces
 cmp hub/good/pieces/tokenizer.model "${cache}good--pieces/snapshots/$revision/tokenizer.model"
 
-# Other forms of the same answer: through a renamed repository, without redirects, with redirects that
-# say less, without Content-Length, and only at the third try.
+# The same model must arrive through a renamed repository, without redirects, through redirects with
+# fewer headers, without Content-Length, and from a server that answers only the third try.
 for org in renamed mirror terse unsized busy; do
     expect 0 $org pull $org/tiny
     diff -r "$found" "${cache}$org--tiny/snapshots/$revision"
@@ -44,7 +45,7 @@ expect 6 'HTTP 429): try again in 3601 s' pull spent/tiny
 expect 6 "was asked for commit $(echo "$revision" | tr 5 6)" pull "stale/tiny@$(echo "$revision" | tr 5 6)"
 expect 2 'two revisions' pull good/tiny@v1 --revision v2
 
-# The token goes to the hub alone.
+# The access token is sent only to the Hub, and never to its CDN.
 expect 7 'no access (HTTP 401).*HF_TOKEN' pull gated/tiny
 with HF_TOKEN=other expect 7 'no access (HTTP 403)' pull gated/tiny
 : >hub/log
@@ -54,7 +55,8 @@ with HF_TOKEN=secret expect 0 gated--tiny pull gated/tiny
 with 'HF_TOKEN=a
 b' expect 2 'HF_TOKEN' pull gated/tiny
 
-# That of `hf auth login` comes after the variables, and an expired one does not bar public models.
+# The token file of `hf auth login` ranks below the environment variables, and an expired token does
+# not block public models.
 echo secret >home/token
 expect 0 gated--tiny pull gated/tiny
 with HF_TOKEN=other expect 7 'HTTP 403' pull gated/tiny
@@ -67,7 +69,7 @@ echo 'a b' >home/token
 expect 2 'home/token: does not hold an access token' pull good/tiny
 rm home/token
 
-# Answers that are none.
+# Errors and bogus replies each get their own message.
 expect 7 'there is no such model' pull good/other
 with HF_TOKEN=secret expect 4 'has no good/other with a config.json in revision main' pull good/other
 expect 4 'in revision v9' pull good/tiny --revision v9
@@ -87,7 +89,8 @@ model old/tiny
 rm hub/old/tiny/model.safetensors
 expect 3 'no weights in safetensors' pull old/tiny
 
-# In pieces: those that the index names, none of which leads out of the folder.
+# Sharded weights: the files that the index names are downloaded, but none whose path leads out of
+# the folder.
 model good/large
 cd hub/good/large
 head -c 1000 model.safetensors >a.safetensors
@@ -106,8 +109,8 @@ for name in ../../../../escaped.safetensors /escaped .hidden 'a\u001b'; do
     expect 3 'cannot be one of the model' pull evil/large
 done
 
-# A line that breaks again and again; one that stands still until somebody ends it; a server that
-# knows no parts.
+# A pull must complete in three cases: the connection breaks repeatedly, it stalls until the user
+# interrupts and pulls again, or the server does not support ranges.
 : >hub/log
 expect 0 breaks pull breaks/tiny
 [ "$(gets '^store GET .* bytes=[1-9]')" -gt 3 ] || fail "broken off, it did not go on from there"
@@ -133,7 +136,7 @@ for org in slow whole; do
 done
 [ "$(gets '^store GET /slow.* bytes=[1-9]')" = 1 ] || fail "the rest was not asked for"
 
-# A part that is another file's is thrown away.
+# A partial download whose content does not belong to the file is discarded.
 model good/spoilt
 hash=$(sha256sum weights | cut -d ' ' -f 1)
 mkdir -p ${cache}good--spoilt/blobs
@@ -141,7 +144,7 @@ head -c 5000 /dev/zero >${cache}good--spoilt/blobs/"$hash".gradmill.incomplete
 expect 0 spoilt pull good/spoilt
 cmp "${cache}good--spoilt/snapshots/$revision/model.safetensors" weights
 
-# Several at once fetch it once.
+# Several concurrent pulls download the model only once.
 model good/shared
 : >hub/log
 processes=
@@ -153,7 +156,7 @@ for process in $processes; do wait "$process" || { cat said-*.txt; fail "one of 
 [ "$(gets '^store GET')" = 1 ] || fail "several at once fetched it several times"
 cmp "${cache}good--shared/snapshots/$revision/model.safetensors" weights
 
-# A full disk.
+# A full disk gives a clear error, and a later pull succeeds.
 model good/full
 status=0
 (ulimit -f 20 && exec "$gradmill" pull good/full) >said.txt 2>&1 || status=$?
@@ -161,7 +164,7 @@ grep -q 'incomplete: cannot write' said.txt || fail "a full disk: $(cat said.txt
 [ $status = 4 ] || fail "a full disk: exit code $status"
 expect 0 full pull good/full
 
-# Without libcurl.
+# If libcurl cannot be loaded, the error says to install it.
 mkdir none
 touch none/libcurl.so.4 none/libcurl-gnutls.so.4
 with "LD_LIBRARY_PATH=$folder/none" expect 5 'install curl' pull good/shared

@@ -19,7 +19,8 @@ done
 # shellcheck disable=SC2086 # These are several words.
 "$gradmill" $arguments >printed.txt 2>&1 || fail "the demo ended with $?: $(cat printed.txt)"
 
-# The demo trains on this machine's licence texts, and the README's figures are those of Debian 12's.
+# The demo trains on this machine's licence texts, and the numbers in the README come from Debian
+# 12's.
 debian_12=1021017e9362672c7676616e3b55cd7d4c5b85c7d2c966be8934486bc902fcd4
 texts=$(LC_ALL=C sh -c 'cat /usr/share/common-licenses/*' | sha256sum)
 if [ "${texts%% *}" != $debian_12 ]; then
@@ -27,7 +28,7 @@ if [ "${texts%% *}" != $debian_12 ]; then
     sed -i 's/[0-9a-f]\{64\}/HASH/; s/[0-9][0-9]*\.[0-9][0-9]*/LOSS/g' shown.txt printed.txt
 fi
 
-# The README leaves lines out, but those that it shows must all come, and in its order.
+# The README may leave lines out, but the demo must print all that it shows, in the same order.
 missing=$(awk 'NR == FNR { shown[++count] = $0; next }
                found < count && $0 == shown[found + 1] { found++ }
                END { print shown[found + 1] }' shown.txt printed.txt)

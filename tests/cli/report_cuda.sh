@@ -1,12 +1,13 @@
 #!/bin/sh
-# `selftest --report` on the stand-in driver (tests/cuda/fake): report_cuda.sh GRADMILL FAKE-FOLDER faults|whole
+# Tests `selftest --report` on the fake CUDA driver (tests/cuda/fake): report_cuda.sh GRADMILL
+# FAKE-FOLDER faults|whole
 set -eu
 . tests/cli/lib.sh
 export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null
 unset CUDA_VISIBLE_DEVICES
 cuda_kernels_need
 
-# holds EXPRESSION: of the report `r`, whose first device is `d`.
+# holds EXPRESSION: asserts a Python expression about the report `r` and its first device `d`.
 holds() {
     python3 -c "
 import json
@@ -16,7 +17,8 @@ assert $1" || { cat said.txt; fail "not true of the report: $1"; }
 }
 
 if [ "$3" = whole ]; then
-    # The stand-in would need more than ten minutes. With kernels that do nothing it shows which are launched.
+    # Emulating all kernels would take over ten minutes. Kernels that do nothing still show that
+    # each one is launched.
     capabilities="75 89 90"
     [ -z "${GM_TRIALS:-}" ] || capabilities=90 # Hopper has every kernel
     for capability in $capabilities; do
@@ -31,7 +33,7 @@ if [ "$3" = whole ]; then
     exit 0
 fi
 
-# Nothing passes because nothing ran.
+# A report in which nothing ran must not pass.
 GM_FAKE_CUDA_DEVICES=0 expect 5 'no GPU was found' selftest --report report.json
 holds "not r['passed'] and r['version'] and r['devices'] == []"
 export GM_FAKE_CUDA_CAPABILITY=75
@@ -43,14 +45,15 @@ echo precious >other.json
 expect 4 'other.json exists, and is not a report' selftest --report other.json --only relu
 GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 5 'start-up test cannot be run' selftest --report report.json --only relu
 
-# Tensor cores that fail their start-up test would be emulated.
+# Tensor cores that fail their start-up test must fail the report, although training would fall back
+# to emulating them.
 GM_FAKE_CUDA_CAPABILITY=89 GM_FAKE_CUDA_TENSOR_BITS_OFF=1 expect 5 'FAILED: cuda:0: .*tensor24' \
     selftest --report report.json --only relu
 
-# Cases of fast/1 are right within a bound, which sound kernels must keep.
+# Cases under the profile fast/1 are compared within a tolerance, which correct kernels must meet.
 GM_FAKE_CUDA_CAPABILITY=89 expect 0 'these cases have passed' selftest --report report.json --only gpt2
 
-# One fault in each family of kernels.
+# Inject one fault in each family of kernels, and check that the report names the kernel.
 while read -r capability kernel cases; do
     GM_FAKE_CUDA_CAPABILITY=$capability GM_FAKE_CUDA_WRONG=gm_k_$kernel \
         expect 5 "kernel gm_k_$kernel: " selftest --report report.json --only "$cases"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# A sound device passes the whole of `selftest --report`: report_opencl.sh GRADMILL
+# A working OpenCL device must pass all of `selftest --report`: report_opencl.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 if ! "$gradmill" devices --no-test | grep -q '^opencl:0'; then

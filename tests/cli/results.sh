@@ -1,6 +1,6 @@
 #!/bin/sh
-# What a result holds, adapters of the embeddings and the head, `merge`, --base and the model card.
-# results.sh GRADMILL
+# Tests the files of a training result, adapters on the embeddings and the head, `merge`, --base and
+# the model card. Usage: results.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
@@ -31,7 +31,7 @@ END
     shift 4
     hash=$(params "$out.json" "$out" --threads 1 "$@")
 }
-# Further tokens of a model, the likeliest ones.
+# Prints the six tokens that a model generates greedily after a fixed prompt.
 tokens() {
     "$gradmill" generate "$@" --prompt-tokens 377,5,6 --tokens 6 --temperature 0 --threads 1 --json
 }
@@ -51,7 +51,8 @@ cat >chat.jinja <<'END'
 END
 echo '{"messages": [{"role": "user", "content": "Lit?"}, {"role": "assistant", "content": "Yes."}]}' | sed p >chats.jsonl
 
-# Each kind of adapter starts as its base, learns, and gives the same when it is merged or goes on.
+# Each kind of adapter must start with its base's loss, learn, and give the same output after a
+# merge or when training continues from it.
 tune plain '"base": "tied"' '"adapter": {"rank": 2},' 1
 tied_loss=$(json loss_first trained.txt)
 tune plain-untied '"base": "untied"' '"adapter": {"rank": 2},' 1
@@ -84,7 +85,8 @@ tied true "modules_to_save": $ends, "ensure_weight_tying": true
 untied false "modules": $ends, "modules_to_save": ["lm_head", "norm"]
 END
 
-# LFM2 has a field of its own that ties the ends, and a merge must not lose the head to it.
+# LFM2 ties the embedding and the head with its own config field, and a merge must still keep a
+# separately trained head.
 sed 's/"llama"/"lfm2", "num_key_value_heads": 1, "tie_embedding": true/; s/377/379/' llama.json >lfm2.json
 params start.json lfm2 --set model.config=lfm2.json --threads 1 >/dev/null
 cp tied/tokenizer*.json lfm2
@@ -118,7 +120,7 @@ expect 2 'holds no adapter' merge tied --out none
 expect '[1-9]' 'exists already' merge a1 --out a1
 expect '[1-9]' 'exists already' merge a1 --out tied
 
-# The job's template and the end of a turn go with the result, also through a merge.
+# The job's chat template and end-of-turn token are saved with the result, and survive a merge.
 echo '{"eos_token": "<|end|>", "chat_template": "no"}' >tied/tokenizer_config.json
 tune chat '"base": "tied"' "\"adapter\": {\"modules_to_save\": $ends}," 25
 expect 0 model merge chat --out chat-merged
@@ -130,7 +132,7 @@ for result in chat chat-merged; do
     expect 0 '^Yes\.$' generate $result --chat --prompt 'Lit?' --temperature 0 --threads 1
 done
 
-# The card has the hash, and a job that gives it again. It names no path of this machine.
+# The model card has the weights' hash and a job that reproduces them, but no path of this machine.
 for result in chat chat-merged; do
     has $result/README.md "$hash"
     has $result/README.md '^license: "apache-2.0"$'
@@ -148,7 +150,7 @@ expect 0 model merge absolute --out absolute-merged
 ! grep -F "$folder" absolute/README.md absolute-merged/README.md || fail "the card names a path"
 has absolute/README.md 'the local folder .a??b?? ?c.$'
 
-# A card of ours is replaced; one that was edited or written by the user is not.
+# A model card that Gradmill generated is replaced, but one that the user edited or wrote is kept.
 mkdir ours edited
 cp chat/README.md ours
 sed 's/^## Training/## My training/' chat/README.md | tee edited.md >edited/README.md
@@ -157,7 +159,7 @@ params plain.json edited --threads 1 >/dev/null
 has ours/README.md 'Steps: 1 of 1'
 cmp edited.md edited/README.md || fail "the user's README.md was overwritten"
 
-# A base that has moved is named by --base, and another one is noticed.
+# --base locates a base model that has moved, and a different model there is detected.
 wanted=$(tokens a1)
 mv tied moved
 expect 4 'tied.*--base' generate a1 --prompt-tokens 1

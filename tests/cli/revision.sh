@@ -1,5 +1,6 @@
 #!/bin/sh
-# A job and its adapter get the revision that they name, and never another. revision.sh GRADMILL
+# A job and its adapter must use exactly the Hub revision of the base model that they name. Usage:
+# revision.sh GRADMILL
 set -eu
 . tests/cli/hub_lib.sh
 
@@ -46,7 +47,8 @@ grep -q '"base_model_name_or_path": "good/tiny",' adapter/adapter_config.json ||
 grep -q '"revision": "v1"' adapter/adapter_config.json || fail "the adapter forgot the revision"
 expect 0 '' generate adapter --prompt 1 --tokens 1
 
-# Training goes on from an adapter only on its own commit, by any name.
+# Training may continue from an adapter only on the commit that it was trained on, whether named by
+# tag or by hash.
 for name in v1 "$commit"; do
     based "good/tiny@$name" '"adapter": {"from": "adapter"},'
     params based.json "more-$name" >/dev/null
@@ -65,7 +67,8 @@ written() { "$gradmill" generate "$1" --prompt line --tokens 20 --seed 1 2>/dev/
 [ "$(written good/tiny@v1)" = "$(written v1)" ] || fail "generate does not take a revision"
 expect 4 'gradmill pull good/other' generate good/other --prompt 1
 
-# The record has the tag's commit. Without it, no other revision stands in.
+# The provenance file has the tag's commit, so the adapter runs even if the tag is gone. Without
+# that file, no other revision may be substituted.
 before=$(written adapter)
 rm ${cache}good--tiny/refs/v1
 expect 0 '' generate adapter --prompt 1 --tokens 1

@@ -1,15 +1,15 @@
 #!/bin/sh
-# What a person reads fits the terminal: screen.sh GRADMILL
+# Tests that help texts and progress lines fit the terminal's width: screen.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
-# fits COLUMNS FILE: no line as long as the terminal is wide.
+# fits COLUMNS FILE: checks that every line of FILE is shorter than COLUMNS.
 fits() {
     long=$(awk -v columns="$1" 'length >= columns' "$2")
     [ -z "$long" ] || fail "$1 columns: $long"
 }
 
-# Help, at the width that COLUMNS says, or 80.
+# Help is wrapped to $COLUMNS, or to 80 by default.
 # shellcheck disable=SC2086 # no verb is no argument
 for verb in $("$gradmill" --help | sed -n 's/^  \([a-z]*\)  *[a-z].*/\1/p') ''; do
     "$gradmill" $verb --help >help.txt
@@ -21,14 +21,17 @@ for verb in $("$gradmill" --help | sed -n 's/^  \([a-z]*\)  *[a-z].*/\1/p') ''; 
     COLUMNS=none "$gradmill" $verb --help | cmp - help.txt || fail "COLUMNS=none is not 80"
 done
 
-# terminal COLUMNS COMMAND: on a terminal of that width; what it got stays in seen.txt.
+# terminal COLUMNS COMMAND: runs COMMAND on a pseudo-terminal of that width, and saves its output in
+# seen.txt.
 terminal() {
     script -qefc "stty cols $1 rows 24; $2" seen.txt >/dev/null </dev/null || fail "$2: $(cat seen.txt)"
 }
-# What was drawn over itself, a line each: between carriage returns, without what clears the rest.
+# Prints each redraw of the progress line on a line of its own, without the escape code that clears
+# the screen's rest.
 drawn() { tr '\r' '\n' <seen.txt | sed 's/\x1b\[J//g' | grep '^\['; }
 
-# A job's progress stays on one line, which ends once. A terminal may not know its width: 0.
+# A job's progress stays on one line, with a single newline at its end. A width of 0 is a terminal
+# that does not know its size.
 job_write job 40
 for columns in 80 60 30 0; do
     terminal $columns "'$gradmill' train job.json --out on-$columns --threads 1"
@@ -38,7 +41,7 @@ for columns in 80 60 30 0; do
     [ "$(grep -c '^.*\[[#.]*\] ' seen.txt)" -eq 1 ] || fail "$columns columns: progress took several lines"
 done
 
-# A terminal that becomes narrower meanwhile: the next line fits.
+# If the terminal becomes narrower during a run, the next progress line must fit.
 job_write long 100000
 cat >resize.sh <<END
 "$gradmill" train long.json --out resized --threads 1 &

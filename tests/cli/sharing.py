@@ -1,4 +1,4 @@
-"""Version 3 of the job file computes shared prefixes once, and learns what version 2 learns.
+"""Version 3 of the job file computes shared prefixes once, and must train just as version 2 does.
 
 sharing.py GRADMILL
 """
@@ -27,7 +27,7 @@ def chat(system):
 
 LABELS = [chat(RULES) for _ in range(24)]
 MIXED = [chat(SYSTEMS[i % 3]) for i in range(48)]
-# Their prefix is learned, and some of them have nothing else.
+# In these texts the shared prefix counts in the loss, and some consist of nothing else.
 TEXTS = [{"text": RULES + words(0, 2)} for _ in range(24)]
 PAIRS = [
     {"prompt": words(8, 16), "chosen": words(1, 6) + ".", "rejected": words(1, 6)}
@@ -45,8 +45,9 @@ def told(*settings):
 
 
 def test_a_step_and_an_evaluation_are_those_without_sharing():
-    """Each step has all samples, so that both versions have the same company. The limits cut some
-    answers, or split some texts."""
+    """Each step has all samples, so that both versions see the same batches. The `seq` limits
+    truncate some answers, or split some texts.
+    """
     for rows, objective, seq in (
         (LABELS, "sft", 124),
         (MIXED, "sft", 150),

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A market that is made up: equal seeds give equal ones, and what is asked of it shows in what comes out.
+# Tests `gradmill simulate`: equal seeds must give equal runs, and each option must have the
+# expected effect on the results.
 set -eu
 gradmill=$1
 dir=$(mktemp -d)
@@ -24,7 +25,7 @@ END
 cp "$dir/job.json" "$dir/planned.json"
 cp "$dir/config.json" "$dir/planned-config.json"
 
-# simulate [OPTIONS]: the figures in $dir/out.json
+# simulate [OPTIONS]: simulates the job to its end, and saves the results in $dir/out.json.
 simulate() {
     "$gradmill" simulate "$dir/job.json" --json "$@" >"$dir/out.json" || fail "simulate $* ended with $?"
     grep -q '"state":"done"' "$dir/out.json" || fail "simulate $*: $(cat "$dir/out.json")"
@@ -51,7 +52,7 @@ few=$(figure job seconds)
 pool 8
 less "1.2 * $(figure job seconds)" "$few" || fail "two workers take $few s, eight $(figure job seconds)"
 
-# Computing and transferring are told apart, and so are the two directions.
+# The results separate computing time from transfer time, and uploads from downloads.
 one() { simulate --workers 1 --gflops 1 --house-gflops 1 --identical --segments never --loss 0 "$@"; }
 one
 fast=$(figure job seconds)
@@ -71,7 +72,8 @@ simulate --workers 4 --copies 3
 simulate --workers 4 --set train.steps=5
 [ "$(figure job step)" -eq 5 ] || fail "--set: $(cat "$dir/out.json")"
 
-# The text compares with one worker, names the broker's choice, and explains an unfinished job.
+# The text report compares with one worker, says whether the broker chose shards or segments, and
+# explains an unfinished job.
 "$gradmill" simulate "$dir/job.json" --workers 4 --segments always >"$dir/out.txt"
 { grep -q 'done after [0-9]*\.[0-9] .*, [0-9.]* times as long as on one worker' "$dir/out.txt" &&
     grep -q '^  *it runs in segments, because' "$dir/out.txt"; } || fail "a finished job: $(cat "$dir/out.txt")"
@@ -82,10 +84,11 @@ sed -n 2p "$dir/out.txt" | grep -q 'replicas no: ' || fail "the advice is not fi
 "$gradmill" simulate "$dir/job.json" --workers 4 --memory 1KiB --house-memory 1KiB --for 5m >"$dir/out.txt"
 grep -q 'waits for a .*worker with .* MiB of memory' "$dir/out.txt" || fail "an unfinished job: $(cat "$dir/out.txt")"
 
-# A gradient takes 4.6 s on this line and a tenth of a second to compute, so uploads queue and fill it. A provider downloads the
-# weights for its first shard of a step, and uploads a gradient and an audit's answer, each about as large. So about half as much
-# goes out as comes in, and 0.4 allows for every fifth shard being a provider's second. Nothing is sent before the first lease,
-# so neither direction is ever in use for the whole time.
+# A gradient takes 4.6 s over the broker's link and a tenth of a second to compute, so uploads queue
+# and saturate the link. A provider downloads the weights for its first shard of a step, and uploads
+# a gradient and an audit's answer, each about as large. So the broker sends about half as much as
+# it receives, and 0.4 allows for every fifth shard being a provider's second. Nothing is sent
+# before the first lease, so neither direction is ever busy for the whole time.
 thin="--workers 40 --gflops 1 --house-gflops 1 --broker-line 100KiB --segments never"
 shares_check() { # WHAT
     { less "$(figure simulated line_in)" 1 && less "$(figure simulated line_out)" 1; } ||
@@ -99,7 +102,8 @@ for seed in 1 2 3 4 5 6; do
     less "0.4 * $(figure simulated line_in)" "$(figure simulated line_out)" || fail "seed $seed: a thin line is not in use"
     shares_check "seed $seed"
 done
-# This run ends amid its first step, and the transfers that are still queued then have not used the line.
+# This run ends during its first step, and transfers that are still queued must not count as used
+# bandwidth.
 # shellcheck disable=SC2086
 "$gradmill" simulate "$dir/job.json" --json $thin --for 20s >"$dir/out.json"
 shares_check "an unfinished job"
@@ -108,7 +112,8 @@ simulate --workers 40 --gflops 1 --segments never --liars 10 --trouble 20s --sta
 less 0 "$(figure simulated banned)" || fail "no liar is banned"
 less 0 "$(figure simulated left)" || fail "nobody leaves"
 
-# Data that stays with three workers, whose results nobody sees.
+# A federated job, whose data stays with three workers and whose individual results are hidden by
+# secure aggregation.
 sets=
 for site in 1 2 3; do
     key=$("$gradmill" data key --dir "$dir/site$site") || fail "site $site has no key"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A simulated card behind a home link spends its time on the steps of an 8B adapter: simulate_8b.sh GRADMILL
+# A simulated GPU behind a home connection must spend most of its time computing the steps of an 8B
+# adapter, and not on transfers: simulate_8b.sh GRADMILL
 set -eu
 figure() { echo "$said" | sed -n "s/.*\"event\":\"job\".*\"$1\":\([^,}]*\).*/\1/p"; }
 
@@ -16,6 +17,7 @@ expect 10000 0.85
 checking=$(echo "$said" | sed -n 's/.*"checking":\([^,}]*\).*/\1/p')
 awk "BEGIN { exit !($checking > 0.0001 && 1000 * $checking < 1) }" || { echo "FAILED: audits take $checking of the cores" >&2; exit 1; }
 
-# A slower trusted GPU overtakes each of the card's shards, so no upload shows how slow its link is.
+# Here a slower trusted GPU finishes each of the provider's shards before its upload ends, so no
+# upload ever shows the broker how slow that link is.
 said=$(STEPS=600 sh bench/market/simulate-8b "$1" --house-gflops 10000 --house-memory 1TiB --json)
 expect 1900 0.7

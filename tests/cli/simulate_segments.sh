@@ -1,6 +1,6 @@
 #!/bin/sh
-# Segments in stormy simulated markets: simulate_segments.sh GRADMILL [SEEDS]
-# A simulation fails by itself if the broker breaks one of its rules, or its books do not balance.
+# Runs jobs in segments on simulated markets with many faults: simulate_segments.sh GRADMILL [SEEDS]
+# A simulation fails by itself if the broker violates an invariant, or its ledger does not balance.
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -8,7 +8,8 @@ set -eu
 head -c 40000 /dev/zero >text.txt
 echo '{ "model_type": "gpt2", "vocab_size": 256, "n_positions": 32, "n_embd": 32, "n_layer": 1, "n_head": 2 }' >config.json
 
-# storm VERIFY OPTION...: every job ends, and no honest key is banned.
+# storm VERIFY OPTION...: simulates a faulty market, and checks that every job ends and no honest
+# worker is banned.
 storm() {
     cat >job.json <<END
 { "name": "storm", "model": { "config": "config.json" }, "verify": { $1 },
@@ -28,7 +29,7 @@ END
 }
 figure() { sed -n "s/.*\"event\":\"simulated\".*\"$1\":\([^,}]*\).*/\1/p" said.txt; }
 honest() { ! grep -q '"forged":true' said.txt || fail "$market: forged weights: $(cat said.txt)"; }
-# Forged weights are marked, unless a liar was never caught.
+# Checks that forged weights are marked as doubtful, unless some cheater was never caught.
 marked() {
     ! grep -q '"forged":true,"doubtful_steps":0' said.txt || [ "$(figure banned)" -lt "$(figure liars)" ] ||
         fail "$market: forged weights without a mark: $(cat said.txt)"

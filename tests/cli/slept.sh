@@ -1,6 +1,7 @@
 #!/bin/sh
-# A machine that has slept for eight hours since its start: the clock that goes on meanwhile, and the one
-# that threads wait by, are apart. A worker whose broker comes late has to hear of time to try again.
+# Imitates a machine that was suspended for eight hours, so that CLOCK_BOOTTIME is far ahead of
+# CLOCK_MONOTONIC, which threads wait by. A worker whose broker starts late must still wake up in
+# time to retry.
 #
 #   slept.sh GRADMILL
 set -eu

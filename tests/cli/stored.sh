@@ -1,12 +1,12 @@
 #!/bin/sh
-# What earlier versions stored opens whole, and ends as it would have: every sample that tests/stored/make
-# wrote with them.
+# State that earlier versions stored must load completely, and its jobs must end as they would have.
+# This tries every sample that tests/stored/make wrote with those versions.
 #
 #   stored.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
-# A market from the stored folder; $at says how to reach it.
+# Starts a broker on the stored folder, and sets $at to the options that reach it.
 market_start() {
     : >broker.log
     "$gradmill" broker --key keys/broker.key --house keys/house.key.pub --listen tcp://127.0.0.1:0 \
@@ -76,7 +76,7 @@ members_check() {
         "broker $(tail -n 1 keys/broker.key.pub) at tcp://127.0.0.1:$port invitation $(cat invitation.txt)"
 }
 
-# What a site has, and what it has spent.
+# Checks that a federated site still has its dataset and its spent privacy budget.
 site_check() {
     "$gradmill" data show --dir site --json >shown.now || fail "a site's data does not open"
     for name in card steps budget_steps; do
@@ -84,7 +84,7 @@ site_check() {
     done
 }
 
-# All that had come in is still somewhere.
+# Checks that all accounts add up to the credits that were deposited.
 credits_add() {
     json left status.txt >accounts.txt # what an open dispute holds
     # The operator comes last: asking for a worker's account can release pay, and with it a fee.

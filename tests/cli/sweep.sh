@@ -35,7 +35,8 @@ END
     done
 done
 
-# Under a limit that allows one step at a time, each job takes three runs and one for its result.
+# If the time limit allows only one step per run, each job takes three runs, and one more to write
+# its result.
 runs=0 status=75
 while [ $status = 75 ] && [ $runs -lt 30 ]; do
     runs=$((runs + 1)) status=0
@@ -46,7 +47,8 @@ done
 grep -A 5 '^  rank' said.txt | diff - table.txt || fail "a requeued sweep has another table"
 diff -r -x runs -x log.jsonl -x sweep.json whole broken || fail "a requeued sweep leaves other files"
 
-# A stored sweep has finished its first job, and continues the second.
+# An archived sweep from an earlier version has finished its first job, and must continue with the
+# second.
 tar --no-same-owner -xJf "$sources/tests/stored/sweep1-local.txz"
 expect 0 '"event":"sweep"' train job.json --sweep train.optimizer.lr=1e-3,1e-2 --out stored --json
 [ "$(grep -c '"state":"running"' said.txt)" = 1 ] || fail "the stored sweep did not train one job: $(cat said.txt)"
@@ -70,14 +72,16 @@ expect 4 'other data' "$@" --out broken --for 1h
 mv kept.txt text.txt
 expect 0 . "$@" --out broken --for 1h
 
-# Under a time limit, a finished job stands only for those with the same inputs.
+# With the options of a batch job, a finished result is reused only if its input files are
+# unchanged.
 cp text.txt second.txt
 set -- train job.json --sweep data.path=text.txt,second.txt --out paths --grace 1m
 expect 0 . "$@"
 seq 2 6001 >second.txt
 expect 4 'second.*other data' "$@"
 
-# Samples that share a prefix are the same validation set in every job.
+# Jobs whose samples share a prefix must still count as having the same validation set, and so get
+# ranks.
 sed -i 's/"vocab_size": 256/"vocab_size": 379/' config.json
 expect 0 params train job.json --out base
 sed -i 's/"vocab_size": 379/"vocab_size": 256/' config.json

@@ -10,7 +10,7 @@ from eval_runs import lines, run, write
 
 
 def sweep(values, out):
-    """Returns the jobs, the best first, and the warnings."""
+    """Runs a sweep, and returns its jobs, best first, and all of its output."""
     printed, said = run("train", "job.json", "--sweep", values, "--out", out, "--json")
     return json.loads(printed.splitlines()[-1])["jobs"], printed + said
 

@@ -1,4 +1,4 @@
-/* A local job on several devices, which here are all the CPU, opened several times. */
+/* Tests local data-parallel training. Each "device" here is the CPU, opened once more. */
 #include "gm_test.h"
 #include "gm_trials.h"
 
@@ -11,14 +11,15 @@ enum { DEVICES_MAX = 3, STEPS = 4 };
 
 /* A device that counts what is written to it, and can be made slow or faulty. */
 struct spy {
-    struct gm_device_ops ops; /* first, so that a device's operations lead here */
+    /* This member comes first, so that a device's ops pointer can be cast to the spy. */
+    struct gm_device_ops ops;
     const struct gm_device_ops *own;
     uint64_t written_bytes, run_count;
     bool slow, lost, diverges;
 };
 
 struct rig {
-    struct spy spies[DEVICES_MAX]; /* in the order of opening */
+    struct spy spies[DEVICES_MAX]; /* one for each device, in the order of opening */
     struct gm_placement placement;
     struct gm_local *local;
 };
@@ -57,7 +58,8 @@ static enum gm_status spy_finite(struct gm_buffer *const *buffers, uint32_t coun
     return GM_OK;
 }
 
-/* `limits` in bytes; NULL: none. */
+/* Opens `count` devices and assigns the job to them. `limits` has each one's memory in bytes, or is
+   NULL for no limits. */
 static void rig_place(struct rig *rig, const struct gm_composed *composed, uint32_t count,
                       const uint64_t *limits)
 {
@@ -82,7 +84,8 @@ static void rig_place(struct rig *rig, const struct gm_composed *composed, uint3
 
 static uint64_t (*clock_ns)(void) = gm_clock_monotonic_ns;
 
-/* No device then seems slower than another, so each gets a shard in every step. */
+/* With this stopped clock no device seems slower than another, so each gets a shard in every
+   step. */
 static uint64_t stopped_ns(void)
 {
     return 1;
@@ -145,7 +148,8 @@ static void finish_as(struct rig *rig, struct bench_job *job, const struct gm_ha
 
 Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
 {
-    static const int shards[] = {2, 11}; /* added by the update, and by a tree */
+    /* The update task sums 2 shards itself, while 11 need a reduction tree. */
+    static const int shards[] = {2, 11};
     for (size_t i = 0; i < sizeof shards / sizeof *shards; i++) {
         struct bench_job job;
         bench_job_open(&job, shards[i]);
@@ -163,7 +167,8 @@ Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
     }
 }
 
-/* The least limits in which a device is the main one, and in which it computes shards. */
+/* Finds the smallest memory in which a device can be the main one, and in which it can compute
+   shards. */
 static void least_find(const struct gm_composed *composed, uint64_t *main_bytes,
                        uint64_t *shard_bytes)
 {
@@ -180,7 +185,8 @@ static void least_find(const struct gm_composed *composed, uint64_t *main_bytes,
     rig_close(&rig);
 }
 
-/* The main device has no room for a result before its turn, and the other none for the state. */
+/* At these limits, the main device has no room for a shard's result that arrives early, and the
+   other device has none for the optimizer's state. */
 Test(replicas, every_device_stays_within_the_least_memory_for_its_role)
 {
     struct bench_job job;
@@ -289,7 +295,7 @@ Test(replicas, frozen_weights_go_to_each_device_once)
     const struct gm_hash expected = hash_alone(&job, &lora);
     const uint64_t frozen_bytes = gm_model_size_bytes(job.composed.model);
     rig_open(&rig, &lora, 2, NULL);
-    for (int step = 0; step < 2; step++) { /* in which every device gets a shard */
+    for (int step = 0; step < 2; step++) { /* Every device gets a shard in both steps. */
         rig.spies[1].written_bytes = 0;
         cr_assert_eq(gm_local_step(rig.local, &err), GM_OK, "%s", err.text);
         const uint64_t other_bytes = rig.spies[1].written_bytes - gm_model_size_bytes(lora.model);
@@ -300,7 +306,8 @@ Test(replicas, frozen_weights_go_to_each_device_once)
     bench_job_close(&job);
 }
 
-/* Rewards depend on the tokens, so the hash shows any other answer. */
+/* Trains a GRPO job on `count` devices, and returns the final hash. The rewards depend on the
+   tokens, so any different answer changes it. */
 static struct gm_hash grpo_hash(struct bench_job *job, const struct gm_composed *grpo,
                                 uint32_t count)
 {
@@ -322,7 +329,7 @@ static struct gm_hash grpo_hash(struct bench_job *job, const struct gm_composed 
     return rig_finish(&rig, job);
 }
 
-/* Three devices divide eight answers, and so split both prompts' groups. */
+/* Eight answers are divided among three devices, which splits the answers of both prompts. */
 Test(replicas, all_devices_sample_and_give_the_answers_of_one)
 {
     static const char text[] =

@@ -1,4 +1,4 @@
-/* When training stops for its time limit, at the sizes of real jobs and on a simulated clock. */
+/* Tests when training stops for its time limit, with realistic durations on a simulated clock. */
 #include "gm_test.h"
 
 #include "train/run/deadline.h"
@@ -12,8 +12,8 @@ static struct gm_deadline_state state_make(uint64_t for_ms, uint64_t save_ms)
         .save_ms = save_ms};
 }
 
-/* The run has measured its step and its writing, but the last step takes a quarter longer, and the
-   last writing twice as long. */
+/* Checks that a run saves its state in time, even if its last step takes a quarter longer than
+   measured, and the last save twice as long. */
 static void allocation_check(uint64_t for_ms, uint64_t start_ms, uint64_t step_ms, uint64_t save_ms)
 {
     struct gm_deadline_state state = state_make(for_ms, save_ms);
@@ -25,7 +25,7 @@ static void allocation_check(uint64_t for_ms, uint64_t start_ms, uint64_t step_m
     cr_assert(steps >= 1);
     if (steps > 1)
         cr_assert(now_ms + step_ms / 4 + 2 * save_ms < state.limit.end_ms);
-    /* It does not give up much more than a step of its allocation. */
+    /* The run must not waste much more than one step of its allotted time. */
     cr_assert(now_ms + 2 * step_ms + 2 * save_ms + 30 * SECOND_MS >= state.limit.end_ms);
 }
 

@@ -153,17 +153,17 @@ Test(diloco, refusals_say_what_to_write)
     }
 }
 
-/* ---- the algorithm, written plainly ----
-   Only the gradients are the engine's, and they are those of the job without DiLoCo: so a replica
-   that saw other samples would be noticed, too. */
+/* ---- a plain reference implementation of DiLoCo ----
+   Only its gradients come from the engine. They are computed by the same job without DiLoCo, so a
+   replica that saw the wrong samples would be noticed too. */
 
 struct plain {
-    struct gm_local *local; /* of that job */
+    struct gm_local *local; /* the job without DiLoCo, which computes the gradients */
     bool adamw;
     uint32_t params;
     size_t starts[PARAMS_MAX + 1], count;
     double theta[ELEMENTS_MAX], error[ELEMENTS_MAX], momentum[ELEMENTS_MAX];
-    double loss; /* the mean of the last round */
+    double loss; /* the mean loss of the last round */
 };
 
 static void weights_read(const struct plain *plain, struct gm_local *local, double *out)
@@ -185,7 +185,8 @@ static double norm_of(const double *x, size_t count)
     return sqrt(squares);
 }
 
-/* Adds the shard's part of a replica's mean gradient, and returns that of its mean loss. */
+/* Adds one shard's share of a replica's mean gradient to `sum`, and returns its share of the mean
+   loss. */
 static double gradient_add(const struct plain *plain, const double *weights, uint32_t number,
                            uint32_t shard, double *sum)
 {
@@ -222,7 +223,8 @@ static double gradient_add(const struct plain *plain, const double *weights, uin
     return loss / tokens;
 }
 
-/* Each block of 64 becomes multiples of a seventh of its greatest, rounded up to 8 bits. */
+/* Imitates 4-bit quantization. Each block of 64 is rounded to multiples of a scale, which is a
+   seventh of its largest magnitude, rounded up to 8 significant bits. */
 static void quantize(const struct plain *plain, double *x)
 {
     for (uint32_t p = 0; p < plain->params; p++) {
@@ -293,8 +295,8 @@ static void round_train(struct plain *plain, uint32_t round)
     }
 }
 
-/* A number next to the border between two codes may fall on either side, so the comparison is of
-   the median difference, against the mean movement. */
+/* A value near a quantization boundary may round either way, so only nine weights in ten must
+   agree, to within a thousandth of the mean change. */
 static void weights_compare(const struct plain *plain, const double *start, const double *engine)
 {
     double movement = 0;
@@ -344,7 +346,7 @@ Test(diloco, trains_as_a_plain_implementation_does)
     plain_compare(NUMBERS SGD, NUMBERS SGD DILOCO, false);
 }
 
-/* ---- one hash ---- */
+/* ---- the same hash however the job is run ---- */
 
 static struct gm_hash run_finish(struct run *run, const struct job *job)
 {
@@ -368,7 +370,8 @@ static void cancel(void *cancelled, uint32_t replica, uint32_t job_step, float l
         atomic_store((atomic_bool *)cancelled, true);
 }
 
-/* Cancelled in the middle of the second round, and resumed by another run. */
+/* Returns the final hash of a job that is cancelled in the middle of its second round, and then
+   resumed. */
 static struct gm_hash hash_resumed(const struct job *job, uint64_t limit_bytes)
 {
     struct gm_error err = {0};

@@ -1,5 +1,5 @@
-/* The planned memory of a job against what a device is really asked for, and the figures that a
-   broker schedules by against what a worker's planner needs. */
+/* Compares a job's planned memory with what is really allocated on the device, and the broker's
+   estimates for scheduling with what a worker's planner needs. */
 #include "gm_test.h"
 
 #include "backend/registry.h"
@@ -20,8 +20,8 @@ static struct {
     } blocks[BLOCKS_MAX];
     size_t count;
     uint64_t bytes, peak_bytes;
-    uint64_t plans, requests;              /* for memory */
-    uint64_t refused_first, refused_count; /* of those */
+    uint64_t plans, requests;              /* counts of prepared plans and of allocations */
+    uint64_t refused_first, refused_count; /* The allocations in this range of numbers fail. */
 } meter;
 
 static enum gm_status request_count(struct gm_error *err)
@@ -117,7 +117,7 @@ static void device_close(struct gm_device *device)
 
 struct shape {
     uint32_t hidden, intermediate, layers, heads, key_heads, vocab, seq, batch, shards;
-    bool adapter; /* then there are no weights, and the job is an outline */
+    bool adapter; /* An adapter job has no weight files here, and can only be planned. */
 };
 
 struct job {
@@ -163,7 +163,8 @@ static void job_close(struct job *job)
     gm_folder_free(&job->folder);
 }
 
-/* Trains under the limit, and returns the least and the planned memory. */
+/* Trains under `limit_bytes` and checks the peak. Stores the job's minimum and its planned
+   memory. */
 static void peak_check(const struct job *job, int steps, uint64_t limit_bytes,
                        uint64_t *least_bytes, uint64_t *peak_bytes)
 {
@@ -230,7 +231,8 @@ static struct gm_hash weights_train(struct job *job)
     return hash;
 }
 
-/* The update writes over the state, which exists nowhere else. */
+/* The update overwrites the only copy of the training state in place, so it must not fail
+   halfway. */
 Test(memory, refused_allocations_never_cost_the_state)
 {
     struct job job;
@@ -275,7 +277,8 @@ static void job_adapt(struct job *job, uint32_t shards)
                  GM_OK, "%s", err.text);
 }
 
-/* An adapter's gradients are small beside its base, so old ones would show only after a while. */
+/* An adapter's gradients are small beside its base model, so a leak of old gradients would show
+   only after many steps. */
 Test(memory, a_long_run_of_an_adapter_takes_what_was_planned)
 {
     for (uint32_t shards = 1; shards <= 3; shards += 2) {
@@ -335,7 +338,8 @@ Test(memory, a_worker_can_plan_within_what_the_broker_asks_of_it)
     }
 }
 
-/* A few dozen nodes, which bands of rows would turn into tens of thousands. */
+/* This program has a few dozen nodes, but splitting its logits into bands of rows would make tens
+   of thousands. */
 Test(memory, a_program_that_is_slow_to_plan_keeps_its_plain_figure)
 {
     struct job job;

@@ -1,4 +1,4 @@
-/* The sampler chooses what a sampler that sorts the whole vocabulary chooses. */
+/* The token sampler must choose the same token as a simple one that sorts the whole vocabulary. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -43,7 +43,8 @@ static uint32_t choose_plainly(const struct gm_sampler *sampler, const float *lo
         weights[i] = (double)gm_f32_exp((tokens[i].logit - tokens[0].logit) / sampler->temperature);
         total += weights[i];
     }
-    if (sampler->top_p < 1) { /* the nucleus takes the place of the whole */
+    /* With top-p, only the nucleus's probability mass counts as the total. */
+    if (sampler->top_p < 1) {
         const double wanted = (double)sampler->top_p * total;
         total = 0;
         for (uint32_t i = 0; i < sampler->top && total < wanted; i++)
@@ -63,8 +64,8 @@ static float logit_draw(uint32_t kind, uint32_t bits)
     static const float odd[] = {0.0F, -0.0F, 1e-42F, -3e38F, 3e38F, -INFINITY, INFINITY};
     const float unit = gm_random_unit(bits);
     const float kinds[KINDS] = {
-        unit,               /* flat */
-        20 * powf(unit, 9), /* a few stand out */
+        unit,               /* a flat distribution */
+        20 * powf(unit, 9), /* a few large logits */
         (float)(bits % 4),  /* many ties */
         -7.5F,              /* nothing but ties */
         odd[bits % 4],
@@ -86,7 +87,7 @@ Test(sampler, chooses_as_sorting_does)
         cr_assert_eq(
             gm_sampler_init(&sampler, vocab, temperatures[draw.word[3] % 8], top, seed, NULL),
             GM_OK);
-        if (seed >= 1400) /* with finite logits */
+        if (seed >= 1400) /* The seeds from 1400 on test top-p, with finite logits only. */
             sampler.top_p = seed % 9 == 0 ? 0 : gm_random_unit(gm_philox(seed, 3, 0).word[0]);
         for (uint32_t i = 0; i < vocab; i++)
             logits[i] =
@@ -117,7 +118,8 @@ Test(sampler, a_draw_on_the_edge_between_two_tokens_takes_the_later_one)
     gm_sampler_fini(&sampler);
 }
 
-/* A model's NaN is an error before anything is sampled, and has no place in an order. */
+/* NaN logits cannot be ordered, so any valid token will do. In real use they are an error before
+   sampling. */
 Test(sampler, nan_gives_some_token_of_the_vocabulary)
 {
     for (uint32_t i = 0; i < 30; i++) {

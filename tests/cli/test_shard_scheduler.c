@@ -11,10 +11,10 @@ struct table {
     uint8_t owners[SHARDS_MAX];
     uint64_t shard_ns[DEVICES_MAX][2];
     uint64_t now_ns;
-    uint32_t taken[DEVICES_MAX]; /* in the last step */
+    uint32_t taken[DEVICES_MAX]; /* shards that each device took in the last step */
 };
 
-/* Returns how long the step took. */
+/* Simulates one step, and returns its duration in nanoseconds. */
 static uint64_t step_run(struct table *t)
 {
     struct gm_shard_scheduler *scheduler = &t->scheduler;
@@ -45,7 +45,7 @@ static uint64_t step_run(struct table *t)
     return t->now_ns - start_ns;
 }
 
-/* Runs the steps in which the devices' paces are still being measured. */
+/* Runs the first steps, in which the scheduler is still measuring the devices' speeds. */
 static void table_warm(struct table *t, uint32_t device_count, uint32_t shard_count)
 {
     t->scheduler.device_count = device_count;

@@ -1,4 +1,4 @@
-"""A chat model of one layer over bytes, as it would be published, and jobs for it."""
+"""Writes a one-layer, byte-level chat model in Hugging Face's format, and jobs for it."""
 
 import array
 import json
@@ -45,7 +45,7 @@ def tokenizer(folder, marks=MARKS, **config):
 
 
 def tensors_read(path):
-    """The values by name, of a file in f32 or bf16."""
+    """Reads a safetensors file in f32 or bf16, and returns each tensor's values by name."""
     data = pathlib.Path(path).read_bytes()
     (size,) = struct.unpack_from("<Q", data)
     found = {}
@@ -59,7 +59,7 @@ def tensors_read(path):
 
 
 def model(folder, seed=1, head=None, **config):
-    """`head` changes the list of the head's rows."""
+    """Writes the model to `folder`. If given, the function `head` alters the output head's rows."""
     draw, layer = random.Random(seed), "model.layers.0."
 
     def rows(count):
@@ -107,7 +107,9 @@ PAIRS = [
 
 
 def job(rows=CHATS, file="data.jsonl", **fields):
-    """Writes job.json. The objects among `fields` are merged into its own, and None removes one."""
+    """Writes the data and job.json. Dicts in `fields` are merged into the defaults, and None
+    removes a field.
+    """
     write(file, rows if isinstance(rows, str) else "".join(json.dumps(r) + "\n" for r in rows))
     whole = {
         "name": "tiny",

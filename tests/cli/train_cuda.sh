@@ -1,5 +1,6 @@
 #!/bin/sh
-# Training on several GPUs of the stand-in driver (tests/cuda/fake): train_cuda.sh GRADMILL FAKE-FOLDER
+# Tests training on several GPUs of the fake CUDA driver (tests/cuda/fake): train_cuda.sh GRADMILL
+# FAKE-FOLDER
 set -eu
 . tests/cli/lib.sh
 export LD_LIBRARY_PATH="$2" GM_FAKE_CUDA_DEVICES=2 OCL_ICD_VENDORS=/dev/null
@@ -13,19 +14,20 @@ said() {
 job_write job 4
 expected=$(params job.json alone)
 
-# "all" is the GPUs. Each has its own table in the profile, and its own track in the trace.
+# "--device all" uses the GPUs. Each gets its own table in the profiler's output, and its own track
+# in the trace.
 expect 0 "$expected" train job.json --out all --device all --profile-out trace.json
 said '^shards  [1-9][0-9]* on cuda:0, [1-9][0-9]* on cuda:1$'
 said '^cuda:1:$'
 grep -q '"tid":2' trace.json || fail "the trace has no second track"
 same_log alone all || fail "two GPUs give other losses"
 
-# A GPU keeps the state, wherever it is in the list.
+# The training state lives on a GPU, even if the CPU comes first in the list.
 expect 0 '"shards":{"cuda:1":[1-9][0-9]*,"cpu":[1-9][0-9]*}}$' \
     train job.json --out mixed --device cpu,cuda:1 --json
 said "$expected"
 
-# Ctrl-C, and on with other devices.
+# A run that is stopped with Ctrl-C resumes on different devices.
 job_write long 12
 mkfifo lines
 "$gradmill" train long.json --out stopped --device all --json >lines 2>said.txt &
@@ -45,7 +47,7 @@ sed 's/"lr": 0.003, "weight_decay": 0.1/"lr": 100, "weight_decay": 1/' long.json
 expect '[1-9]' 'NaN or infinity' train wild.json --out wild-alone --json
 expect "$status" "$(tail -n 1 said.txt)" train wild.json --out wild --device all --json
 
-# Devices that are left out are named.
+# Each device that is left out is named, with the reason.
 sed 's/"shards": 3/"shards": 1/' job.json >one.json
 expect 0 'cuda:1 is left out: a step has only 1 shard;' train one.json --dry-run --device all
 GM_FAKE_CUDA_MEMORY=67108864 expect 0 'cuda:0 is left out: a shard needs .* and it has' \
@@ -54,7 +56,7 @@ expect 5 'the job does not fit' train job.json --dry-run --device all --memory 2
 said 'cuda:1 is left out: the job needs'
 said 'are divided among all 2'
 
-# Without a GPU that suits the job, "all" is the CPU.
+# If no GPU suits the job, "--device all" falls back to the CPU.
 sed 's|"name": "job",|& "profile": "fast/1",|' job.json >fast.json
 GM_FAKE_CUDA_CAPABILITY=75 expect 0 'on cpu, ' train fast.json --out old --device all
 said 'cuda:1 is left out: it is not offered for fast/1'

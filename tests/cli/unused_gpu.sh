@@ -1,6 +1,6 @@
 #!/bin/sh
-# Every command that computes says why a GPU is not used, here one of the stand-in driver (tests/cuda/fake):
-# unused_gpu.sh GRADMILL FAKE-FOLDER
+# Every command that computes must say why a GPU is not used. The GPU comes from the fake CUDA
+# driver (tests/cuda/fake): unused_gpu.sh GRADMILL FAKE-FOLDER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -32,7 +32,7 @@ expect 0 '' train job.json --dry-run --device cpu
 ! grep -i cuda said.txt || fail "a user who has chosen the CPU is told of the GPU"
 unset GM_FAKE_CUDA_INIT_CODE
 
-# The stand-in's fastest card, Fake 0, has the last address.
+# The fake driver's fastest GPU, Fake 0, has the last PCI address, and so is cuda:1.
 GM_FAKE_CUDA_DEVICES=2 expect 0 'on cuda:1, Fake 0' train job.json --dry-run
 grep -q 'cuda:0, Fake 1.* stays idle' said.txt || fail "the other card is not named"
 

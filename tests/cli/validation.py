@@ -1,4 +1,6 @@
-"""What version 3 holds out, what its evaluations read and cost, and what jobs say of equal records.
+"""Tests validation under version 3 of the job file.
+
+It covers which records are held out, what evaluations read and cost, and warnings of duplicates.
 
 validation.py GRADMILL
 """
@@ -37,7 +39,7 @@ def run(*settings, more=(), code=0):
 
 
 def job(rows, held=None, **fields):
-    """Every setting of `data` and `train` has its default."""
+    """Writes a job in which every setting of `data` and `train` has its default."""
     if held is not None:
         tiny.job(held, "held.jsonl")
     tiny.job(rows, version=3, **fields)
@@ -56,7 +58,9 @@ def counts(*settings):
 
 
 def told(*settings):
-    """The evaluations, their tasks, the steps between them, and their share of the operations."""
+    """Returns four numbers from a dry run: evaluations, their tasks, the steps between them, and
+    the percentage that they add to the operations.
+    """
     words = [sys.argv[1], "train", "job.json", "--dry-run"]
     words += [word for setting in settings for word in ("--set", setting)]
     done = subprocess.run(words, capture_output=True, text=True, check=True)
@@ -88,7 +92,9 @@ def test_it_reads_all_that_it_holds_out_whatever_the_shards():
 
 
 def test_its_tasks_give_the_figures_of_one_task_with_all_samples():
-    """Version 2 evaluates in one task. With one step of all samples, the weights agree too."""
+    """Version 2 is the reference, since it evaluates in one task. With a single step over all
+    samples, both versions also reach the same weights.
+    """
     same = ("train.steps=1", "train.batch=6", "train.seq=64", "train.eval_batches=99")
     same += ('train.optimizer={"name": "sgd", "lr": 0.5}',)
     for rows, objective in ((records(47), "sft"), (pairs(47), "dpo")):
@@ -133,7 +139,7 @@ def test_evaluations_cost_a_twentieth_within_their_limits():
 
 
 def test_early_stopping_that_cannot_act_is_named():
-    """With a rate of 0 the loss never falls, so the job stops as early as any can."""
+    """With a learning rate of 0 the loss never falls, so the job stops as early as possible."""
     job(records(100))
     still = ("train.steps=8", "train.eval_every=2", "train.optimizer.lr=0")
     for patience, last in ((2, 6), (3, 8)):

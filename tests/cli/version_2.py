@@ -1,4 +1,4 @@
-"""Version 2 of the job file beside version 1, and the files that `init` writes.
+"""Compares version 2 of the job file with version 1, and tests the files that `init` writes.
 
 version_2.py GRADMILL
 """
@@ -52,7 +52,7 @@ def plan(*settings):
 
 
 def train(*settings):
-    """The result, and every loss, reward and norm of the gradient on the way."""
+    """Trains the job, and returns its result and every logged loss, reward and gradient norm."""
     out, _ = run("train", "job.json", "--out", "out", "--overwrite", "--json", *sets(settings))
     log = map(json.loads, pathlib.Path("out/log.jsonl").read_text().splitlines())
     figures = [v for line in log for k, v in line.items() if re.search("loss|reward|norm", k)]
@@ -66,7 +66,7 @@ def assert_close(found, wanted, tolerance=2e-5):
 
 
 def assert_promise_holds():
-    """Checks version 1's warning against the version that it recommends, and returns its factor."""
+    """Checks the speedup that version 1's warning promises for a newer version, and returns it."""
     old, warned = plan("version=1")
     ((factor, version),) = re.findall(r'about ([\d.]+) times as much .*?"version": (\d+)', warned)
     real = old["flops"] / plan(f"version={version}")[0]["flops"]
@@ -76,11 +76,11 @@ def assert_promise_holds():
 
 def test_a_step_is_that_of_the_same_samples_padded():
     for rows, objective in ((CHATS[:28], "sft"), (PAIRS, "dpo")):
-        for adapter, seq in (({}, 160), (None, 48)):  # the second cuts some samples
+        for adapter, seq in (({}, 160), (None, 48)):  # The shorter `seq` truncates some samples.
             settings = SGD | {"batch": 21, "seq": seq}
             job(rows, settings, objective=objective, adapter=adapter, data={"validation": 0.25})
             _, wanted = train("version=1", 'data.validation={"share": 0.25}')
-            for shards in (1, 4, 32):  # the last leaves some tasks empty
+            for shards in (1, 4, 32):  # With 32 shards, some tasks are empty.
                 assert_close(train(f"train.shards={shards}")[1], wanted)
             shape = plan()[0]["packed"]
             assert shape["head_positions"] < shape["rows"] * shape["row_tokens"]
@@ -112,7 +112,7 @@ def test_it_learns_as_well_for_less():
     assert not quiet
     (new, _), (old, _) = train(), train("version=1")
     assert new["loss_validation"] <= 1.03 * old["loss_validation"] < old["loss_first"] / 4
-    # A job file keeps its result, so this hash holds the packing to what it is.
+    # A job file must always give the same weights, so this hash pins the packing algorithm.
     assert new["params"] == "e7a6dea8e5229fa6fba2ee62c74a3423ed58b40e824947c8c42eeafd1d5fcf48"
     job([{"prompt": "?", "completion": "x" * 50}] * 16, {"seq": 64})
     assert "version" not in plan("version=1")[1]
@@ -150,7 +150,8 @@ def test_whole_samples_come_before_the_batch():
     assert found["steps"] == 3 * 26 and "larger steps" not in warned
     job([{"prompt": "x" * 1500, "completion": "y"}] * 8, model={"base": "long"})
     assert plan()[0]["data"]["training_samples"] == 8
-    job([{"text": "x" * 10000}], model={"base": "long"})  # it is split in any case
+    # A text this long is split whatever the settings.
+    job([{"text": "x" * 10000}], model={"base": "long"})
     assert plan()[0]["data"]["training_samples"] == 10
     job([{"prompt": "?", "completion": "x" * 700}] * 8, model={"base": "long"})
     assert plan("data.packing=false")[0]["data"]["truncated"] == 0
@@ -183,7 +184,8 @@ def test_the_least_memory_gives_the_same_bits():
     for rows, objective in ((CHATS, "sft"), (PAIRS, "dpo")):
         job(rows, {"batch": 28, "steps": 2}, objective=objective)
         found = plan()[0]
-        assert found["packed"]["head_positions"] > 512  # so the logits are computed in bands
+        # With this many positions, the logits are computed in bands of rows.
+        assert found["packed"]["head_positions"] > 512
         least = ("--memory", str(found["least_bytes"]))
         assert train()[0]["params"] in run("train", "job.json", "--out", objective, *least)[0]
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs version_2.py, in the clean environment of this folder's scripts.
+# Runs version_2.py in the clean environment that lib.sh sets up.
 set -eu
 command -v python3 >/dev/null || exit 77
 # shellcheck source=tests/cli/lib.sh

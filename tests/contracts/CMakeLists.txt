@@ -1,4 +1,4 @@
-# Contracts on an EVM in the test's own process, which python.sh finds or fetches.
+# These tests run the smart contracts on an in-process EVM, which python.sh finds or installs.
 gm_program(NAME contracts_ledger SOURCES ledger.c DEPENDS gm_broker_kit)
 gm_script_test(NAME contracts_payout SCRIPT payout.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:contracts_ledger>
   LABELS all)

@@ -1,5 +1,6 @@
 #!/bin/sh
-# From work to tokens: a worker earns, names an address, the operator settles, and any wallet claims.
+# Tests a payout from end to end: a worker earns and registers an address, the operator settles, and
+# any wallet claims the tokens.
 # shellcheck source=tests/contracts/python.sh
 . "$(dirname "$0")/python.sh"
 # shellcheck source=tests/e2e/market.sh
@@ -36,7 +37,7 @@ token=$(field "$dir/chain.json" token)
 payout=$(field "$dir/chain.json" payout)
 home=$(field "$dir/chain.json" 'accounts[6]')
 
-# More tasks than are held back, so that some pay is free at once.
+# The job has more tasks than escrow holds back, so that some pay is released at once.
 job_write long 12 8 0
 broker_start --price 1000000 --fee 10% --pays-on "8453:$payout:6" --replay-first 0 \
     --burn 50% --fee-to-bonds 30%
@@ -62,7 +63,7 @@ refused() { # EXIT_CODE TEXT COMMAND...
     grep -q "$text" "$dir/said.txt" || fail "$*: $(cat "$dir/said.txt")"
 }
 
-# A bond is put up, and stays when notice is given.
+# The worker puts up a stake, which stays locked for a while after it asks to withdraw it.
 refused 7 'credits are available, not' as_worker bond 1000000
 as_worker bond 0.0001 >/dev/null || fail "no bond was taken"
 as_worker bond 0.0001 --back >/dev/null || fail "no notice was taken"

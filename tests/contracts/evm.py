@@ -1,7 +1,9 @@
-"""An EVM chain in this process, and as a JSON-RPC server on the loopback.
+"""An in-process EVM chain, which can also be served over JSON-RPC on the loopback.
 
-    python3 evm.py DAYS     serves a chain with a token and a payout contract that has it, whose roots
-                            wait for so many days; prints where they are, and ends with its input
+    python3 evm.py DAYS
+
+This serves a chain with a token and a funded payout contract, whose Merkle roots take effect after
+DAYS days. It prints their addresses, and exits when its standard input ends.
 """
 
 import json
@@ -24,7 +26,7 @@ DAY = 86400
 
 
 def call_data(signature: str, *values: Any) -> bytes:
-    """"claim(address,uint256)" and its values, as the ABI has them."""
+    """Returns the ABI-encoded call for a signature such as "claim(address,uint256)"."""
     types = signature[signature.index("(") + 1 : -1]
     return keccak(signature.encode())[:4] + encode(types.split(",") if types else [], values)
 
@@ -32,13 +34,14 @@ def call_data(signature: str, *values: Any) -> bytes:
 class Chain:
     def __init__(self, number: int) -> None:
         backend = PyEVMBackend()
-        type(backend.chain).chain_id = number  # the class is this backend's own
+        # Each backend has its own chain class, so this affects no other chain.
+        type(backend.chain).chain_id = number
         self.number = number
         self.tester = EthereumTester(backend)
         self.accounts: list[str] = list(self.tester.get_accounts())
 
     def deploy(self, source: Path, types: list[str], *values: Any) -> str:
-        """By the first account."""
+        """Compiles a Vyper contract, deploys it from the first account, and returns its address."""
         code = compile_code(source.read_text(), output_formats=["bytecode"])["bytecode"]
         sent = self.tester.send_transaction(
             {"from": self.accounts[0], "data": code + encode(types, values).hex(), "gas": 3_000_000}
@@ -52,7 +55,7 @@ class Chain:
         return decode([result], bytes.fromhex(said[2:]))[0]
 
     def send(self, sender: str, to: str, data: bytes) -> str:
-        """Why it was refused; "" if it was not."""
+        """Sends a transaction, and returns why it was refused, or "" on success."""
         ask = {"from": sender, "to": to, "data": "0x" + data.hex(), "gas": 1_000_000}
         try:
             self.tester.call(ask)
@@ -68,7 +71,7 @@ class Chain:
         self.tester.mine_block()
 
     def answer(self, method: str, params: list[Any]) -> Any:
-        """What a wallet asks, and two things that only a test does."""
+        """Answers the JSON-RPC methods that a wallet uses, and two extra ones for tests."""
         if method == "eth_chainId":
             return hex(self.number)
         if method == "eth_call":

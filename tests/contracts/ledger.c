@@ -1,12 +1,12 @@
-/* What a broker's ledger settles for two keys, for payout.py. GM_LEDGER_ASK has two purses, as
-   --pays-on wants them, and two addresses. Both keys name the first address on the first chain;
-   later one of them names the second on the second. GM_LEDGER_LOG gets
-   the public log, and GM_LEDGER_TOLD is the file that gets lines:
-
-     earned NANO                         by one of them, free, before it is settled
-     settled DAY                         what follows is of this settlement
-     tree CHAIN ROOT
-     claim ADDRESS AMOUNT HASH...        its proof, likewise */
+/* Produces a broker's settlements for two workers, as input for payout.py. GM_LEDGER_ASK gives two
+   payout contracts, in the syntax of --pays-on, and two addresses. Both workers register the first
+   address on the first chain, and later one of them switches to the second address on the second
+   chain. The public log is written to the folder GM_LEDGER_LOG, and these lines to the file
+   GM_LEDGER_TOLD:
+     earned NANO                    one worker's released pay before a settlement
+     settled DAY                    begins a settlement
+     tree CHAIN ROOT                the Merkle root for one chain
+     claim ADDRESS AMOUNT HASH...   a claim in that tree, with its Merkle proof */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -99,13 +99,14 @@ Test(ledger, tells_what_it_settles)
     payday_wait(&payday, 9);
     settle(&payday);
     name(&payday, GM_DESK_WORKER, words[OTHER_PURSE], words[OTHER_ADDRESS]);
-    for (int i = 0; i < 2; i++) { /* before it holds, and after */
+    /* Both workers earn before the new address takes effect, and again afterwards. */
+    for (int i = 0; i < 2; i++) {
         payday_work(&payday, GM_DESK_WORKER, 2);
         payday_work(&payday, GM_DESK_OTHER, 1);
         payday_wait(&payday, 9);
     }
     settle(&payday);
-    payday_wait(&payday, 1); /* the day ends, and the log tells of it */
+    payday_wait(&payday, 1); /* The day must end before the log records it. */
     log_write(&payday.story.desk, dir);
     payday_close(&payday);
     cr_assert_eq(fclose(told), 0);

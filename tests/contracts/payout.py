@@ -1,7 +1,10 @@
-"""The payout contract on two chains, with what a broker's ledger settles: payout.py GRADMILL LEDGER
+"""Tests the payout contract on two chains with a real ledger's settlements.
 
-LEDGER (ledger.c) is a broker with its own clock. Two keys have one address on the first chain; later
-one of them moves to the second."""
+    payout.py GRADMILL LEDGER
+
+LEDGER (ledger.c) runs a broker on a simulated clock. Two workers share one address on the first
+chain, and later one of them moves to the second.
+"""
 
 import json
 import os
@@ -38,7 +41,7 @@ class Tree:
 
 
 class Payer:
-    """A contract with tokens, on a chain."""
+    """A payout contract that is deployed on a chain and funded with tokens."""
 
     def __init__(self, chain: Chain) -> None:
         self.chain = chain
@@ -57,7 +60,7 @@ class Payer:
         return self.do(self.operator, call_data("propose(bytes32,uint256)", root, day))
 
     def claim(self, claim: Claim) -> str:
-        """By a stranger, who gets nothing of it."""
+        """Submits a claim from an unrelated account, which receives none of the tokens."""
         return self.do(self.chain.accounts[5], claim.data())
 
     def has(self, account: str) -> int:
@@ -70,8 +73,9 @@ def expect(said: str, reason: str) -> None:
 
 @dataclass
 class Told:
-    """By the ledger: what the keys have earned in all, and each settlement's day, with a tree for each
-    payer."""
+    """The ledger's output: the workers' total earnings, and each settlement's day with a Merkle
+    tree for each contract.
+    """
 
     earned: int = 0
     settled: list[tuple[int, list[Tree]]] = field(default_factory=list)
@@ -96,7 +100,7 @@ def told_by(lines: list[str], payers: list[Payer]) -> Told:
 
 
 def log_check(verify: list[str], folder: Path, told: Told) -> None:
-    """Anybody makes the same trees from the log, each of its day, and the claims with them."""
+    """Checks that anybody can rebuild each day's Merkle trees and claims from the public log."""
     logged = json.loads(subprocess.check_output([*verify, "--json"]))["payouts"]
     settled = []
     for when, trees in told.settled:
@@ -124,7 +128,7 @@ def settlements(gradmill: str, ledger: str, payers: list[Payer], accounts: list[
 
 
 def openzeppelin_root(payer: Payer, claims: list[Claim]) -> bytes:
-    """Made without any code of ours."""
+    """Computes the Merkle root as OpenZeppelin does, without any Gradmill code."""
     types = ["uint256", "address", "address", "uint256"]
     leaves = sorted(
         keccak(keccak(encode(types, [payer.chain.number, payer.address, c.account, c.total])))
@@ -137,7 +141,7 @@ def openzeppelin_root(payer: Payer, claims: list[Claim]) -> bytes:
 
 
 def rules(payer: Payer, tree: Tree, day: int) -> None:
-    """Who may say what, and when."""
+    """Checks which accounts may propose or veto a root, and when."""
     chain, stranger = payer.chain, payer.chain.accounts[5]
     veto = call_data("veto()")
     expect(payer.do(stranger, call_data("propose(bytes32,uint256)", tree.root, day)), "not the operator")
@@ -167,16 +171,18 @@ def main() -> None:
     claim = first.claims[0]
     expect(payer.propose(first.root, day), "")
     chains[0].later(DELAY - 60)
-    expect(payer.claim(claim), NOT_IN_TREE)  # early
+    expect(payer.claim(claim), NOT_IN_TREE)  # The root's delay has not passed yet.
     chains[0].later(61)
-    expect(payer.claim(Claim(claim.account, claim.total + 1, claim.proof)), NOT_IN_TREE)  # inflated
-    expect(payer.claim(Claim(moved, claim.total, claim.proof)), NOT_IN_TREE)  # another's
+    # The amount is inflated.
+    expect(payer.claim(Claim(claim.account, claim.total + 1, claim.proof)), NOT_IN_TREE)
+    # The proof belongs to another account.
+    expect(payer.claim(Claim(moved, claim.total, claim.proof)), NOT_IN_TREE)
     expect(payer.claim(claim), "")
     assert payer.has(both) == claim.total, "two keys with one address get both"
-    expect(payer.claim(claim), NOTHING_DUE)  # double
+    expect(payer.claim(claim), NOTHING_DUE)  # The same claim cannot be paid twice.
     expect(payer.propose(second.root, day), "older than the root that pays")
 
-    # A tree of another chain, and one of another contract, pay nobody, whoever proposes them.
+    # A tree made for another chain or another contract must pay nobody, whoever proposes it.
     other = Payer(chains[0])
     for tree, foreign in ((second_there, payer), (first, other)):
         expect(foreign.propose(tree.root, day + 1), "")
@@ -188,7 +194,7 @@ def main() -> None:
         expect(payer.propose(tree.root, next_day), "")
         payer.chain.later(DELAY + 1)
         for old in first.claims:
-            expect(payer.claim(old), NOT_IN_TREE)  # stale
+            expect(payer.claim(old), NOT_IN_TREE)  # These proofs belong to the previous root.
         for claim in tree.claims:
             expect(payer.claim(claim), "")
             expect(payer.claim(claim), NOTHING_DUE)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Who is paid by the contract, and who is not: payout.sh GRADMILL LEDGER
+# Tests which claims the payout contract pays and which it refuses: payout.sh GRADMILL LEDGER
 set -eu
 # shellcheck source=tests/contracts/python.sh
 . tests/contracts/python.sh

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# Sourced: $python has a compiler for contracts and an EVM. It is GM_EVM_PYTHON, or the machine's own, or
-# one that is made here, from PyPI; where none can be had, the test is skipped.
+# Sourcing this file sets $python to a Python that has the Vyper compiler and an EVM. That is
+# GM_EVM_PYTHON, the system's Python, or a virtual environment installed from PyPI. If none is
+# available, the test is skipped.
 has_evm() { "$1" -c 'import vyper, eth_tester, eth.vm' 2>/dev/null; }
 
 python=${GM_EVM_PYTHON:-python3}

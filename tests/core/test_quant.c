@@ -1,4 +1,5 @@
-/* Quantized weights, held to what bitsandbytes and gguf make of the same numbers. */
+/* Compares our weight quantization with the results of bitsandbytes and gguf for the same
+   numbers. */
 #include "core/quant.h"
 #include "gm_test.h"
 
@@ -19,7 +20,8 @@ static uint32_t fnv1a(const void *data, uint64_t size_bytes)
     return hash;
 }
 
-/* Blocks of 40 magnitudes, and one of zeros. */
+/* Quantizes and decodes test data, whose blocks have 40 different magnitudes, and one only
+   zeros. */
 static void encode(enum gm_dtype dtype)
 {
     uint32_t state = 1;
@@ -40,7 +42,8 @@ Test(quant, nf4_has_the_bits_of_bitsandbytes)
     cr_assert_eq(fnv1a(decoded, sizeof decoded), 0x058ab5deu);
 }
 
-/* These are of gguf 0.19.0's quantize and dequantize, the latter rounded by PyTorch. */
+/* The hashes are of the results of gguf 0.19.0's quantize and dequantize, the latter rounded to
+   bf16 by PyTorch. */
 Test(quant, q8_has_the_bits_of_gguf)
 {
     encode(GM_DTYPE_Q8);

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The count of the traced 8B step keeps what was reached, and the simulator's cost of a trace lies between its two
-# figures: count.sh BENCH-LAUNCHES
+# Guards against regressions in the calculated time of an 8B step with hashing. The market
+# simulator's cost of hashing must lie between the estimates with and without overlap. Usage:
+# count.sh BENCH-LAUNCHES
 set -eu
 bench/gpu/count --json --launches "$1" | python3 -c '
 import json, sys
@@ -11,7 +12,8 @@ assert 0 < trace_ms <= 0.05 * count["untraced_ms"]
 assert 2048 / count["traced_ms"] * 1000 >= 2900
 assert trace_ms <= count["simulated_trace_ms"] <= trace_ms + count["hashing_ms"]'
 
-# int8 beats f32 on a T4 and native bf16 on the cards that have it, and its trace takes as long as that of bf16.
+# int8 must beat f32 on a T4, and native bf16 on the GPUs that have it. Its hashing must take as
+# long as that of bf16.
 for run in 't4 f32' 't4 int8' '4090 bf16' '4090 int8' '5090 bf16' '5090 int8'; do
     bench/gpu/count --json --launches "$1" --card "${run% *}" --precision "${run#* }"
 done | python3 -c '

@@ -1,14 +1,15 @@
 #!/bin/sh
-# ThreadSanitizer finds no race among the threads of a block: races.sh PROGRAM FOLDERS, where the
-# stand-ins for NVIDIA's libraries lie.
+# Checks that ThreadSanitizer finds no race among the threads of a CUDA block: races.sh PROGRAM
+# FOLDERS
+# FOLDERS contain the fakes of NVIDIA's libraries.
 #
-# With --self-test two barriers of every kernel order nothing (the first may have nothing to order), and
-# each kernel that has any must run and be reported.
+# With --self-test, two barriers of every kernel are disabled (the first alone may have nothing to
+# order). Each kernel that has barriers must then run, and be reported.
 set -eu
 
 export LD_LIBRARY_PATH="$2"
 export TSAN_OPTIONS="${TSAN_OPTIONS:-}:history_size=0" # of hundreds of threads, which costs
-# That of gcc 12 aborts where the kernel spreads addresses over 32 bits.
+# Turn ASLR off, since gcc 12's ThreadSanitizer aborts if Linux randomizes 32 bits of addresses.
 fixed_addresses=
 if setarch "$(uname -m)" -R true 2>/dev/null; then
     fixed_addresses="setarch $(uname -m) -R"
@@ -17,7 +18,8 @@ fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-# Kernels of one text share its memory: a race at the same address is news in each.
+# Kernels built from the same source share their addresses of shared memory, so a race at one
+# address must be reported for each of them.
 export TSAN_OPTIONS="$TSAN_OPTIONS:suppress_equal_addresses=0"
 GM_FAKE_CUDA_DEAF=2 $fixed_addresses "$1" >"$work/said.txt" 2>&1 || true
 sed -n 's/^fake cuda: barrier 1 of \(.*\) orders nothing$/\1/p' "$work/said.txt" | sort -u >"$work/deaf.txt"

@@ -1,6 +1,7 @@
-/* Holds kernels/num/tc.h and the stand-in's model to steps that were recorded on real GPUs, read
-   from standard input. A line is "25/16 bf16" or "24/8 bf16", then in hex 16 factors a, 16 factors
-   b, the sum before and the sum after; other lines begin with '#'. */
+/* Checks kernels/num/tc.h and the fake driver's tensor core model against multiply-accumulate steps
+   that were recorded on real GPUs, read from standard input. A line is "25/16 bf16" or "24/8 bf16",
+   and then in hex 16 factors a, 16 factors b, the sum before and the sum after. Other lines begin
+   with '#'. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,8 @@ static int step_read(char *line, struct step *step)
     return 1;
 }
 
-/* The sign of a zero reaches no result: every chain is added to a total that begins at +0. */
+/* Compares two results, ignoring the sign of a zero. That sign never matters, since every
+   accumulator is added to a total that begins at +0. */
 static int differs(float got, uint32_t want)
 {
     return gm_f32_bits(gm_f32_canonical(0.0f + got)) !=

@@ -1,6 +1,7 @@
 #!/bin/sh
-# No kernel has more than the 48 KiB of static shared memory that a block may have, as ptxas would say:
-# shared_memory.sh DRIVER, the stand-in, in which such memory is static.
+# Checks, as ptxas would, that no kernel has more than the 48 KiB of static shared memory that a
+# block may use: shared_memory.sh DRIVER
+# DRIVER is the fake CUDA driver, in which shared memory consists of static variables.
 set -eu
 
 nm -C -S -t d "$1" | awk '

@@ -11,7 +11,8 @@ enum { SMALL_CLASSES = 83 };
     "{\"model_type\":\"llama\",\"vocab_size\":83,\"max_position_embeddings\":64,"                  \
     "\"hidden_size\":64,\"intermediate_size\":128,\"num_hidden_layers\":1,"                        \
     "\"num_attention_heads\":2,\"num_key_value_heads\":1}"
-/* Its rows are whole blocks of int8/1, and its results as wide as a large tile. */
+/* This model's rows are whole quantization blocks of int8/1, and its matmul results are as wide as
+   a large tile. */
 #define SMALL_WIDE_LLAMA                                                                           \
     "{\"model_type\":\"llama\",\"vocab_size\":83,\"max_position_embeddings\":64,"                  \
     "\"hidden_size\":128,\"intermediate_size\":256,\"num_hidden_layers\":1,"                       \

@@ -1,5 +1,6 @@
-/* Attention over a KV cache against the CPU, where its sums are cut: at tiles, at segments of 1,024
-   keys and at blocks of 4,096. Conformance cases would be too slow at these lengths. */
+/* Compares CUDA attention over a KV cache with the CPU, at the lengths where its sums are split: at
+   tiles, at segments of 1,024 keys and at blocks of 4,096. Conformance cases would be too slow at
+   these lengths. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -16,7 +17,8 @@ enum { Q, CACHE, SPANS, INPUTS };
 static const uint32_t SPANS_GIVEN[TOKENS][GM_SPAN_WORDS] = {
     {KEYS, 1001, 3300, 7}, {0, 0, 0, 0}, {1025, 1001, 3300, 20}, {1, 0, 0, 4399}};
 
-/* Rows that no token sees hold NaN, as a workspace may. */
+/* Fills a KV cache with random values. Rows that no token attends to hold NaN, as uninitialized
+   memory may. */
 static void cache_fill(struct gm_draw *draw, struct gm_tensor *cache, uint32_t window)
 {
     const uint64_t cols = cache->desc.dims[1];
@@ -24,7 +26,9 @@ static void cache_fill(struct gm_draw *draw, struct gm_tensor *cache, uint32_t w
     for (uint32_t token = 0; token < TOKENS; token++) {
         const struct gm_span span = gm_span_of(SPANS_GIVEN[token], 0, window);
         for (uint32_t key = span.first; key < span.end; key++) {
-            for (uint64_t i = 0; i < cols; i++) /* from 1/8 to 2, as one f32 or two bf16 */
+            /* Each word has magnitudes from 1/8 to 2, whether it is read as one f32 or as two
+               bf16. */
+            for (uint64_t i = 0; i < cols; i++)
                 words[gm_span_row(&span, key) * cols + i] =
                     ((uint32_t)gm_draw_range(draw, 0, UINT32_MAX) & 0x81ff81ff) | 0x3e003e00;
         }

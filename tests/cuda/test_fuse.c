@@ -1,5 +1,5 @@
-/* Fused launches (backends/cuda/fuse/fuse.h) give the processor's outputs, trace and tapped values.
- */
+/* Fused CUDA kernels (backends/cuda/fuse/fuse.h) must give the same outputs, hashes and
+   intermediate values as the CPU. */
 #include <stdlib.h>
 
 #include "../backend/shapes.h"
@@ -25,8 +25,9 @@ static uint64_t fused_norms(void)
     return cuda_counter("gm_k_tensor_norm") + cuda_counter("gm_k_tensor_norm_codes");
 }
 
-/* Without a trace, with one, and with a tap, by the plain plan and by the one of least memory.
-   Some of these run `kernel`. A card without bf16 runs int8/1. */
+/* Compares the GPU with the CPU without hashing, with hashing, and with intermediate values read
+   out, each under the plain and the smallest memory plan. Some of these runs must launch `kernel`.
+   A GPU without bf16 runs the profile int8/1. */
 static void expect_same(const char *capability, enum gm_warpgroups warpgroups, const char *kernel,
                         struct gm_program *program)
 {
@@ -36,7 +37,7 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
         gm_profile_is_tensor(device->native) ? device->native : GM_PROFILE_INT8;
     device->warpgroups = warpgroups;
     gm_cuda_device_of(device)->tuning.compute_units =
-        1; /* so that small products take large tiles */
+        1; /* With one multiprocessor, even small matmuls use large tiles. */
     gm_program_profile_set(program, profile);
     for (int i = 0; i < 6; i++) {
         const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
@@ -124,8 +125,9 @@ static gm_value node_add(struct gm_builder *b, enum gm_op op, uint32_t count, co
     return gm_builder_node(b, op, count, in, attrs, 0, NULL);
 }
 
-/* A product of k terms and a sum, a norm, its gradient and a sum, a join with its column sums, and
-   two products in a row. The trace holds the results of all operations `committed`. */
+/* Builds a layer: a matmul over k terms with an addition, a norm, its gradient with an addition, a
+   concatenation with its column sums, and two chained matmuls. The results of all nodes with the
+   operation `committed` are hashed. */
 static struct gm_program *layer_program(uint64_t rows, uint64_t k, uint64_t cols,
                                         enum gm_op committed)
 {

@@ -1,4 +1,5 @@
-/* Matmuls of int8/1 on the stand-in driver, in each way that a card may have. */
+/* Tests int8/1 matmuls on the fake CUDA driver, with each kind of instruction that a GPU may
+   offer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +16,8 @@ static void expect_specified(enum gm_int8_way way, uint32_t compute_units, const
     device->int8 = way;
     tuning->compute_units = compute_units;
     int8_products_check(device);
-    tuning->scratch_bytes = 1; /* the narrowest slices */
+    /* A tiny scratch limit forces the narrowest slices of the weights. */
+    tuning->scratch_bytes = 1;
     int8_products_check(device);
     cr_assert_gt(cuda_counter(kernel), 0);
     device->ops->close(device);
@@ -51,7 +53,7 @@ static void expect_chosen(const char *capability, const char *wrong, enum gm_int
     setenv("GM_FAKE_CUDA_WRONG", wrong, 1);
     struct gm_device *device = cuda_open(NULL);
     cr_assert_eq(gm_selftest_int8_apply(device, &err), GM_OK, "%s", err.text);
-    /* Dot products are also timed. */
+    /* The int8 dot product instructions are also timed, so f32 may be chosen instead. */
     cr_assert(device->int8 == most || (most == GM_INT8_DOTS && device->int8 == GM_INT8_FLOATS));
     cr_assert(reason == NULL ? !strstr(device->reason, "int8")
                              : strstr(device->reason, reason) != NULL,

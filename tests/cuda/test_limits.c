@@ -1,4 +1,4 @@
-/* A GPU that is not the program's alone: others use its memory, or it drives a display. */
+/* Tests a GPU that is shared: other programs use its memory, or it drives a display. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,7 +25,8 @@ Test(cuda_limits, plans_count_on_free_memory_only)
     device->ops->close(device);
 }
 
-/* In one launch the product would have 1,536 blocks. Its sums are the output. */
+/* Builds a matmul that would need 1,536 thread blocks in a single launch. The program outputs the
+   sums of its result. */
 static struct gm_program *wide_product(void)
 {
     struct gm_builder *b = gm_builder_new();
@@ -62,7 +63,8 @@ Test(cuda_limits, an_emulated_product_is_launched_in_parts_that_a_watchdog_allow
     gm_program_free(program);
 }
 
-/* A T4 is expected to emulate 4 tokens a second. Watchdogs wait for two. */
+/* A T4 is expected to reach 4 tokens a second when it emulates tensor cores. A display's watchdog
+   kills kernels after two seconds. */
 Test(cuda_limits, no_launch_of_an_emulated_8b_step_takes_half_a_second)
 {
     const struct gm_tuning tuning = {.kind = GM_TUNING_GPU, .compute_units = 40};
@@ -91,7 +93,7 @@ Test(cuda_limits, no_launch_of_an_emulated_8b_step_takes_half_a_second)
 struct copying {
     struct gm_buffer *state;
     float copy[4];
-    uint64_t enqueued, ran; /* when the copy had arrived */
+    uint64_t enqueued, ran; /* kernel counts at the moment when the copy had finished */
 };
 
 static void copying_do(void *ctx)
@@ -102,8 +104,8 @@ static void copying_do(void *ctx)
     c->ran = cuda_counter("kernels");
 }
 
-/* This stand-in runs a kernel only when somebody waits for it, so one that has not run when the
-   copy is there did not hold the copy up. */
+/* In lazy mode, the fake driver runs a kernel only when somebody waits for it. So a kernel that has
+   not run when the copy finishes cannot have delayed the copy. */
 Test(cuda_limits, a_state_is_copied_while_the_next_step_computes)
 {
     setenv("GM_FAKE_CUDA_ORDER", "lazy", 1);

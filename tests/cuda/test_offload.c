@@ -1,5 +1,5 @@
-/* Copies between host memory and the arena run beside the kernels, in any order that events allow.
- */
+/* Copies between host and GPU memory overlap with kernels, and must work in any order that their
+   CUDA events allow. */
 #include <stdlib.h>
 
 #include "../backend/offload.h"
@@ -64,7 +64,8 @@ Test(cuda_offload, a_weight_travels_while_a_matmul_runs)
         bool beside = transfer->source >= o.program->input_count;
         for (uint32_t n = transfer->start; n < transfer->due; n++)
             beside = beside || o.program->nodes[n].op == GM_OP_MATMUL;
-        /* At the turn, a saved activation is needed at once, and waits for all before it. */
+        /* The exception is where the backward pass begins: there a saved activation is needed at
+           once, and waits for all earlier copies. */
         cr_assert(beside || t == 2 * OFFLOAD_LAYERS - 1, "transfer %u", t);
     }
     stop(&o);

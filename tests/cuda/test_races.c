@@ -1,5 +1,5 @@
-/* What threads of a block do to each other's memory between two barriers: ThreadSanitizer watches
-   every kernel whose threads share some, and the test fails if it reports anything. */
+/* Looks for data races between the threads of a CUDA block. ThreadSanitizer watches every kernel
+   that uses shared memory, and the test fails if it reports anything. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,7 +10,8 @@
 #include "gm_test.h"
 #include "kit.h"
 
-enum { SEEDS = 5, SEEDS_DEAF = 2, HASHED = 290 }; /* 361 tiles: a tree of two launches */
+/* HASHED gives 361 tiles, whose Merkle tree takes two launches. */
+enum { SEEDS = 5, SEEDS_DEAF = 2, HASHED = 290 };
 
 static void run_case(struct gm_device *device, const struct gm_case_op *op, uint64_t seed)
 {
@@ -27,7 +28,8 @@ static bool is_tiled(enum gm_op op)
            op == GM_OP_ATTENTION_GRAD;
 }
 
-/* With tiles of one size, and wide heads whole or in halves. */
+/* Runs the conformance cases with one size of matmul tiles. `dims` decides whether wide attention
+   heads are processed whole or in halves. */
 static void run_operations(uint32_t tile, uint32_t dims, bool all)
 {
     struct gm_tuning tuning = {.gpu = {{1, 1, 1}, {dims, dims, dims}}};
@@ -35,7 +37,8 @@ static void run_operations(uint32_t tile, uint32_t dims, bool all)
     struct gm_device *device = cuda_open_tuned(&tuning);
     const bool deaf = getenv("GM_FAKE_CUDA_DEAF") != NULL;
     for (uint32_t i = 0; i < gm_case_op_count; i++) {
-        /* A barrier that orders nothing shows at once, but matmul has a kernel for each layout. */
+        /* With barriers disabled, races show within few seeds. Matmul still needs all seeds, since
+           it has a kernel for each layout. */
         const uint64_t seeds = deaf && gm_case_ops[i].op != GM_OP_MATMUL ? SEEDS_DEAF : SEEDS;
         for (uint64_t seed = 0; seed < seeds && (all || is_tiled(gm_case_ops[i].op)); seed++)
             run_case(device, &gm_case_ops[i], seed);
@@ -64,8 +67,9 @@ static void run_hashes(struct gm_device *device)
     gm_program_free(program);
 }
 
-/* Only NF4 reads the table that the decoder's items share, and the self-test looks at a kernel's
-   first launch. A matmul of few rows decodes its weights itself. */
+/* Runs the NF4 decoder first, since only NF4 reads the table in that kernel's shared memory, and
+   the self-test looks only at a kernel's first launch. The matmul needs many rows, or it would
+   decode its weights itself. */
 static void run_nf4(struct gm_device *device)
 {
     enum { SIDE = 128 };
@@ -104,7 +108,8 @@ static void result_check(void *ctx, uint32_t subject, const struct gm_conformanc
     cr_assert(result->passed, "%s", result->text);
 }
 
-/* Attention over a KV cache is not among the cases of single operations. */
+/* Runs attention over a KV cache, which the conformance cases for single operations do not
+   include. */
 static void run_decoding(struct gm_device *device)
 {
     const struct gm_conformance_options options = {
@@ -142,7 +147,8 @@ Test(cuda_races, every_kernel_that_shares_memory)
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_selftest_int8_apply(device, &err), GM_OK, "%s", err.text);
     device->int8 = GM_INT8_DOTS;
-    for (uint32_t index = 0; index < 2; index++) /* a matmul, and experts */
+    /* Case 0 is a matmul, and case 1 a mixture of experts. */
+    for (uint32_t index = 0; index < 2; index++)
         cr_assert_eq(gm_selftest_case(device, GM_PROFILE_INT8, index, 1,
                                       &(struct gm_selftest_difference){0}, &err),
                      GM_OK, "%s", err.text);

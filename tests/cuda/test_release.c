@@ -1,5 +1,6 @@
-/* A worker's cards: one that cannot be opened keeps its place, one that is released has no context,
-   and one that is reopened gets the memory that is free by then. */
+/* Tests how a worker manages its GPUs. One that cannot be opened keeps its place in the list, one
+   that is released has no CUDA context, and one that is reopened gets the memory that is free by
+   then. */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -28,7 +29,7 @@ static void cards_make(void)
     cards = gm_folder_new();
     setenv("GM_FAKE_CUDA_CARDS", cards.path, 1);
     setenv("GM_FAKE_CUDA_DEVICES", "2", 1);
-    setenv("GM_FAKE_CUDA_CAPABILITY", "61", 1); /* which has the shortest start-up test */
+    setenv("GM_FAKE_CUDA_CAPABILITY", "61", 1); /* Pascal GPUs have the shortest start-up test. */
     unsetenv("CUDA_VISIBLE_DEVICES");
 }
 
@@ -40,7 +41,8 @@ static enum gm_status worker_open(const char *const *list)
     return gm_devices_for_worker(&args, (struct gm_device_notes){note_keep, NULL}, &devices, &err);
 }
 
-/* The driver numbers its two cards in the other order. */
+/* Writes or removes the control file `what` of a fake GPU. The driver numbers the two GPUs in the
+   opposite order to ours. */
 static void card_set(const char *what, int index, const char *text)
 {
     char name[32];

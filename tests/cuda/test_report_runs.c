@@ -1,4 +1,5 @@
-/* The report's timed runs notice faults that single launches cannot show. */
+/* The timed runs of `selftest --report` must detect faults that single kernel launches cannot
+   show. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -49,7 +50,8 @@ static unsigned capture_begin(struct CUstream_st *stream, unsigned mode)
     return real.cuStreamBeginCapture_v2(stream, mode);
 }
 
-/* Outside graphs, the stream that hashes runs ahead of the one that computes. */
+/* Drops the hashing stream's waits outside CUDA graphs, so that it races ahead of the compute
+   stream. */
 static unsigned fork_forget(struct CUstream_st *stream, struct CUevent_st *event, unsigned flags)
 {
     return stream == card->aside.stream && !capturing

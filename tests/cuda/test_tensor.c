@@ -1,6 +1,6 @@
-/* Tensor profiles on tensor cores, which the fake driver has as the PTX ISA lays out their
-   operands: the bits are those of whole numbers, whatever the shape, and a device whose cores add
-   otherwise is found out. */
+/* Tests the tensor core profiles on the fake driver, which lays out operands as the PTX ISA does.
+   For every shape, the bits must match the emulation in integers, and a GPU whose tensor cores
+   round differently must be detected. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,8 +19,8 @@ static void report(void *ctx, uint32_t subject, const struct gm_conformance_resu
         (void)fprintf(stderr, "%s\n", gm_conformance_result_text(text, result));
 }
 
-/* The suite's cases of one operation: sizes on both sides of every tile, transposed operands,
-   batches, subnormals, infinities, NaN. */
+/* Runs the conformance cases of one operation. They cover sizes on both sides of every tile,
+   transposed operands, batches, subnormals, infinities and NaN. */
 static void expect_exact(struct gm_device *device, enum gm_profile profile, const char *only)
 {
     struct gm_device *reference = reference_open();
@@ -78,8 +78,9 @@ Test(cuda_tensor, products_of_hoppers_warpgroups_are_exact)
     device->ops->close(device);
 }
 
-/* The suite's cases have padding, strides and gradients, and factors of every size. Once more with
-   so little scratch memory that images and segments take turns. */
+/* Runs the conformance cases for convolutions, which cover padding, strides, gradients and values
+   of every magnitude. They run again with so little scratch memory that images and summation
+   segments are processed in turns. */
 static void expect_convolutions(const char *capability, enum gm_profile native)
 {
     struct gm_device *device = open_of(capability, native);
@@ -119,7 +120,8 @@ Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)
     device->ops->close(device);
 }
 
-/* No tensor core is asked for what another architecture's do. */
+/* A profile for another architecture's tensor cores must be emulated, and never run on this
+   GPU's. */
 Test(cuda_tensor, the_other_profile_is_computed_in_whole_numbers)
 {
     struct gm_device *device = open_of("120", GM_PROFILE_TENSOR25);
@@ -188,7 +190,7 @@ Test(cuda_tensor, cores_that_drop_one_bit_too_many_are_not_used)
     expect_found_out("89", GM_PROFILE_TENSOR24);
 }
 
-/* Opened as a worker opens it, which tests a second instance of the device. */
+/* The device is opened as a worker opens it, which runs the start-up test on a second instance. */
 Test(cuda_tensor, warpgroups_that_drop_one_bit_too_many_leave_the_other_kernels)
 {
     struct gm_device *device;

@@ -1,5 +1,5 @@
-/* Attention of the tensor profiles on the fake driver's tensor cores: it has the bits of the
-   processor's emulation for every width, length and mask, and it does run on those cores. */
+/* Tests attention on the fake driver's tensor cores. It must match the CPU's emulation bit for bit
+   for every head size, length and mask, and must really run on those cores. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,11 +14,13 @@
 enum mask {
     FULL,
     CAUSAL,
-    /* The others have the operand `first`. */
-    WINDOW,  /* of `span` keys */
-    SAMPLES, /* of `span` tokens and a few more in each row */
-    ANY,     /* any key, also beyond the query and the sequence */
-    SPARSE,  /* three keys; half of them for one query in `span`, nearly all for the last 16 */
+    /* The remaining masks use the operand `first`, which gives each query's first visible key. */
+    WINDOW,  /* a sliding window of `span` keys */
+    SAMPLES, /* packed samples of `span` tokens, and a few more in each later row */
+    ANY,     /* a random first key, even beyond the query or the sequence */
+    /* Most queries see three keys. One in `span` sees half of all keys, and the last 16 see nearly
+       all. */
+    SPARSE,
 };
 
 struct shape {
@@ -29,10 +31,11 @@ struct shape {
 
 enum { Q, K, V, DO, FIRST, INPUTS, OUTPUTS = 6 };
 
-/* What a run is given, and whether it computes gradients. */
+/* Describes a run's input values, and whether it computes gradients. */
 struct trial {
-    uint32_t top;      /* values are below 2^(top - 127) */
-    uint32_t infinite; /* the set of inputs with an infinity at the end, and with a NaN within */
+    uint32_t top; /* values are below 2^(top - 127) */
+    /* a bit mask of the inputs that contain an infinity, and a NaN if the mask uses `first` */
+    uint32_t infinite;
     bool gradients;
 };
 
@@ -96,7 +99,8 @@ static struct gm_tensor first_new(const struct shape *s, const struct gm_tensor_
     return (struct gm_tensor){*desc, first};
 }
 
-/* What is not finite lies in the first row, and under `first` also a third of the way into it. */
+/* Returns a random input. If the trial asks for it, the first sequence ends in an infinity, and
+   under a mask with `first` it also has a NaN a third of the way in. */
 static struct gm_tensor values_new(const struct shape *s, const struct gm_tensor_desc *desc,
                                    uint32_t input, struct trial trial)
 {
@@ -130,7 +134,8 @@ static void devices_close(struct devices d)
     d.processor->ops->close(d.processor);
 }
 
-/* Launches so far of the three tensor-core kernels for such heads. */
+/* Returns how often the three tensor core attention kernels for this head size have been
+   launched. */
 static uint64_t launches(uint64_t head_dim)
 {
     static const char *const kinds[] = {"", "_grad_q", "_grad_kv"};
@@ -183,8 +188,8 @@ static void expect_exact(struct devices d, const struct shape *s, struct trial t
     gm_program_free(program);
 }
 
-/* An infinite query spoils dk and dv of every key that it sees, so finite values have a run of
-   their own. */
+/* Checks each shape with finite and with infinite inputs. The finite run is needed because an
+   infinite query turns dk and dv of every key that it sees into NaN. */
 static void expect_all(const struct shape *shapes, size_t count, const char *capability,
                        enum gm_profile native)
 {
@@ -256,7 +261,7 @@ Test(cuda_tensor_attention, any_first_keys_are_exact)
     EXPECT_ALL(MASKED, "90", GM_PROFILE_TENSOR25);
 }
 
-/* Sums of weights are then of two blocks. */
+/* The softmax's sums then span two blocks of 4,096 keys. */
 Test(cuda_tensor_attention, more_than_4096_keys_are_exact)
 {
     const struct devices d = devices_open("90", GM_PROFILE_TENSOR25);
@@ -264,7 +269,7 @@ Test(cuda_tensor_attention, more_than_4096_keys_are_exact)
     devices_close(d);
 }
 
-/* With three blocks and more, the order in which their sums are added shows. */
+/* Only with three or more blocks of 4,096 keys does the order of adding their sums matter. */
 Test(cuda_tensor_attention, more_than_8192_keys_are_exact)
 {
     const struct devices d = devices_open("89", GM_PROFILE_TENSOR24);
@@ -272,7 +277,8 @@ Test(cuda_tensor_attention, more_than_8192_keys_are_exact)
     devices_close(d);
 }
 
-/* From the 33rd on, blocks share their lanes. Only skipping masked tiles lets this end in time. */
+/* With more than 32 blocks of 4,096 keys, several block sums share an accumulator lane. The test
+   ends in time only because masked tiles are skipped. */
 Test(cuda_tensor_attention, more_than_131072_keys_are_exact)
 {
     const struct devices d = devices_open("90", GM_PROFILE_TENSOR25);
@@ -280,7 +286,8 @@ Test(cuda_tensor_attention, more_than_131072_keys_are_exact)
     devices_close(d);
 }
 
-/* Scratch memory holds q, k, v and do in bf16, dk and dv of every query head, and little more. */
+/* Scratch memory holds q, k, v and the output's gradient in bf16, dk and dv of every query head,
+   and little more. */
 Test(cuda_tensor_attention, plans_count_scratch_memory_that_is_linear_in_the_length)
 {
     const struct shape s = {1, 131072, 16, 4, 256, WINDOW, 1024};

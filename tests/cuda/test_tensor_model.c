@@ -1,11 +1,13 @@
-/* The stand-in's model of tensor cores and kernels/num/tc.h are written apart, and must agree. */
+/* The fake driver's model of tensor cores and kernels/num/tc.h are independent implementations, and
+   must agree. */
 #include "gm_test.h"
 
 #include "backend/selftest/tc_vectors.h"
 #include "fake/tensor_core_model.h"
 #include "kernels/num/philox.h"
 
-/* The sign of a zero and the payload of a NaN reach no result. */
+/* Returns x's bits without the sign of a zero or the payload of a NaN, since neither affects any
+   result. */
 static uint32_t settled(float x)
 {
     return gm_f32_bits(gm_f32_canonical(x + 0.0f));
@@ -28,7 +30,8 @@ Test(tensor_model, gives_the_published_answers)
     }
 }
 
-/* Around the biased exponent `centre`; one in four is a zero, one in sixteen any bits at all. */
+/* Returns a random float near the biased exponent `centre`. One in four is zero, and in some trials
+   one in sixteen has arbitrary bits. */
 static float drawn(uint64_t trial, uint64_t index, uint32_t centre)
 {
     const struct gm_philox random = gm_philox(7, trial, index);

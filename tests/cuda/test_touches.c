@@ -1,4 +1,5 @@
-/* The counts of traffic.h are what the kernels read and write, as the driver sees them do it. */
+/* The byte counts that traffic.h calculates must match what the fake driver sees the kernels read
+   and write. */
 #include <stdlib.h>
 
 #include "../backend/shapes.h"
@@ -9,7 +10,7 @@
 #include "small_models.h"
 #include "traffic.h"
 
-enum { RUNS = 2 }; /* of subject_run */
+enum { RUNS = 2 }; /* subject_run runs a program twice. */
 
 static void expect_counted(const struct shape *shape, enum gm_profile profile, enum gm_trace trace,
                            const char *kernel)
@@ -18,7 +19,7 @@ static void expect_counted(const struct shape *shape, enum gm_profile profile, e
     struct gm_device *device = cuda_open(NULL);
     struct gm_program *program = shape_program(shape);
     gm_cuda_device_of(device)->tuning.compute_units =
-        1; /* so that small products take large tiles */
+        1; /* With one multiprocessor, even small matmuls use large tiles. */
     struct gm_tuning tuning = gm_cuda_device_of(device)->tuning;
     struct gm_plan *plan;
     tuning.tensor = gm_profile_tc(device->native);

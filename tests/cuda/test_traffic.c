@@ -1,6 +1,6 @@
-/* Bytes, launches and memory of whole gradient steps under tensor24/2 or int8/1 on 128
-   multiprocessors. Nothing runs. The lines that it prints are those of
-   bench/results/gpu.md. */
+/* Checks the calculated memory traffic, launches and memory use of whole gradient steps under
+   tensor24/2 or int8/1, on a GPU with 128 multiprocessors. No kernel runs. The printed lines are
+   those in bench/results/gpu.md. */
 #include <stdio.h>
 
 #include "../backend/shapes.h"
@@ -50,8 +50,8 @@ static const struct {
     const char *name;
     const struct shape *shape;
     enum gm_trace trace;
-    uint64_t card_gb;                       /* of which the plan has all but one */
-    uint64_t moved_mb, launches, memory_mb; /* at most */
+    uint64_t card_gb;                       /* the GPU's memory; the plan may use all but 1 GB */
+    uint64_t moved_mb, launches, memory_mb; /* upper bounds that the test enforces */
     bool int8;
 } STEPS[] = {
     {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_NONE, 80, 86489, 807, 12437, false},
@@ -62,7 +62,7 @@ static const struct {
     {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 24, 307163, 7312, 12855, false},
     {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 16, 333815, 7523, 8086, false},
     {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 12, 360920, 7740, 4140, false},
-    /* It is fused only because it is planned again. */
+    /* This step's kernels can be fused only because its memory is planned a second time. */
     {"Llama 8B, 8,192 tokens", &LLAMA_LONG, GM_TRACE_ROOTS, 16, 1251096, 9786, 6984, false},
     {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 24, 360620, 9332, 13972, false},
     {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 16, 393806, 9632, 8068, false},
@@ -108,7 +108,8 @@ Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
 
 enum { ANY_ARGS = 0, PRODUCT_ADDEND = 3, PRODUCT_COPY = 5, ATTENTION_COPY = 6 };
 
-/* Whether a step runs this kernel, and has a value as argument `arg`. */
+/* Returns whether some step launches `kernel` with a tensor as argument number `arg`, or with any
+   arguments for ANY_ARGS. */
 static bool is_launched(const struct gm_steps *steps, enum gm_kernel kernel, uint32_t arg)
 {
     for (uint32_t s = 0; s < steps->count; s++) {
@@ -181,7 +182,7 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
     cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, (struct gm_plan_limits){UINT64_MAX, 0, 0},
                                  &plan, NULL),
                  GM_OK);
-    plan->spare_bytes = UINT64_MAX / 8; /* as gm_exec_new has it */
+    plan->spare_bytes = UINT64_MAX / 8; /* gm_exec_new sets the same value. */
     cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
     cr_assert_eq(gm_cuda_fuse(&steps, false, &fused, NULL), GM_OK);
     cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
@@ -195,7 +196,7 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
     gm_program_free(program);
 }
 
-/* A kernel that it left out would first run in a paid task. */
+/* A kernel that the start-up test missed would run for the first time in a paid task. */
 Test(cuda_traffic, the_start_up_test_runs_the_fused_kernels_on_cards_of_every_size)
 {
     for (uint32_t units = 2; units <= 200; units += 6) {

@@ -12,8 +12,9 @@
 #include "core/profile.h"
 #include "kernels/num/dot.h"
 
-enum { HASH_BYTES = 32 }; /* of a chunk of 16 by 16 elements */
-enum { ADDEND = 3, Y, COPY, HASHES, M, N, WORDS, SEGMENTS = 11 }; /* arguments of products */
+enum { HASH_BYTES = 32 }; /* the size of the hash of one 16 x 16 chunk */
+/* positions of the matmul kernels' arguments */
+enum { ADDEND = 3, Y, COPY, HASHES, M, N, WORDS, SEGMENTS = 11 };
 
 struct launch {
     const struct gm_program *program;
@@ -29,8 +30,8 @@ static uint64_t size_of(const struct launch *l, uint32_t arg)
                : 0;
 }
 
-/* Every tensor among the arguments from `first` on is read or written whole, once. What such
-   kernels keep in scratch memory is small beside that. */
+/* Returns the traffic of a kernel that reads or writes each tensor among its arguments from `first`
+   on exactly once. Such kernels' scratch memory is negligible. */
 static uint64_t whole_bytes(const struct launch *l, uint32_t first)
 {
     uint64_t bytes = 0;
@@ -65,7 +66,8 @@ static struct product product_of(const struct launch *l)
         shape[0].number, shape[1].number, terms, segments > 0 ? 1 : l->step->rows, flags, segments};
 }
 
-/* What a product of tensor_product_end.h reads and writes beside its operands and its result. */
+/* Returns the bytes that a matmul's epilogue (tensor_product_end.h) reads and writes, apart from
+   the operands and the result. */
 static uint64_t end_bytes(const struct launch *l, uint64_t m, uint64_t n)
 {
     const uint64_t chunks =
@@ -87,7 +89,7 @@ static uint64_t product_bytes(const struct launch *l)
            end_bytes(l, m, n);
 }
 
-/* Of a slice of the columns. */
+/* Returns the traffic of one int8 matmul launch, which covers a slice of the columns. */
 static uint64_t int8_bytes(const struct launch *l)
 {
     const uint64_t m = l->args[M].number, n = l->args[SEGMENTS].number;
@@ -104,9 +106,9 @@ static uint64_t codes_bytes(const struct launch *l)
            4 * gm_lower_int8_words(lines, terms);
 }
 
-/* ---- in f32 ---- */
+/* ---- matmuls in f32 ---- */
 
-/* The side of its tiles; 0: it is another kernel. */
+/* Returns the tile size of an f32 matmul kernel, or 0 for any other kernel. */
 static uint64_t f32_side(enum gm_kernel kernel)
 {
     static const char PREFIX[] = "gm_k_matmul_";
@@ -135,7 +137,9 @@ static uint64_t f32_bytes(const struct launch *l)
 
 /* ---- any launch ---- */
 
-/* In elements of q and of k; the gradients of k and v are written for each head of q. */
+/* Returns an attention kernel's traffic, given its bytes per element of q, per element of k, and
+   per query and head. The gradients of k and v count under q, since they are written for each query
+   head. */
 static uint64_t attention_bytes(const struct launch *l, uint64_t per_q, uint64_t per_k,
                                 uint64_t per_row)
 {
@@ -145,7 +149,8 @@ static uint64_t attention_bytes(const struct launch *l, uint64_t per_q, uint64_t
            per_row * gm_tensor_rows(q) * l->node->attrs[0];
 }
 
-/* Every token sees the most keys that the program allows, and shares none with another token. */
+/* Returns the traffic of attention over a KV cache, in the worst case: every token sees the most
+   keys that the program allows, and shares none with another token. */
 static uint64_t cached_bytes(const struct launch *l)
 {
     const bool reads_cache = l->step->kernel != GM_KERNEL_cached_weights_lanes;
@@ -168,7 +173,7 @@ static uint64_t bytes_of(const struct launch *l)
         return size_of(l, 0) + operand_bytes(a[2].number, a[3].number);
     case GM_KERNEL_tensor_weights_turned:
         return size_of(l, 0) + operand_bytes(a[3].number, a[2].number);
-    case GM_KERNEL_tensor_map: /* which may read and write some columns only */
+    case GM_KERNEL_tensor_map: /* These kernels may read and write only some of the columns. */
     case GM_KERNEL_tensor_map_codes:
     case GM_KERNEL_tensor_map_sums:
         return 4 * a[7].number * a[8].number + whole_bytes(l, 1) * a[8].number / a[11].number;
@@ -247,7 +252,8 @@ static uint64_t hashed_bytes_of(const struct launch *l)
     }
 }
 
-/* Of `products` like that of the scores. A warp skips the tiles of 64 keys that are all masked. */
+/* Returns the FLOPs of `products` matmuls of the size of Q . K^T. Under a causal mask, a warp skips
+   the tiles of 64 keys that are entirely masked. */
 static uint64_t attention_flops(const struct launch *l, uint64_t products)
 {
     const struct gm_tensor_desc *q = &l->program->values[l->node->inputs[0]];
@@ -302,7 +308,8 @@ static uint64_t flops_of(const struct launch *l)
     case GM_KERNEL_tensor_thin:
         return 2 * l->args[M].number * l->args[N].number * l->args[WORDS].number;
     default: {
-        const uint64_t side = f32_side(l->step->kernel); /* a tile is computed whole */
+        /* Partial tiles cost as much as whole ones. */
+        const uint64_t side = f32_side(l->step->kernel);
         if (side == 0)
             return 0;
         const struct product p = f32_product_of(l);
@@ -339,7 +346,8 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
                    &(struct launch){plan->program, &plan->program->nodes[step->node], step,
                                     &steps.args[step->arg_first]},
                    options);
-    for (uint32_t j = 0; j < plan->task->output_count; j++) { /* each is searched for NaN */
+    /* Each f32 output takes one more launch, which scans it for NaN. */
+    for (uint32_t j = 0; j < plan->task->output_count; j++) {
         const struct gm_tensor_desc *desc = &plan->task->values[plan->task->outputs[j].value];
         traffic.launches += desc->dtype == GM_DTYPE_F32;
         traffic.bytes += desc->dtype == GM_DTYPE_F32 ? gm_tensor_size_bytes(desc) : 0;
@@ -349,7 +357,7 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
     return traffic;
 }
 
-/* ---- a card on paper ---- */
+/* ---- a GPU that exists only as a description ---- */
 
 struct gm_tuning traffic_tuning(enum gm_profile profile)
 {

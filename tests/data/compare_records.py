@@ -87,7 +87,7 @@ def answer(draw, reasons, **more):
 
 
 def conversation(draw, turns, source):
-    """Tools and reasoning are rare for a template that has no place for them."""
+    """Returns a random conversation. Tools and reasoning are rare if the template ignores them."""
     calls = draw.random() < (0.5 if "tools" in source else 0.05)
     reasons = draw.random() < (
         0.5 if re.search(r"reasoning_content|[.'\"]thinking", source) else 0.05
@@ -124,7 +124,9 @@ def conversation(draw, turns, source):
 
 
 def tokenizer_make(folder, sources):
-    """Bytes, some merges across the borders of turns, and the templates' marks as special tokens."""
+    """Builds a byte-level tokenizer with some merges that cross turn boundaries, and the templates'
+    markers as special tokens.
+    """
     alphabet = sorted(tokenizers.pre_tokenizers.ByteLevel.alphabet())
     merges = [("Ċ", "Ċ"), ("Ġ", "t"), ("Ġ", "f"), ("Ġ", "w"), ("e", "n"), ("Ġ", "Ċ")]
     vocab = {token: i for i, token in enumerate(alphabet + [a + b for a, b in merges])}
@@ -169,7 +171,8 @@ class Comparison:
         return [json.loads(line) for line in done.stdout.splitlines()]
 
     def apply(self, record, count=None, source=None, **more):
-        """None: the template refuses it."""
+        """Applies the chat template with transformers, and returns None if it refuses the record.
+        """
         try:
             return self.tokenizer.apply_chat_template(
                 record["messages"][:count],
@@ -190,7 +193,8 @@ class Comparison:
         if "error" not in result:
             return False
         why = next((why for part, why in REFUSALS.items() if part in result["error"]), None)
-        if why and "leaves out" in why:  # then transformers' text must lack something too
+        # This refusal is valid only if transformers' text really loses something too.
+        if why and "leaves out" in why:
             whole = self.tokenizer.decode([i for ids in theirs for i in ids])
             said = re.findall(r"w\d+|Looks it up", json.dumps(record, ensure_ascii=False))
             why = None if all(word in whole for word in said) else why
@@ -206,7 +210,10 @@ class Comparison:
             )
 
     def prefix_mask(self, record, ids):
-        """None unless every prefix is one of the whole, in tokens."""
+        """Derives the loss mask by rendering each prefix of the conversation.
+
+        Returns None unless the tokens of every prefix are a prefix of the whole.
+        """
         mask = [0] * len(ids)
         for i, message in enumerate(record["messages"]):
             if message["role"] != "assistant":
@@ -224,7 +231,8 @@ class Comparison:
         twin = self.twin and self.apply(record, source=self.twin, return_assistant_tokens_mask=True)
         if not twin or twin["input_ids"] != ids:
             return False
-        # Twins differ among themselves in whether white space and special tokens around a turn count.
+        # TRL's training templates disagree on whether white space and special tokens around a turn
+        # count in the loss.
         theirs = twin["assistant_masks"]
         other = self.tokenizer.decode(
             [i for i, a, b in zip(ids, mask, theirs) if a != b], skip_special_tokens=True
@@ -267,7 +275,9 @@ class Comparison:
                 self.unstable_compare(record, ids, mask, twinned)
 
     def other_ids(self, record, ids, theirs):
-        """Where transformers loses texts or calls, we give the template the form that it takes."""
+        """Judges ids that differ from transformers'. They are accepted if transformers drops texts
+        or tool calls, which we keep by converting them to the form that the template takes.
+        """
         texts = [self.tokenizer.decode(each) for each in (ids, theirs)]
         if texts[1] == texts[0] + "<|start_header_id|>assistant<|end_header_id|>\n\n":
             self.count("same ids, without the generation prompt that the template always appends")
@@ -280,7 +290,9 @@ class Comparison:
         )
 
     def unstable_compare(self, record, ids, mask, twinned):
-        """There is no reference, but what the assistant says is learned, and nothing that others say."""
+        """Without a reference mask, checks that the loss covers the assistant's words and no
+        others.
+        """
         learned = self.tokenizer.decode([i for i, m in zip(ids, mask) if m])
         whole = self.tokenizer.decode(ids)
         right = all(
@@ -305,7 +317,7 @@ class Comparison:
             self.conversation_compare(record, result)
 
     def prepared(self, record):
-        """What TRL's trainer makes of one record: (ids, masks), or None."""
+        """Returns the ids and masks that TRL's trainer makes of one record, or None."""
         trainer = types.SimpleNamespace(
             _tokenizer=self.tokenizer, chat_template=None, completion_only_loss=True
         )

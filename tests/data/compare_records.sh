@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs compare_records.py: compare_records.sh RECORD_TOKENS [its options]
-# GM_PYTHON is a Python that has transformers and trl; skipped where there is none.
+# GM_PYTHON names a Python with transformers and trl. The test is skipped without one.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import importlib.util as u, sys

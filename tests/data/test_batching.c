@@ -1,4 +1,5 @@
-/* Which samples share a step. tests/cli/version_2.py trains on them. */
+/* Tests how samples are packed into steps and rows. tests/cli/version_2.py tests training on such
+   batches. */
 #include "data/batching.h"
 #include "gm_test.h"
 #include "gm_trials.h"
@@ -11,7 +12,7 @@ enum { COUNT = 1200, EPOCHS = 3, ROWS_MAX = 16 * COUNT, PROMPTS = 3 };
 static const struct gm_batching_costs SMOLLM2 = {460000000, 121000, 114000000, 0};
 static const struct gm_batching_costs LLAMA_8B = {28500000000, 920000, 2100000000, 0};
 
-/* The second system prompt goes on from the first. */
+/* The second system prompt extends the first, and the third is unrelated. */
 static const struct gm_prefix prompts[PROMPTS] = {
     {NULL, 500, 0}, {prompts, 600, 1}, {NULL, 500, 2}};
 
@@ -49,7 +50,8 @@ static void version_3_set(bool on)
     t.request.splits_pairs = t.request.seeks_cheapest_shape = t.request.shares_prefixes = on;
 }
 
-/* As in GSM8K: 220 tokens on average and up to 550, of which 60 % are learned. */
+/* Makes samples sized like GSM8K's: 220 tokens on average and up to 550, of which 60 % count in the
+   loss. */
 static void trial_begin(uint64_t seed, uint32_t batch)
 {
     t.request = (struct gm_batching_request){.sizes = t.sizes,
@@ -79,7 +81,8 @@ static uint32_t row_of(uint32_t epoch, uint32_t sample, uint32_t piece)
     return t.rows[(epoch * t.request.count + sample) * t.plan.pieces + piece];
 }
 
-/* Every sample has one place in each epoch, so it is enough that all of them fit. */
+/* Checks that no row or task of an epoch is overfull. That is enough, since every sample has
+   exactly one place in each epoch. */
 static void epoch_check(uint32_t epoch)
 {
     static struct {
@@ -112,7 +115,7 @@ static void epoch_check(uint32_t epoch)
     }
 }
 
-/* Returns the operations of an epoch. */
+/* Plans and checks the batches, and returns the cost of an epoch in operations. */
 static double trial_run(void)
 {
     double sum = 0;
@@ -128,7 +131,8 @@ static double trial_run(void)
     return gm_batching_flops(&t.plan, &t.request.costs);
 }
 
-/* Runs both versions, and returns how many times cheaper version 3 is. Its plan stays. */
+/* Plans under job file versions 2 and 3, and returns how many times cheaper version 3 is. Its plan
+   is left in `t`. */
 static double trial_gain(void)
 {
     version_3_set(false);
@@ -175,8 +179,8 @@ Test(batching, company_is_random_even_if_the_file_is_sorted)
             distance += together ? i - j : 0;
         }
     }
-    cr_assert_lt(again / pairs, 0.02);           /* chance gives 0.006 */
-    cr_assert_gt(distance / pairs, 0.3 * COUNT); /* chance gives a third */
+    cr_assert_lt(again / pairs, 0.02);           /* Random batches would give 0.006. */
+    cr_assert_gt(distance / pairs, 0.3 * COUNT); /* Random batches would give a third. */
     cr_assert_lt(fabs(12 * trend / COUNT), 0.1); /* the correlation of length and step */
 }
 
@@ -231,7 +235,7 @@ Test(batching, any_sizes_fit)
 
 /* ---- version 3 ---- */
 
-/* As in Banking77: a short message behind one of the first `kinds` system prompts. */
+/* Makes samples like Banking77's: a short message after one of the first `kinds` system prompts. */
 static void labels_begin(uint64_t seed, uint32_t batch, uint32_t kinds)
 {
     trial_begin(seed, batch);
@@ -326,7 +330,8 @@ Test(batching, the_sides_of_a_long_pair_lie_in_different_rows)
     }
 }
 
-/* A limit at the mean keeps half of all tasks trading, for ten times as long. */
+/* If the limit on the output head's positions were exactly the mean, half of all tasks would exceed
+   it and keep swapping samples, and planning would take ten times as long. */
 Test(batching, many_split_pairs_leave_the_head_a_little_slack)
 {
     uint64_t state = 1;

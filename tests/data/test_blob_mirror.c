@@ -1,4 +1,4 @@
-/* Blobs that a second place has, too. */
+/* Tests the mirroring of blobs to a second storage location. */
 #include "gm_test.h"
 
 #include "data/blob/blob_store_impl.h"
@@ -13,7 +13,7 @@ static struct gm_blob_store *store_open(const struct gm_folder *folder)
     return store;
 }
 
-/* A second place that takes nothing as long as it is full. */
+/* A fake mirror, which refuses all writes while `full` is set. */
 struct elsewhere {
     char names[4][GM_BLOB_NAME_CHARS];
     size_t count;

@@ -1,4 +1,5 @@
-/* Blobs that somebody copies into the folder of a store that is open, or is being opened. */
+/* Tests blob files that somebody copies into a store's folder while the store is open, or is being
+   opened. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -14,7 +15,8 @@ static const struct gm_bytes texts[] = {{(const uint8_t *)"weights", 7},
                                         {(const uint8_t *)"a loss", 6},
                                         {(const uint8_t *)"a norm", 6}};
 
-/* The first text in a file of its own and the others in a pack, as a store wrote them. */
+/* The files that a store wrote for three blobs: the first has its own file, and the others share a
+   pack file. */
 struct saved {
     struct gm_hash roots[3];
     char names[2][GM_BLOB_NAME_CHARS];
@@ -84,7 +86,8 @@ Test(blob_rescan, a_file_counts_only_once_it_is_copied_in_full_and_is_never_remo
     saved_copy(&saved, folder.path, 2);
     cr_assert_eq(gm_blob_store_open_spared(folder.path, 0, 0, &store, NULL), GM_OK);
     cr_assert_eq(readable(store, &saved), 0);
-    for (int round = 0; round < 2; round++) { /* the right size with a wrong byte, then right */
+    /* The copies first have the right size but a wrong byte, and then are correct. */
+    for (int round = 0; round < 2; round++) {
         cr_assert_eq(gm_folder_files(folder.path, 0), 2);
         for (int i = 0; i < 2; i++)
             saved.files[i].data[saved.files[i].size_bytes - 1] ^= 1;

@@ -1,4 +1,4 @@
-/* Rows and cells of CSV, however the text arrives. */
+/* Tests the parsing of CSV rows and cells, however the input is split into pieces. */
 #include "gm_test.h"
 
 #include "data/csv.h"

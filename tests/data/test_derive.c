@@ -1,4 +1,5 @@
-/* What a derivation keeps of a download, and the manifest of a config. */
+/* Tests deriving blobs from a model on the Hub: when a partial download is kept, and the manifest
+   from which a config is rebuilt. */
 #include "gm_test.h"
 
 #include <jansson.h>
@@ -44,7 +45,7 @@ Test(derive, a_begun_download_outlasts_the_leases_of_others_unless_room_is_short
     cr_assert_not(part_stays(3 * PART_BYTES / 2, HOUR_MS));
 }
 
-/* Version 2, as brokers have stored it. */
+/* A manifest of version 2, exactly as brokers have stored it. */
 static const char stored_hex[] =
     "8502a200686f72672f6e616d6501782835656531356565313565653135656531356565313565653135656531"
     "356565313565653135656531a60060010002000300041a000284db055820074559c406f1a586c5e6ada5fe01"

@@ -1,5 +1,5 @@
-/* The rows that are held out: drawing them, and telling whether the last ones are unlike the rest.
- */
+/* Tests the validation split: drawing its rows at random, and detecting that a file's last rows
+   differ from the rest. */
 #include "gm_test.h"
 
 #include "data/held_out.h"
@@ -37,7 +37,8 @@ static struct gm_dataset dataset_make(uint64_t count)
     return set;
 }
 
-/* Leaves the drawn dataset in `rows`; row i had the number i. */
+/* Numbers `count` rows in order, draws `held` of them for validation, and leaves the reordered
+   dataset in `rows`. */
 static void draw(uint64_t count, uint64_t held, uint64_t seed)
 {
     for (uint32_t i = 0; i < count; i++)
@@ -66,7 +67,7 @@ Test(held_out, a_draw_keeps_every_row_and_takes_from_everywhere)
     }
     for (int i = 0; i < 4; i++)
         cr_assert(quarters[i] > 30 && quarters[i] < 70, "%u", quarters[i]);
-    /* The hash of a job depends on the draw. */
+    /* The exact draw is pinned, since a job's hash depends on it. */
     cr_assert_eq(rows[COUNT - 1][0], 334);
     const uint32_t last = rows[COUNT - 1][0];
     draw(COUNT, HELD, 2);
@@ -74,8 +75,9 @@ Test(held_out, a_draw_keeps_every_row_and_takes_from_everywhere)
     end();
 }
 
-/* Rows of different lengths from four sources, which share half of their words. The last
-   `sorted` rows are of a fifth. */
+/* Returns whether the held-out rows are found to differ from the rest. The rows have various
+   lengths and come from four sources, which share half of their words, except that the last
+   `sorted` rows come from a fifth. */
 static bool differs(uint64_t seed, uint64_t count, uint64_t held, uint64_t sorted)
 {
     bool out;

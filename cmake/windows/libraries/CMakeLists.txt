@@ -1,5 +1,6 @@
-# Other people's libraries, from the sources that scripts/windows-sources has unpacked. They get the names that
-# needs.cmake gives them on Linux. Their own build systems would spend minutes on probing a system that we know.
+# Builds the third-party libraries from the sources that scripts/windows-sources has unpacked. They
+# get the same target names as needs.cmake gives them on Linux. Their own build systems would spend
+# minutes probing a system that we already know.
 
 set(CMAKE_C_EXTENSIONS ON)
 add_compile_options(-w)
@@ -39,7 +40,7 @@ library_add(jansson STATIC SOURCES src/*.c HEADERS src
   DEFINE HAVE_STDINT_H HAVE_ATOMIC_BUILTINS HAVE_SCHED_YIELD HAVE_SCHED_H USE_WINDOWS_CRYPTOAPI)
 add_library(PkgConfig::JANSSON ALIAS jansson)
 
-# We use only the encoders, which never look at the version.
+# libcbor's version can be 0, since we use only its encoders, which never look at it.
 foreach(part MAJOR MINOR PATCH)
   set(CBOR_VERSION_${part} 0)
 endforeach()
@@ -49,7 +50,8 @@ file(CONFIGURE OUTPUT libcbor/cbor/cbor_export.h CONTENT "#define CBOR_EXPORT\n"
 library_add(libcbor STATIC SOURCES src/cbor/encoding.c src/cbor/internal/encoders.c HEADERS src)
 add_library(PkgConfig::CBOR ALIAS libcbor)
 
-# Its plain C is faster than any home connection, so the vector versions are left out, with what we never call.
+# libsodium's plain C is faster than any home connection, so its SIMD versions are left out, as are
+# the algorithms that we never call.
 header_make(libsodium builds/msvc/version.h sodium/version.h COPYONLY)
 library_add(libsodium STATIC
   SOURCES src/libsodium/*/*.c src/libsodium/*/*/*.c src/libsodium/*/*/*/*.c src/libsodium/*/*/*/*/*.c
@@ -75,15 +77,17 @@ library_add(hwloc STATIC SOURCES hwloc/[a-s]*.c hwloc/topology.c hwloc/traversal
   HEADERS include)
 add_library(PkgConfig::HWLOC ALIAS hwloc)
 
-# We use only its TCP streams, but its table of streams names the others.
+# We use only nng's TCP streams, but its table of stream types refers to the others, so they must be
+# linked too.
 library_add(nng STATIC
   SOURCES src/nng.c src/core/*.c src/platform/windows/*.c src/sp/*.c src/supplemental/tls/*.c
           src/supplemental/websocket/stub.c
   EXCEPT "_test|core/aio" HEADERS include INCLUDE src
   DEFINE NNG_PRIVATE NNG_PLATFORM_WINDOWS NNG_ENABLE_IPV6 NNG_HAVE_TIMESPEC_GET _CRT_RAND_S NNG_RESOLV_CONCURRENCY=4
          NNG_MAX_TASKQ_THREADS=16 NNG_MAX_EXPIRE_THREADS=8 NNG_MAX_POLLER_THREADS=8)
-# When nng 1.10.1 stops an operation that was cancelled before, it does not wait for its end. On Windows that end comes
-# later, so a connection that timed out would crash the program. This makes it wait, as the older versions do.
+# When nng 1.10.1 stops an operation that was already cancelled, it does not wait for its
+# completion. On Windows the completion comes later, so a connection that timed out would crash the
+# program. This patch makes nng wait, as older versions do.
 file(READ ${GM_WINDOWS_TOOLS}/sources/nng/src/core/aio.c aio)
 string(REGEX REPLACE "else {[\n\t]*nni_task_abort\\(&aio->a_task\\);" "else {" aio "${aio}")
 file(CONFIGURE OUTPUT aio.c CONTENT "@aio@" @ONLY)

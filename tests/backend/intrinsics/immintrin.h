@@ -9,7 +9,7 @@
 typedef uint32_t __m256i __attribute__((vector_size(32)));
 typedef uint32_t __m512i __attribute__((vector_size(64)));
 
-/* Unsigned bytes of a by signed ones of b. */
+/* Adds to `sum` the dot product of a's four unsigned bytes with b's four signed bytes. */
 static inline uint32_t lane_dpbusd(uint32_t sum, uint32_t a, uint32_t b)
 {
     for (int shift = 0; shift < 32; shift += 8)

@@ -1,4 +1,4 @@
-# Whole jobs of 8B on a driver that only counts (counting.h).
+# These tests run whole 8B jobs on a fake CUDA driver that only counts calls (counting.h).
 add_library(counting_cuda SHARED driver.c)
 set_target_properties(counting_cuda PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME libcuda.so.1 C_VISIBILITY_PRESET default)
 target_compile_options(counting_cuda PRIVATE ${GM_WARNINGS})

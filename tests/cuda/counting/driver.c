@@ -9,21 +9,24 @@
 
 enum {
     PAGE_BYTES = 2 << 20,
-    ADDRESS_BITS = 38, /* within an allocation; its number lies above them */
+    /* An address has the offset in these low bits, and the allocation's number above them. */
+    ADDRESS_BITS = 38,
     ALLOCATIONS_MAX = 1 << 22,
     SMALL_BYTES = 4096,
 };
 
-static const double COPY_S = 3e-6; /* for each copy, beside its bytes */
+static const double COPY_S = 3e-6; /* the fixed latency of each copy */
 
 static struct context {
     struct counting_card card;
     uint64_t fault_words; /* the address that was last filled with ones */
 } contexts[COUNTING_CARDS_MAX];
 static _Thread_local struct context *context = contexts;
-static _Thread_local uint64_t *capture; /* a graph is the number of its nodes */
+/* The graph being captured, which is represented only by its number of nodes. */
+static _Thread_local uint64_t *capture;
 static uint64_t sizes[ALLOCATIONS_MAX];
-static _Atomic uint64_t allocation_count = 1024; /* above the host's addresses */
+/* Starting here keeps device addresses above the host's. */
+static _Atomic uint64_t allocation_count = 1024;
 
 struct counting_card *counting_card(int ordinal)
 {
@@ -122,7 +125,7 @@ unsigned cuCtxSetCurrent(struct context *current)
     return GM_CUDA_SUCCESS;
 }
 
-/* ---- time: a stream or an event is the second in which its work ends ---- */
+/* ---- time: a stream or an event is represented by the time at which its work ends ---- */
 
 static double now_s(void)
 {
@@ -229,7 +232,8 @@ unsigned cuMemGetInfo_v2(size_t *free_bytes, size_t *total_bytes)
     return GM_CUDA_SUCCESS;
 }
 
-/* No address comes twice, so a graph is replayed only if its buffers have stayed. */
+/* Addresses are never reused, so the backend can replay a graph only if it has really kept its
+   buffers. */
 unsigned cuMemAlloc_v2(uint64_t *address, size_t size_bytes)
 {
     context->card.calls.allocations++;
@@ -274,7 +278,8 @@ unsigned cuMemcpyHtoDAsync_v2(uint64_t target, const void *source, size_t size_b
     return GM_CUDA_SUCCESS;
 }
 
-/* Kernels find no fault, and losses and tokens are zeros. */
+/* Small reads return zeros for losses and tokens, and all ones for the kernels' fault words, which
+   means that there was no fault. */
 unsigned cuMemcpyDtoHAsync_v2(void *target, uint64_t source, size_t size_bytes, double *stream)
 {
     copy_add(stream, size_bytes);

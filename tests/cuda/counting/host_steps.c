@@ -1,12 +1,13 @@
-/* Runs the real code of `train`, or of a worker's segments, on the counting driver, for a base of
-   which only config.json exists. It prints JSON lines: the plan, and then what each event cost.
+/* Runs the real code of `train`, or of a worker's segments, on the counting driver, for a base
+   model of which only config.json exists. It prints JSON lines: the memory plan, and then the cost
+   of each event.
 
-   cuda_host_steps JOB STORE train|segments EVENTS FREE_MIB LATER_FREE_MIB NODE_BYTES
-                   CARDS GRADIENT_MS REDUCTION_MS UPDATE_MS BUS_BYTES_PER_S
+     cuda_host_steps JOB STORE train|segments EVENTS FREE_MIB LATER_FREE_MIB NODE_BYTES
+                     CARDS GRADIENT_MS REDUCTION_MS UPDATE_MS BUS_BYTES_PER_S
 
-   EVENTS has a letter for each: s is a step, e an evaluation in `train`, and a an audit's rerun of
-   the last step of a segment. The free memory changes once the device is open. The last four
-   numbers give work a duration, and may be 0. */
+   EVENTS has a letter for each event: s is a step, e an evaluation in `train`, and a an audit's
+   rerun of a segment's last step. The free memory changes to LATER_FREE_MIB once the device is
+   open. The last four numbers give the work a duration, and may be 0. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,10 +49,12 @@ static struct event {
     _Atomic uint64_t plans, loaded_bytes;
     uint64_t begin_ns;
     double begin_ms;
-    double copy_ms; /* of the state to the host, which a step does while the GPU computes */
+    /* time spent copying the training state to the host, which overlaps with the GPU's work */
+    double copy_ms;
 } event;
 
-/* Returns the calls of all cards since the last event, and those of the idlest in `least`. */
+/* Returns and resets the call counts of all GPUs since the last event. `least` gets the kernel
+   count of the least busy GPU. */
 static struct counting_calls calls_take(uint64_t *least)
 {
     struct counting_calls sum = {0};
@@ -70,7 +73,8 @@ static struct counting_calls calls_take(uint64_t *least)
     return sum;
 }
 
-/* "ms" is the main thread's CPU time, and the memory is the first card's. */
+/* Prints an event's costs as JSON. "ms" is the main thread's CPU time, and the memory is that of
+   the first GPU. */
 static void event_print(char letter)
 {
     const struct counting_card *card = counting_card(0);
@@ -88,13 +92,14 @@ static void event_print(char letter)
     event = (struct event){.begin_ms = cpu_ms(), .begin_ns = gm_clock_monotonic_ns()};
 }
 
-/* Where gradients take no time, the clock stands still, so that every card gets a shard. */
+/* The shard scheduler's clock. It stands still if gradients take no time, so that every GPU gets a
+   shard. */
 static uint64_t scheduler_ns(void)
 {
     return gradient_s > 0 ? gm_clock_monotonic_ns() : 1;
 }
 
-/* ---- in place of tensors' bytes, through the linker's --wrap ---- */
+/* ---- wrappers (ld --wrap) that stand in for the tensors' contents ---- */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 #define WRAP(name)                                                                                 \
@@ -143,7 +148,8 @@ WRAP(gm_exec_run)
     return __real_gm_exec_run(exec, args, inputs, outputs, bad_output, error);
 }
 
-/* All roots differ, and a task that runs again gets the same ones. */
+/* Makes up Merkle roots from the task's hash. They all differ, and a task that runs again gets the
+   same ones. */
 static enum gm_status roots_invent(struct gm_prepared *prepared, struct gm_hash *out,
                                    struct gm_error *error)
 {
@@ -155,7 +161,8 @@ static enum gm_status roots_invent(struct gm_prepared *prepared, struct gm_hash 
     return GM_OK;
 }
 
-/* A tensor's copy on the host begins with its root. */
+/* Stores a tensor's root at the start of its host copy, from where the wrapper of gm_executor_put
+   reads it back. */
 WRAP(gm_executor_get)
 (struct gm_executor *executor, const struct gm_hash *root, const struct gm_tensor_desc *desc,
  void *out, struct gm_error *error)
@@ -181,8 +188,8 @@ WRAP(gm_executor_put)
 
 __typeof__(memset) __real_memset, __wrap_memset;
 
-/* The backend clears pinned memory. Gigabytes of it cost nothing while their pages stay untouched.
- */
+/* Skips the backend's clearing of fresh pinned memory, since gigabytes of it cost nothing while
+   their pages stay untouched. */
 void *__wrap_memset(void *target, int byte, size_t size_bytes)
 {
     if (size_bytes < 1 << 20 || byte != 0 || target != counting_current()->untouched)
@@ -244,8 +251,9 @@ static bool broker_fits(const struct gm_memory_request *request)
                                                          .segment_bytes = request->host_bytes});
 }
 
-/* A real audit would find the results wrong. This query makes the device do the same: it runs the
-   step again from a copy of an earlier state, and a gradient once more to read a value. */
+/* Imitates an audit, since a real one would find the made-up results wrong. This query gives the
+   device the same work: it runs the step again from a copy of an earlier state, and one gradient
+   once more to read a value. */
 static void audit(struct gm_engine *engine, const struct gm_held_step *step,
                   const struct gm_program *gradient)
 {

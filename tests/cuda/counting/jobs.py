@@ -9,7 +9,7 @@ import typing
 MODELS = {
     "llama": {"model_type": "llama", "vocab_size": 128256, "hidden_size": 4096, "intermediate_size": 14336, "num_hidden_layers": 32,
               "num_attention_heads": 32, "num_key_value_heads": 8},
-    "qwen3.5": {"model_type": "qwen3_5_text"},  # the family's defaults are those of 9B
+    "qwen3.5": {"model_type": "qwen3_5_text"},  # The config's defaults describe Qwen3.5 9B.
     "qwen3-moe": {"model_type": "qwen3_moe", "vocab_size": 151936, "hidden_size": 2048, "intermediate_size": 6144, "num_hidden_layers": 48,
                   "head_dim": 128, "num_attention_heads": 32, "num_key_value_heads": 4, "num_experts": 128, "num_experts_per_tok": 8,
                   "moe_intermediate_size": 768},
@@ -32,8 +32,9 @@ class Job:
     seq: int
     precision: str = "bf16"
     model: str = "llama"
-    taken_mib: int = 0  # by another program, once the device is open
-    node_bytes: int = 10 << 10  # of a graph; the backend expects this much
+    taken_mib: int = 0  # GPU memory that another program takes once the device is open
+    # The memory of each CUDA graph node. The default is what the backend expects.
+    node_bytes: int = 10 << 10
     cards: int = 1
     times: tuple[float, ...] = (0, 0, 0, 0)  # the milliseconds of a gradient, a reduction and an update, and the bus's bytes a second
 
@@ -42,7 +43,7 @@ def job_write(job: Job, folder: pathlib.Path) -> None:
     config = {**MODELS[job.model], "max_position_embeddings": 32768, "torch_dtype": "bfloat16", "tie_word_embeddings": False}
     train = {"steps": 100, "batch": job.shards, "shards": job.shards, "seq": job.seq}
     file = {"name": "counted", "profile": PROFILES[job.precision], "model": {"base": ".", "quantize": "nf4"}, "adapter": {"rank": 16}, "train": train}
-    if job.mode == "grpo":  # prompts of about a quarter of a row, and answers of half of one
+    if job.mode == "grpo":  # Prompts take about a quarter of a row, and answers half of one.
         (folder / "prompts.jsonl").write_text("".join(json.dumps({"prompt": [1] * (job.seq // 4 + 1)}) + "\n" for _ in range(16)))
         file |= {"objective": {"name": "grpo", "answers": 8, "tokens": job.seq // 2}, "data": {"kind": "text", "path": "prompts.jsonl"}}
     else:

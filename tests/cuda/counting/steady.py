@@ -1,4 +1,7 @@
-"""After its first steps, a job plans nothing, allocates nothing, loads no weight, and replays the graphs that it has room for.
+"""Checks that a job reaches a steady state after its first steps.
+
+From then on it must plan nothing, allocate nothing, load no weight, and replay all CUDA graphs that
+it has room for.
 
     steady.py CUDA-HOST-STEPS worst|others [NUMBER...]
 """
@@ -41,27 +44,31 @@ CASES = {
         Job("segments", 12, 8, 2048, cards=4, times=(300, 0, 0, 0)),
         Job("segments", 8, 2, 2048, cards=2),
         Job("grpo", 24, 8, 1024, cards=4),
-        # The driver refuses graphs, and then allocations, that the plan has counted on.
+        # In these cases the driver refuses graphs, and then allocations, that the plan has counted
+        # on.
         Job("train", 12, 8, 2048, node_bytes=64 << 10),
         Job("segments", 12, 2, 2048, taken_mib=1500),
     ],
 }
-# The first events, and those that must be steady. A segment evaluates by itself.
+# For each mode, the warm-up events and the events that must be steady (s: step, e: evaluation, a:
+# audit). Segments run their evaluations by themselves.
 EVENTS = {"train": ("esssses", "sess"), "grpo": ("sss", "ss"), "segments": ("s" * 9, "sasssss")}
-# What docs/internals/memory.md promises for small cards, by their size.
+# The host memory that docs/internals/memory.md promises for small GPUs, by their size in GB.
 HOST_BYTES_MAX = {4: 7.1e9, 6: 4.7e9}
 RESULT_TENSORS = 450
-GRAPH_BYTES_MAX = 200 << 20  # of one program
+GRAPH_BYTES_MAX = 200 << 20  # the most memory that one program's CUDA graph takes
 
 
 def cards_check(job, plan, steady):
-    """Which card computes a shard is a race, so a spare place in a pool may first be used late, and so may a graph."""
+    """Checks a job on several GPUs. Which GPU gets a shard is a race, so a spare buffer or a graph
+    may be used for the first time late in the run.
+    """
     assert all(record["plans"] == record["loaded_bytes"] == 0 for record in steady)
     assert sum(record["allocations"] for record in steady) <= RESULT_TENSORS * (job.cards - 1) * (job.shards > job.cards)
     for event in {record["event"] for record in steady} & set("sd"):
         assert any(record["least_kernels"] > 5000 for record in steady if record["event"] == event)
     assert steady[-1]["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
-    # The host waits for a pinned block once, and not for each of its tensors.
+    # The host must wait once for a whole pinned block, and not for each of its tensors.
     assert plan["host_bytes"] or min(record["waits"] for record in steady if record["event"] == "s") < 20 * job.shards
 
 
@@ -85,11 +92,13 @@ def job_check(program, job):
     assert 0.95 * plan["peak_bytes"] <= last["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
     room_bytes = min(plan["limit_bytes"] / 32, plan["limit_bytes"] - last["bytes"] + last["graph_bytes"])
     assert last["graph_bytes"] <= room_bytes
-    # Fitting goes before graphs, so these may lack room only once nearly all is recomputed.
+    # Fitting the job comes before graphs, so graphs may lack room only once nearly everything is
+    # recomputed.
     if room_bytes > GRAPH_BYTES_MAX or plan["recomputed"] < 0.3:
-        # Only the search for NaN in the outputs is never part of a graph.
+        # Only the scan of the outputs for NaN is always launched outside graphs.
         assert last["launched"] < last["replayed"] / 3 or last["graph_bytes"] > room_bytes - GRAPH_BYTES_MAX
-        # A segment's state alternates between two places, and there may be room for the graphs of only one.
+        # A segment's state alternates between two sets of buffers, and there may be room for the
+        # graphs of only one set.
         steps = [record["replayed"] for record in steady if record["event"] == "s"]
         assert all(one + next_one > 5000 for one, next_one in itertools.pairwise(steps))
         assert all(record["replayed"] > 10 * record["launched"] for record in steady if record["event"] == "d")

@@ -3,7 +3,7 @@
 #include <sanitizer/tsan_interface.h>
 #include <stddef.h>
 
-/* Of ThreadSanitizer's runtime too; no header has them. */
+/* ThreadSanitizer's runtime has these functions too, but no header declares them. */
 void AnnotateIgnoreWritesBegin(const char *file, int line);
 void AnnotateIgnoreWritesEnd(const char *file, int line);
 

@@ -1,5 +1,6 @@
 /* Counts the distinct bytes of device memory that each launch reads, and those that it writes. The
-   kernels are compiled as for ThreadSanitizer, whose calls before every access end here. */
+   kernels are compiled with ThreadSanitizer's instrumentation, and this file supplies the hooks
+   that it calls before every access. */
 #include <string.h>
 
 #include "fake.h"
@@ -8,8 +9,8 @@
 enum { PIECE_BYTES = 16, SLOT_BITS = 21, SLOTS = 1 << SLOT_BITS };
 
 static struct piece {
-    uintptr_t number;  /* its address in pieces; 0: the slot is free */
-    uint16_t bytes[2]; /* a bit for each that was read, and written */
+    uintptr_t number;  /* the address divided by PIECE_BYTES; 0 marks a free slot */
+    uint16_t bytes[2]; /* bit masks of the bytes that were read [0] and written [1] */
 } slots[SLOTS];
 static uint32_t used[SLOTS / 2], used_count;
 static bool counting;
@@ -96,7 +97,7 @@ void *__wrap_memcpy(void *target, const void *source, size_t size_bytes)
     return __real_memcpy(target, source, size_bytes);
 }
 
-/* Newer releases of Clang call these. */
+/* Newer releases of Clang call these hooks instead of the C library's functions. */
 void *__tsan_memcpy(void *target, const void *source, size_t size_bytes)
 {
     return __wrap_memcpy(target, source, size_bytes);

@@ -1,6 +1,7 @@
-/* NVIDIA's tensor cores with bf16 operands and an f32 sum, by the rule on which three published
-   models agree: MMA-Sim (arXiv 2511.10909), Hawkeye (arXiv 2603.20421), and Khattak and Mikaitis.
-   It is in doubles and shares nothing with kernels/num/tc.h, so that a mistake there shows. */
+/* A model of NVIDIA's tensor cores with bf16 operands and an f32 sum. It follows the rule on which
+   three published models agree: MMA-Sim (arXiv 2511.10909), Hawkeye (arXiv 2603.20421), and Khattak
+   and Mikaitis. It computes in doubles and shares no code with kernels/num/tc.h, so that a mistake
+   there shows. */
 #ifndef GM_TESTS_CUDA_TENSOR_CORE_MODEL_H
 #define GM_TESTS_CUDA_TENSOR_CORE_MODEL_H
 
@@ -9,8 +10,8 @@
 #include <string.h>
 
 struct fake_tensor_core {
-    int terms;         /* that are added at once */
-    int fraction_bits; /* that each keeps below the largest exponent */
+    int terms;         /* how many products are added in one fused step */
+    int fraction_bits; /* the bits that each term keeps below the largest exponent */
     double floor;      /* the least power of two that terms are aligned to */
 };
 
@@ -20,7 +21,7 @@ static inline struct fake_tensor_core fake_tensor_core_of(int capability)
     return capability >= 90 ? hopper : ampere;
 }
 
-/* The power of two that the exponent field of a finite number stands for; 0 of a zero. */
+/* Returns the power of two that a finite number's exponent field stands for, or 0 for a zero. */
 static inline double fake_binade(float x)
 {
     uint32_t bits;
@@ -44,7 +45,8 @@ static inline void fake_columns_set(struct fake_columns *b, int term, int column
     b->binades[term][column] = fake_binade(x);
 }
 
-/* `x` is finite. The bits of a float, less one, are those of its neighbour towards zero. */
+/* Rounds the finite `x` to a float towards zero. Subtracting one from a float's bits gives its
+   neighbour towards zero. */
 static inline float fake_towards_zero(double x)
 {
     float rounded = (float)x;
@@ -87,7 +89,7 @@ static inline void fake_fused_sums(struct fake_tensor_core core, const float *a,
     }
 }
 
-/* One row of an instruction with k = 16. */
+/* Computes one row of the result of an mma instruction with k = 16. */
 static inline void fake_tensor_core_row(struct fake_tensor_core core, const float *a,
                                         const struct fake_columns *b, float *sums)
 {
@@ -95,7 +97,7 @@ static inline void fake_tensor_core_row(struct fake_tensor_core core, const floa
         fake_fused_sums(core, a, b, first, sums);
 }
 
-/* One element of it. */
+/* Computes one element of the result of an mma instruction with k = 16. */
 static inline float fake_tensor_core_dot(struct fake_tensor_core core, const float *a,
                                          const float *b, float sum)
 {

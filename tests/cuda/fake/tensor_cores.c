@@ -36,7 +36,7 @@ static float bf16_of(unsigned word, int term)
     return x;
 }
 
-/* A faulty device keeps `bits_off` bits too few. */
+/* Returns the tensor core model of the fake GPU. A faulty one keeps `bits_off` bits too few. */
 static struct fake_tensor_core core_of(unsigned bits_off)
 {
     struct fake_tensor_core core = fake_tensor_core_of((int)fake.capability);

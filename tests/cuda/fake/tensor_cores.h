@@ -1,5 +1,6 @@
-/* The stand-in's matrix instructions. Operands are words that hold two bf16 or four int8, the first
-   in the low bits. They are compiled apart from the kernels, and so without a sanitizer. */
+/* The fake CUDA driver's matrix instructions. Operands are words that hold two bf16 or four int8,
+   the first in the low bits. These functions are compiled separately from the kernels, and so
+   without a sanitizer. */
 #ifndef GM_TESTS_CUDA_TENSOR_CORES_H
 #define GM_TESTS_CUDA_TENSOR_CORES_H
 
@@ -17,7 +18,8 @@ struct fake_fragments {
 void fake_mma(void *lanes);
 void fake_mma_int8(void *lanes);
 
-/* The 2 rows and 48 columns of a wgmma.m64n192k16 that one thread has results of. */
+/* The operands that one thread needs for its results of a wgmma.m64n192k16: 2 rows of a and 48
+   columns of b. */
 struct fake_operands {
     unsigned a[2][8], b[48][8];
 };

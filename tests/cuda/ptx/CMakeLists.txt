@@ -1,5 +1,5 @@
-# The stand-in driver once more, with an interpreter of PTX in the place of its kernels (ptx.h).
-# The test compiles the PTX itself, so that the build does not wait for nvcc.
+# Builds the fake CUDA driver a second time, with a PTX interpreter (ptx.h) instead of its compiled
+# kernels. The test compiles the PTX itself, so that the build does not wait for nvcc.
 get_target_property(driver fake_cuda SOURCES)
 list(FILTER driver EXCLUDE REGEX "kernels[.]cpp$|^(block|tensor_cores|order_.*)[.]c$")
 list(TRANSFORM driver PREPEND ../fake/)

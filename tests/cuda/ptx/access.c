@@ -6,7 +6,8 @@ enum { ZERO_EXTENDED, SIGN_EXTENDED };
 
 /* ---- addresses ---- */
 
-/* The window around a generic address. It is empty if nothing is there. */
+/* Returns the valid memory range that contains a generic address, which is empty if nothing is
+   mapped there. */
 static struct ptx_window window_find(const struct ptx_launch *launch, uint64_t address)
 {
     if (address < PTX_SPACE_BASE(PTX_SHARED)) {
@@ -61,8 +62,8 @@ uint8_t *ptx_memory_at(struct ptx_warp *warp, struct ptx_instruction *in, uint64
     return window_at(&in->window, address, warp->index * PTX_LANES + lane);
 }
 
-/* ptx_memory_at for the active lanes. Most stay within the instruction's last window, which the
-   first loop finds in vector code. */
+/* Does ptx_memory_at for all active lanes. Most addresses stay within the range that the
+   instruction accessed last, which the first loop checks in vector code. */
 static void lanes_locate(struct ptx_warp *warp, struct ptx_instruction *in,
                          struct ptx_operand operand, uint32_t size_bytes, uint32_t mask,
                          uint8_t *places[restrict PTX_LANES])
@@ -149,7 +150,8 @@ static void atomic_min(struct ptx_warp *warp, struct ptx_instruction *in, uint32
 
 /* ---- cp.async: the target is undefined from the start of a copy until it is awaited ---- */
 
-/* cp.async [target], [source], size, and optionally how much of it is read. The rest is zero. */
+/* Starts "cp.async [target], [source], size". An optional fourth operand says how many bytes are
+   read, and the rest is filled with zeros. */
 static void copy_start(struct ptx_warp *warp, struct ptx_instruction *in, uint32_t mask)
 {
     uint8_t *targets[PTX_LANES];
@@ -216,7 +218,7 @@ static enum ptx_space space_take(const char **text)
     return space;
 }
 
-/* The qualifiers of ld and st. */
+/* Decodes the qualifiers of ld and st, such as ".global.v4.f32". */
 static bool qualifiers_decode(struct ptx_instruction *in, const char *rest)
 {
     (void)ptx_prefix_take(&rest, ".volatile");

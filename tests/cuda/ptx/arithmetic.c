@@ -1,5 +1,5 @@
-/* Makes a function of each row of arithmetic.def. It computes all 32 lanes, so that its loop
-   becomes vector code, and keeps the results of the active ones. Signed integers wrap (-fwrapv). */
+/* Generates a function for each row of arithmetic.def. It computes all 32 lanes, so that its loop
+   is vectorized, and keeps the results of the active ones. Signed integers wrap (-fwrapv). */
 #include <math.h>
 #include <stdlib.h>
 
@@ -18,7 +18,7 @@ typedef int64_t s64;
 typedef float f32;
 typedef double f64;
 
-/* ---- what the rows use ---- */
+/* ---- helpers for arithmetic.def ---- */
 
 static inline u64 joined(u32 low, u32 high)
 {
@@ -57,7 +57,7 @@ static inline u32 bf16_rounded(f32 x)
     return (bits == PTX_NAN ? bits : bits + 0x7fff + is_odd) >> 16;
 }
 
-/* ---- the functions ---- */
+/* ---- the generated functions ---- */
 
 union binary64 {
     u64 bits;
@@ -80,14 +80,14 @@ union binary64 {
 #define PASTE(type, line) execute_##type##_##line
 #define NAME(type, line)  PASTE(type, line)
 
-/* The forms of instructions. */
+/* Each macro is a common pattern of operand and result types. */
 #define SAME(T, opcode, result)   ROW(opcode "." #T, T, T, T, T, result)
 #define TEST(T, opcode, result)   ROW(opcode "." #T, u32, T, T, u32, result)
 #define SHIFT(T, opcode, result)  ROW(opcode "." #T, T, T, u32, u32, result)
 #define SELECT(T, opcode, result) ROW(opcode "." #T, T, T, T, u32, result)
 #define CONVERT(T, opcode, To)    ROW(opcode "." #T, To, T, u32, u32, a)
 
-/* The sets of types. */
+/* Each macro applies a pattern to a set of types. */
 #define UNSIGNED(form, ...) form(u16, __VA_ARGS__) form(u32, __VA_ARGS__) form(u64, __VA_ARGS__)
 #define SIGNED(form, ...)   form(s16, __VA_ARGS__) form(s32, __VA_ARGS__) form(s64, __VA_ARGS__)
 #define FLOATS(form, ...)   form(f32, __VA_ARGS__) form(f64, __VA_ARGS__)
@@ -119,7 +119,7 @@ union binary64 {
 #include "arithmetic.def"
 #undef ROW
 
-/* mov {low, high}, a */
+/* Executes "mov {low, high}, a", which splits a register in two. */
 static void unpack(struct ptx_warp *warp, struct ptx_instruction *in, u32 mask)
 {
     PTX_EACH_LANE (lane, mask) {
@@ -134,7 +134,7 @@ static void unpack(struct ptx_warp *warp, struct ptx_instruction *in, u32 mask)
 static struct definition {
     char opcode[24];
     ptx_execute *execute;
-    bool wide; /* the result */
+    bool wide; /* whether the result has 64 bits */
     int variant;
 } definitions[] = {
     {"unpack.u32", unpack, false, 16},

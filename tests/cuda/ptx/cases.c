@@ -1,11 +1,12 @@
 /* Runs the conformance suite on the PTX of one architecture, and prints for each kernel its name,
-   its launches, the instructions that were reached, and all of its instructions.
+   its launches, the instructions that were reached, and its total instructions.
 
-       cuda_ptx_cases [ONLY]     ONLY: an operation or a family, as for `selftest --only`
+       cuda_ptx_cases [ONLY]     ONLY is an operation or a family, as for `selftest --only`
 
-   The whole suite would take hours. So each case first runs on the scout, which shows the kernels
-   that it launches. The case is interpreted if one of them has some of its budget left, and is then
-   charged to all of them. A new kernel thus needs a case in the suite, and nothing here. */
+   The whole suite would take hours. So each case first runs on the "scout", a device that only
+   records which kernels are launched. The case is interpreted if one of those has some of its time
+   budget left, and is then charged to all of them. A new kernel thus needs a case in the suite, but
+   no change here. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,7 +20,7 @@
 #include "usage.h"
 
 enum {
-    BUDGET = 2000000,        /* of each kernel, in the units of gm_fake_ptx_cost */
+    BUDGET = 2000000,        /* each kernel's time budget, in the units of gm_fake_ptx_cost */
     NATIVE = GM_PROFILE_END, /* stands for the profile of the device's tensor cores */
     GOLDEN = 1 << GM_CONFORMANCE_GOLDEN,
     OPERATIONS = 1 << GM_CONFORMANCE_OPERATIONS,
@@ -28,15 +29,15 @@ enum {
     DECODING = 1 << GM_CONFORMANCE_DECODING,
 };
 
-/* The backend chooses kernels by these settings: one compute unit makes it take large tiles.
-   Fusions are compared with the device's unfused kernels. They come last, so that those kernels
-   have spent their budgets against the CPU. */
+/* Each pass has settings that make the backend choose different kernels; one compute unit gives
+   large tiles. Fused kernels are compared with the device's unfused ones. They come last, so that
+   the unfused ones spend their budgets on comparisons with the CPU. */
 static const struct pass {
     int profile;
     uint32_t part_set, skip;
     const char *only, *level;
     bool products_only, one_unit, warpgroups;
-    bool every_case; /* whatever the budgets say */
+    bool every_case; /* interprets all cases, regardless of the budgets */
 } PASSES[] = {
     {GM_PROFILE_INT8, OPERATIONS, .skip = 2},
     {NATIVE, OPERATIONS, .only = "matmul", .one_unit = true, .warpgroups = true},
@@ -84,8 +85,8 @@ static bool case_is_wanted(void)
     return false;
 }
 
-/* Settles the last case. The suite calls this before the next one, to ask whether it should stop.
- */
+/* Charges the last case's cost to the kernels that it launched. The suite calls this before each
+   case, as its callback for cancellation. */
 static bool case_charge(void *ctx)
 {
     struct run *run = ctx;
@@ -101,7 +102,8 @@ static void result_note(void *ctx, uint32_t subject, const struct gm_conformance
 {
     struct run *run = ctx;
     char text[GM_CONFORMANCE_TEXT_CHARS];
-    if (subject == PTX_SCOUT) /* the suite passes over a subject while it is lost */
+    /* Marking the interpreter as lost makes the suite skip it for this case. */
+    if (subject == PTX_SCOUT)
         run->subjects[PTX_INTERPRETER].lost = !run->pass->every_case && !case_is_wanted();
     else if (result->passed)
         run->case_count++;
@@ -118,7 +120,7 @@ static struct gm_device *device_open(const struct run *run, int index, const str
     const struct gm_device_options options = {.level = pass->level, .tuning = &tuning};
     struct gm_device *device;
     struct gm_error err = {0};
-    /* The list is in the order of the bus, where the stand-in puts its first device last. */
+    /* Devices are listed by PCI address, and the fake driver's first device has the last one. */
     const struct gm_device_info *info = &run->list.devices[PTX_DEVICE_COUNT - 1 - index];
     if (gm_device_open_untested(info, &options, &device, &err) != GM_OK)
         fail("%s", err.text);
@@ -155,7 +157,8 @@ static void pass_run(struct run *run, const struct pass *pass, const struct gm_d
         run->subjects[i].device->ops->close(run->subjects[i].device);
 }
 
-/* The rest of the start-up test is the suite's part "fusions". */
+/* Runs the device's start-up test, except for the fused kernels, which the suite's part "fusions"
+   covers. */
 static void start_up_check(struct gm_device *device)
 {
     struct gm_selftest_report report;
@@ -182,7 +185,7 @@ static bool may_launch(const struct gm_device *device, const char *kernel)
     return false;
 }
 
-/* Returns whether all kernels ran that should have. */
+/* Prints each kernel's counts, and returns whether all kernels ran that should have. */
 static bool usage_print(const struct run *run, const struct gm_device *device)
 {
     bool complete = true;
@@ -203,7 +206,8 @@ int main(int argc, char **argv)
     const struct gm_device_options cpu = {.thread_count = 1};
     struct gm_error err = {0};
     setenv("GM_FAKE_CUDA_DEVICES", "2", 1);
-    setenv("GM_FAKE_CUDA_ORDER", "eager", 1); /* a kernel runs while its own device is current */
+    /* In eager mode, a kernel runs at once, while its own device is still current. */
+    setenv("GM_FAKE_CUDA_ORDER", "eager", 1);
     if (gm_device_open("cpu", &cpu, &run.cpu, &err) != GM_OK ||
         gm_backend_probe("cuda", &run.list, &err) != GM_OK)
         fail("%s", err.text);

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Compiles all kernels to FOLDER/*.ptx with the options of the build. The build has one translation
-# unit. Here there are many, so that the cache spares those that did not change.
+# Compiles all kernels to FOLDER/*.ptx with the build's options. The build uses one translation
+# unit, but this script uses many, so that unchanged ones come from the cache.
 #
 #   compile.sh NVCC ARCHITECTURE FOLDER
 set -eu

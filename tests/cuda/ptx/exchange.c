@@ -1,4 +1,4 @@
-/* Shuffles, votes and barriers. grid.c brings their lanes together. */
+/* Implements shuffles, votes and barriers. grid.c makes their lanes converge first. */
 #include "ptx.h"
 
 enum { SHUFFLE_COST = 6 };
@@ -70,7 +70,8 @@ bool ptx_exchange_decode(struct ptx_instruction *in, const char *opcode)
         {"trap", .execute = trap},
         {0},
     };
-    /* A second operand would make a barrier for a part of the block. */
+    /* A barrier with a second operand would cover only part of the block, which is not
+       supported. */
     return ptx_form_apply(in, opcode, forms) &&
            (in->flow != PTX_SYNC_BLOCK || in->operand_count == 1);
 }

@@ -1,6 +1,6 @@
-/* Runs a launch. The warps of a block take turns from barrier to barrier, forwards and backwards,
-   so that a missing barrier shows. Within a warp, the lanes with the lowest program counter run
-   first, which brings divergent lanes together again. */
+/* Runs a kernel launch. The warps of a block take turns from barrier to barrier, in forward and in
+   reverse order, so that a missing barrier shows. Within a warp, the lanes with the lowest program
+   counter run first, which makes divergent lanes converge again. */
 #include <stdlib.h>
 
 #include "ptx.h"
@@ -15,7 +15,7 @@ void ptx_fault(const struct ptx_warp *warp, const struct ptx_instruction *in, co
               warp->rows[PTX_ROW_CTAID_Y][0], warp->index);
 }
 
-/* ---- rows ---- */
+/* ---- rows of the register file ---- */
 
 void ptx_row_write(uint32_t *restrict row, const uint32_t *restrict values, uint32_t mask)
 {
@@ -49,14 +49,14 @@ static void wide_fill(struct ptx_warp *warp, uint32_t row, uint64_t value)
 
 /* ---- a warp ---- */
 
-/* Lanes at the same instruction. */
+/* A path is a set of lanes that are at the same instruction. */
 struct path {
     uint32_t pc, lanes;
 };
 
 enum outcome { YIELDED, WAITS_FOR_LANES, AT_BARRIER };
 
-/* UINT32_MAX if there is no lane. */
+/* Returns the lowest program counter among `lanes`, or UINT32_MAX if that mask is empty. */
 static uint32_t lowest_pc(const struct ptx_warp *warp, uint32_t lanes)
 {
     uint32_t lowest = UINT32_MAX;
@@ -141,7 +141,8 @@ static const struct ptx_instruction *warp_run(struct ptx_warp *warp)
         row_fill(warp->pcs, path.pc, path.lanes);
         if (outcome == AT_BARRIER)
             return &code[path.pc - 1];
-        /* A path that has met waiting lanes tries again with them. */
+        /* The path waits only if no other lanes are at its instruction. Otherwise it tries again
+           together with them. */
         if (outcome == WAITS_FOR_LANES && path_at(warp, path.pc).lanes == path.lanes)
             waiting |= path.lanes;
         if (warp->live != live) /* exited lanes are no longer awaited */
@@ -193,7 +194,7 @@ static void block_run(struct ptx_warp *warps, uint32_t warp_count, uint64_t bloc
 
 /* ---- a grid ---- */
 
-/* Sets the rows that are the same in every block. */
+/* Sets the special registers and constants that are the same in every block. */
 static void constants_fill(struct ptx_warp *warp)
 {
     const struct ptx_launch *launch = warp->launch;
@@ -214,7 +215,8 @@ static void constants_fill(struct ptx_warp *warp)
         wide_fill(warp, kernel->immediates[i].row, kernel->immediates[i].value);
 }
 
-/* The memory is kept for the next launch, whose registers thus begin with stale values. */
+/* Returns memory for the register files. It is reused by the next launch, whose registers thus
+   begin with stale values. */
 static void *registers_get(size_t size_bytes)
 {
     static char *memory;

@@ -40,16 +40,18 @@ static struct cell b_int8(uint32_t group, uint32_t thread, uint32_t i)
     return (struct cell){thread * 4 + (i & 3) + (i < 4 ? 0 : 16), group};
 }
 
-/* All three shapes have this one. mma.m8n8k16 has its first two elements. */
+/* The accumulator's layout is the same for all three mma shapes. mma.m8n8k16 has only its first two
+   elements. */
 static struct cell accumulator(uint32_t group, uint32_t thread, uint32_t i)
 {
     return (struct cell){i < 2 ? group : group + 8, thread * 2 + (i & 1)};
 }
 
-/* The bits of each element. */
+/* A matrix holds the raw bits of each element. */
 typedef uint32_t matrix[K_INT8][K_INT8];
 
-/* Reads `count` registers from operand `first` on. Their elements go from the low bits up. */
+/* Unpacks `count` registers, from operand `first` on, into a matrix. Each register's elements start
+   at its low bits. */
 static inline void fragments_read(const struct ptx_warp *warp, const struct ptx_instruction *in,
                                   uint32_t first, uint32_t count, uint32_t element_bits,
                                   layout *cell_of, matrix out)

@@ -1,4 +1,4 @@
-/* The loaded kernels, as the stand-in driver and the test see them. */
+/* Loads the PTX kernels, and offers them to the fake CUDA driver and the test. */
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
@@ -23,7 +23,8 @@ static void kernel_add(struct ptx_kernel *kernel)
 {
     /* PTX need not say which parameters are pointers, so each access translates its address. */
     static const bool no_pointers[FAKE_PARAMS_MAX];
-    if (kernel_find(kernel->base.name) != NULL) /* one source may include another */
+    /* A kernel can appear twice, since one source file may include another. */
+    if (kernel_find(kernel->base.name) != NULL)
         return;
     kernel->base.param_bytes = kernel->param_bytes;
     kernel->base.param_pointer = no_pointers;

@@ -1,4 +1,4 @@
-/* Declarations, and the rows and addresses that their names stand for. */
+/* Parses PTX declarations, and maps their names to register rows and memory addresses. */
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -6,8 +6,10 @@
 
 enum {
     THREADS_MAX = 1024,
-    GAP_BYTES = 256,           /* between variables, so that an overrun meets none */
-    DYNAMIC_ADDRESS = 60 << 10 /* static shared memory has at most 48 KiB */
+    /* Variables are this far apart, so that an overrun faults instead of hitting the next one. */
+    GAP_BYTES = 256,
+    /* Dynamic shared memory starts above the 48 KiB that static shared memory may take. */
+    DYNAMIC_ADDRESS = 60 << 10
 };
 
 static uint32_t type_read(struct ptx_reader *reader)
@@ -122,7 +124,7 @@ bool ptx_declaration_read(struct ptx_reader *reader)
     return true;
 }
 
-/* ---- uses ---- */
+/* ---- resolving names in operands ---- */
 
 static struct ptx_operand immediate_of(struct ptx_kernel *kernel, uint64_t value)
 {
@@ -136,8 +138,8 @@ static struct ptx_operand immediate_of(struct ptx_kernel *kernel, uint64_t value
     return operand;
 }
 
-/* The address is an odd multiple of the declared alignment, so that a kernel cannot rely on more.
- */
+/* Gives a variable its address. That is an odd multiple of the declared alignment, so that a kernel
+   cannot rely on more. */
 static void variable_place(struct ptx_reader *reader, struct ptx_name *name)
 {
     struct ptx_kernel *kernel = reader->kernel;

@@ -13,7 +13,7 @@ struct label {
 };
 
 struct function {
-    uint32_t depth; /* of calls */
+    uint32_t depth; /* the nesting depth of inlined calls */
     struct label *labels, *branches;
     uint32_t label_count, branch_count;
 };
@@ -69,7 +69,8 @@ static void operands_read(struct ptx_reader *reader, struct ptx_instruction *in)
     memcpy(in->operands, operands.all, operands.count * sizeof *in->operands);
 }
 
-/* Parameters are rows, so loading or storing one is a conversion to the width of the target. */
+/* Decodes ld.param and st.param. Parameters live in registers here, so loading or storing one is a
+   conversion to the target's width. */
 static bool param_decode(struct ptx_instruction *in, const char *type)
 {
     char opcode[32];
@@ -122,7 +123,8 @@ static void instruction_read(struct ptx_reader *reader, struct function *functio
 
 /* ---- calls ---- */
 
-/* `sizes_bytes` may be NULL. Returns the number of parameters. */
+/* Reads a parameter list, and returns its length. The sizes are stored in `sizes_bytes`, unless
+   that is NULL. */
 static uint32_t params_read(struct ptx_reader *reader, size_t *sizes_bytes)
 {
     uint32_t count = 0;
@@ -270,7 +272,8 @@ void ptx_file_parse(const char *path, void (*found)(struct ptx_kernel *kernel))
         else if (ptx_accept(&reader, ".entry"))
             found(function_read(&reader));
         else if (ptx_accept(&reader, ".func"))
-            (void)function_read(&reader); /* only checked: each call reads it again */
+            /* The function is only validated here, since each call parses it again for inlining. */
+            (void)function_read(&reader);
         else if (!ptx_declaration_read(&reader))
             ptx_refuse(&reader, "unknown directive", ptx_next(&reader));
     }

@@ -1,10 +1,10 @@
-/* An interpreter of PTX, which takes the place of the stand-in driver's kernels. It follows
-   NVIDIA's "Parallel Thread Execution ISA", and includes no header of our kernels. Whatever it does
-   not know ends the process when the text is loaded. What it loads lives as long as the process.
+/* A PTX interpreter, which replaces the compiled kernels of the fake CUDA driver. It follows
+   NVIDIA's "Parallel Thread Execution ISA", and includes no header of our kernels. Any unknown
+   construct ends the process when the text is loaded. Loaded code is never freed.
 
    tokens.c, names.c and parse.c read the text. grid.c runs it, one warp at a time. arithmetic.c,
-   access.c, exchange.c and matrix.c each have a family of instructions. module.c is what the driver
-   and the test see. */
+   access.c, exchange.c and matrix.c each implement a family of instructions. module.c is the
+   interface to the driver and the test. */
 #ifndef GM_TESTS_CUDA_PTX_H
 #define GM_TESTS_CUDA_PTX_H
 
@@ -29,11 +29,12 @@ enum { PTX_LANES = 32, PTX_VARIABLES_MAX = 32 };
    predicates, immediates and parameters. A wide operand has its upper 32 bits in the next row. */
 struct ptx_operand {
     uint32_t row;
-    int32_t offset_bytes; /* of an address */
+    int32_t offset_bytes; /* the constant offset, if the operand is an address */
     bool wide;
 };
 
-/* The first rows. The kernel's parameters take two rows each. */
+/* The first rows of the register file hold special registers, and then the kernel's parameters with
+   two rows each. */
 enum {
     PTX_ROW_TID,
     PTX_ROW_LANEID,
@@ -68,7 +69,7 @@ struct ptx_window {
     uint64_t address, size_bytes;
     uint8_t *data;
     uint32_t thread_stride_bytes;
-    uint32_t launch; /* the number of the launch in which it is valid */
+    uint32_t launch; /* The window is valid only during the launch with this number. */
 };
 
 /* ---- code ---- */
@@ -90,19 +91,19 @@ enum { PTX_OPERANDS_MIN = 5 };
 
 struct ptx_instruction {
     ptx_execute *execute;
-    /* In the order of the text, with vectors flattened, and padded to PTX_OPERANDS_MIN. */
+    /* The operands are in source order, with vectors flattened, and padded to PTX_OPERANDS_MIN. */
     struct ptx_operand *operands;
     uint32_t operand_count;
     enum ptx_flow flow;
     uint32_t guard_row, target;
     bool guarded, guard_negated, reached;
     uint32_t cost; /* roughly the interpreter's time, where an addition takes 1 */
-    int variant;   /* its family's own */
+    int variant;   /* Each instruction family gives this its own meaning. */
     enum ptx_space space;
     uint32_t element_bytes;
     uint32_t line;
     const char *opcode;
-    struct ptx_window window; /* where it last accessed memory */
+    struct ptx_window window; /* caches the memory range of the last access */
 };
 
 struct ptx_kernel {
@@ -119,7 +120,8 @@ struct ptx_kernel {
 /* Calls `found` with each kernel of the file. */
 void ptx_file_parse(const char *path, void (*found)(struct ptx_kernel *kernel));
 
-/* Each completes an instruction that has its operands, or returns false if it does not know it. */
+/* Each decoder completes an instruction whose operands are already parsed, or returns false if it
+   does not know the opcode. */
 bool ptx_arithmetic_decode(struct ptx_instruction *in, const char *opcode);
 bool ptx_access_decode(struct ptx_instruction *in, const char *opcode);
 bool ptx_exchange_decode(struct ptx_instruction *in, const char *opcode);
@@ -180,11 +182,11 @@ _Noreturn void ptx_fault(const struct ptx_warp *warp, const struct ptx_instructi
 
 /* Sets the lanes of `mask` in a row. */
 void ptx_row_write(uint32_t *restrict row, const uint32_t *restrict values, uint32_t mask);
-/* The lanes in which a predicate holds. */
+/* Returns the mask of the lanes in which the predicate `row` is true. */
 uint32_t ptx_row_mask(const uint32_t *row);
 
-/* Where the bytes at an address of the instruction's state space are in this process. An access
-   that is misaligned, or not within one variable or allocation, is a fault. */
+/* Translates an address in the instruction's state space to a host pointer. An access that is
+   misaligned, or not within one variable or allocation, is a fault. */
 uint8_t *ptx_memory_at(struct ptx_warp *warp, struct ptx_instruction *in, uint64_t address,
                        uint32_t size_bytes, uint32_t lane);
 
@@ -194,7 +196,7 @@ static inline uint32_t *ptx_row(const struct ptx_warp *warp, const struct ptx_in
     return warp->rows[in->operands[operand].row];
 }
 
-/* The operand in one lane, plus its offset. */
+/* Returns the operand's value in one lane, plus its address offset. */
 static inline uint64_t ptx_value(const struct ptx_warp *warp, struct ptx_operand operand,
                                  uint32_t lane)
 {
@@ -211,7 +213,7 @@ static inline float ptx_float(uint32_t bits)
     return x;
 }
 
-/* The bits of a result of arithmetic. */
+/* Returns the bits of an f32 result, with every NaN replaced by PTX_NAN. */
 static inline uint32_t ptx_float_bits(float x)
 {
     uint32_t bits;
@@ -221,7 +223,7 @@ static inline uint32_t ptx_float_bits(float x)
 
 /* ---- helpers ---- */
 
-/* Removes `prefix` from the text if it begins so. */
+/* If `*text` begins with `prefix`, skips it and returns true. */
 static inline bool ptx_prefix_take(const char **text, const char *prefix)
 {
     const bool found = strncmp(*text, prefix, strlen(prefix)) == 0;
@@ -232,7 +234,7 @@ static inline bool ptx_prefix_take(const char **text, const char *prefix)
 /* The size of a type such as ".u32", or 0 if it is none. */
 uint32_t ptx_type_bytes(const char *type);
 
-/* Zeroed memory. */
+/* Allocates a zeroed array, or ends the process. */
 void *ptx_new(size_t count, size_t item_bytes);
 /* Makes room for one more item in an array that began as NULL. */
 void *ptx_grow(void *items, size_t count, size_t item_bytes);

@@ -16,17 +16,17 @@ struct ptx_name {
     const char *text;
     enum ptx_name_kind kind;
     struct ptx_operand operand;
-    uint32_t count; /* N of the registers "%r<N>", or 0 */
+    uint32_t count; /* N for a register range "%r<N>", or else 0 */
     struct ptx_variable variable;
     uint32_t align_bytes;
-    const struct ptx_kernel *placed_in; /* the kernel in which the variable has its address */
+    const struct ptx_kernel *placed_in; /* the kernel in which the variable was given its address */
 };
 
 struct ptx_reader {
     const char *path;
-    struct ptx_token *tokens; /* the last one is "" */
+    struct ptx_token *tokens; /* The last token is the empty string. */
     uint32_t token_count, at;
-    struct ptx_name *names; /* those in scope, the innermost last */
+    struct ptx_name *names; /* the names in scope, innermost last */
     uint32_t name_count;
     struct ptx_kernel *kernel;
 };
@@ -38,7 +38,7 @@ const char *ptx_peek(const struct ptx_reader *reader);
 const char *ptx_next(struct ptx_reader *reader);
 bool ptx_accept(struct ptx_reader *reader, const char *text);
 void ptx_expect(struct ptx_reader *reader, const char *text);
-/* An integer, or the bits of a float. */
+/* Reads an integer literal, or a float literal as its bits. */
 uint64_t ptx_number(struct ptx_reader *reader);
 _Noreturn void ptx_refuse(const struct ptx_reader *reader, const char *what, const char *text);
 

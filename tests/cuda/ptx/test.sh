@@ -1,9 +1,11 @@
 #!/bin/sh
-# nvcc's PTX of every kernel gives the right results in the interpreter, and planted faults are found.
+# Checks that nvcc's PTX of every kernel gives the right results in the interpreter, and that
+# injected faults are detected.
 #
-#   test.sh NVCC CASES LIBRARIES FOLDER    CASES is the program of cases.c. The PTX stays in FOLDER.
+#   test.sh NVCC CASES LIBRARIES FOLDER
 #
-# GM_PTX_ARCHITECTURES=89 runs one architecture, and GM_PTX_ONLY=decoding one operation or family.
+# CASES is the program built from cases.c, and the PTX is kept in FOLDER. GM_PTX_ARCHITECTURES=89
+# runs one architecture, and GM_PTX_ONLY=decoding one operation or family.
 set -eu
 nvcc=$1 cases=$2 libraries=$3 folder=$4
 all="75 89 90a 120"
@@ -16,11 +18,12 @@ fail() {
 }
 
 interpret() { # ARCHITECTURE PTX_FOLDER [ONLY]
-    # A planted fault may leave a core file.
+    # Run in the temporary folder, since an injected fault may leave a core file.
     (cd "$work" && LD_LIBRARY_PATH=$libraries GM_FAKE_CUDA_CAPABILITY=${1%a} GM_FAKE_CUDA_PTX=$2 "$cases" ${3:+"$3"})
 }
 
-# The cases of matmul, which have passed, must fail with this message after sed has changed a unit.
+# Injects a fault into one PTX file with sed, and checks that the matmul cases, which passed before,
+# now fail with MESSAGE.
 plant() { # ARCHITECTURE UNIT MESSAGE SED_SCRIPT
     rm -rf "$work/planted"
     cp -r "$folder/sm_$1" "$work/planted"
@@ -35,9 +38,9 @@ plant() { # ARCHITECTURE UNIT MESSAGE SED_SCRIPT
 faults_plant() { # ARCHITECTURE
     case $1 in
         75)
-            # The operands a and b change places.
+            # Swap the operands a and b of mma.
             plant "$1" tensor_int8 'values differ' '/mma[.]sync/s/\}, ([^,]*), ([^,]*), \{/}, \2, \1, {/'
-            # No thread can reach it.
+            # An unknown instruction must be refused even where no thread can reach it.
             plant "$1" attention 'unknown instruction sin.approx' 's/ret;/ret; sin.approx.f32 %r1, %r1;/'
             ;;
         89)
@@ -45,7 +48,7 @@ faults_plant() { # ARCHITECTURE
             plant "$1" tensor 'values differ' '/cp[.]async[.]wait/d'
             ;;
         90a)
-            # The descriptor of b serves for a too.
+            # Use the matrix descriptor of b for a too.
             plant "$1" tensor_warpgroups 'values differ' '/mma_async/s/%rd[0-9]+, (%rd[0-9]+)/\1, \1/'
             plant "$1" tensor_int8 'values differ' '/bar[.]sync/d'
             ;;
@@ -85,6 +88,7 @@ done
 if [ "$architectures" = "$all" ] && [ -z "$only" ]; then
     missed=$(never_run "$work/usage.txt")
     [ -z "$missed" ] || fail "these kernels ran under no architecture: $missed"
-    # Turing has no tensor cores for bf16, so by itself it must fail the same check.
+    # This tests the check above: Turing has no tensor cores for bf16, so its run alone must leave
+    # kernels unused.
     never_run "$folder/sm_75/usage.txt" | grep -q tensor_matmul || fail "kernels that did not run go unnoticed"
 fi

@@ -28,7 +28,8 @@ void ptx_tokens_read(struct ptx_reader *reader)
     if (file == NULL || getdelim(&text, &capacity, '\0', file) < 0)
         fake_fail("%s cannot be read", reader->path);
     (void)fclose(file);
-    char *copy = ptx_new(strlen(text) + 1, 2); /* each token is followed by a NUL */
+    /* Twice the text's size leaves room for a NUL after each token. */
+    char *copy = ptx_new(strlen(text) + 1, 2);
     uint32_t line = 1;
     for (const char *at = text; *at != '\0';) {
         if (isspace((unsigned char)*at)) {

@@ -1,5 +1,5 @@
-/* What the test asks of the driver that interprets PTX. The driver loads all files *.ptx of the
-   folder that GM_FAKE_CUDA_PTX names. */
+/* The test's interface to the fake driver that interprets PTX. The driver loads all *.ptx files in
+   the folder that GM_FAKE_CUDA_PTX names. */
 #ifndef GM_TESTS_CUDA_PTX_USAGE_H
 #define GM_TESTS_CUDA_PTX_USAGE_H
 
@@ -13,8 +13,9 @@ struct ptx_usage {
     const char *name;
     uint64_t run_count;
     uint32_t instruction_count, reached_count;
-    bool scouted;   /* set by the driver and cleared by the test */
-    uint64_t spent; /* the test's own */
+    /* The driver sets this when the kernel is launched on PTX_SCOUT, and the test clears it. */
+    bool scouted;
+    uint64_t spent; /* the interpreter cost that the test has charged to this kernel */
 };
 
 /* The list of all kernels. */

@@ -1,7 +1,6 @@
-/* What backends/cuda/kernels/wgmma.h gives on a device: each thread works out its share of a
-   product from local memory, by the PTX ISA's descriptors and fragments, and no sooner than it
-   awaits it. Operands that change while a product is under way end the test, and so do missing
-   fences. */
+/* Emulates backends/cuda/kernels/wgmma.h. Each thread computes its share of a matmul from shared
+   memory, following the PTX ISA's descriptors and fragments, and only when it waits for the result.
+   The test fails if operands change while a matmul is in flight, or if a fence is missing. */
 #ifndef GM_TESTS_CUDA_WGMMA_H
 #define GM_TESTS_CUDA_WGMMA_H
 
@@ -9,7 +8,8 @@
 
 #define GM_WGMMA
 
-/* Where given memory begins among a block's: at no rounder place than is promised. */
+/* A block's dynamic shared memory starts at an address with no more alignment than CUDA
+   promises. */
 enum { FAKE_GIVEN_ADDRESS = 1024 + 16, FAKE_PRODUCTS_MAX = 16 };
 
 static inline unsigned gm_local_address(const unsigned *x)
@@ -22,7 +22,8 @@ static inline unsigned gm_warpgroup()
     return threadIdx.x / 128;
 }
 
-/* Of a term of a row, with k along rows. Swizzling is a matter of the address alone. */
+/* Returns the shared memory address of element `term` (along k) of a row of the matrix descriptor.
+   Swizzling depends only on the address. */
 static inline unsigned fake_term_address(gm_u64 matrix, unsigned row, unsigned term)
 {
     const unsigned start = (matrix & 0x3fff) * 16, eight_rows = (matrix >> 32 & 0x3fff) * 16;
@@ -33,7 +34,7 @@ static inline unsigned fake_term_address(gm_u64 matrix, unsigned row, unsigned t
     return address ^ (address >> 7 & 7) << 4;
 }
 
-/* Returns a hash of it. */
+/* Reads a row's 16 elements into `pairs`, and returns `hash` updated with them. */
 static inline gm_u64 fake_row_read(gm_u64 matrix, unsigned row, unsigned pairs[8], gm_u64 hash)
 {
     for (unsigned term = 0; term < 16; term += 8) { /* swizzling moves pieces of 16 bytes */
@@ -51,14 +52,14 @@ static inline gm_u64 fake_row_read(gm_u64 matrix, unsigned row, unsigned pairs[8
 struct fake_product {
     float (*c)[4];
     gm_u64 a, b;
-    gm_u64 hash;  /* of the operands when it began */
-    unsigned set; /* how many were closed before */
+    gm_u64 hash;  /* the operands' hash when the matmul was issued */
+    unsigned set; /* the number of groups committed before it */
 };
 
 static struct {
     fake_product products[FAKE_PRODUCTS_MAX];
     unsigned count;
-    unsigned closed; /* sets */
+    unsigned closed; /* the number of committed wgmma groups */
     bool open;
 } fake_multiplying[1024];
 
