@@ -154,7 +154,7 @@ static const struct builtin loop_methods[] = {
     {0},
 };
 
-/* Python attributes that are not implemented here. Using one is refused, since treating it as
+/* Python attributes that this interpreter lacks. Using one is refused, since treating it as
    undefined would silently differ from Jinja. */
 static const char *const lacking[FUNCTION + 1] = {
     [INT] =

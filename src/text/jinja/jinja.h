@@ -10,7 +10,7 @@
 
 struct gm_jinja;
 
-/* Parses a copy of `source`. Returns GM_UNSUPPORTED for a construct that is not implemented, and
+/* Parses a copy of `source`. Returns GM_UNSUPPORTED for an unsupported construct, and
    GM_INVALID for a syntax error; both errors give the line. */
 enum gm_status gm_jinja_parse(struct gm_bytes source, struct gm_jinja **out,
                               struct gm_error *err) GM_MUST_USE;
