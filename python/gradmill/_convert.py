@@ -83,7 +83,7 @@ def _digest(files: list[Path], root: Path) -> str:
     return digest.hexdigest()
 
 
-def _others_warn(paths: Iterable[Path], tables: list[Path]) -> None:
+def _skipped_files_warn(paths: Iterable[Path], tables: list[Path]) -> None:
     """Warns of JSON or CSV files that are skipped because the folder has Parquet or Arrow tables.
 
     A file named like a table is taken for a copy of it and needs no warning, nor does an earlier
@@ -103,14 +103,14 @@ def _others_warn(paths: Iterable[Path], tables: list[Path]) -> None:
         logger.warning("left out, because the data is in Parquet or Arrow: %s%s", others[0], more)
 
 
-def _local(data: str, choice: Choice) -> _Source:
+def _local_source(data: str, choice: Choice) -> _Source:
     folder = os.path.isdir(data)
     found = _data.files(os.path.join(glob.escape(data), "**", "*") if folder else data)
     files = [Path(path).absolute() for path in found if _is_table(Path(path))]
     if not files:
         raise error("NOT_FOUND", f"{data}: there is no Parquet or Arrow file")
     if folder:
-        _others_warn(map(Path, found), files)
+        _skipped_files_warn(map(Path, found), files)
     else:
         _data.others_refuse(data, [path for path in found if not _is_table(Path(path))])
     root = Path(data).absolute() if folder else Path(os.path.commonpath([f.parent for f in files]))
@@ -222,7 +222,7 @@ def _hub_commit(data: str, name: str, revision: str | None) -> str:
         raise error("UNAVAILABLE", f"{data}: the Hub does not answer: {cause}") from None
 
 
-def _hub(data: str, choice: Choice, parent: StrPath | None = None) -> _Source:
+def _hub_source(data: str, choice: Choice, parent: StrPath | None = None) -> _Source:
     """Resolves an hf://datasets/ URL.
 
     If the Hub is unreachable, the latest conversion in `parent` is used instead.
@@ -247,7 +247,7 @@ def _hub(data: str, choice: Choice, parent: StrPath | None = None) -> _Source:
             raise
         notes = sorted(Path(parent).glob(f"*/{_SOURCE_FILE}"), key=os.path.getmtime, reverse=True)
         for note in notes:
-            earlier = source(str(_note_read(note.parent).get("revision")))
+            earlier = source(str(_source_note_read(note.parent).get("revision")))
             if _folder_name(earlier, choice) == note.parent.name:
                 logger.warning(
                     "%s; its earlier conversion %s is used", failure.message, note.parent
@@ -259,7 +259,7 @@ def _hub(data: str, choice: Choice, parent: StrPath | None = None) -> _Source:
 # ---- the conversion ----
 
 
-def _note_read(folder: Path) -> Record:
+def _source_note_read(folder: Path) -> Record:
     try:
         return dict(json.loads((folder / _SOURCE_FILE).read_bytes()))
     except (OSError, ValueError, TypeError):
@@ -273,7 +273,7 @@ def _folder_name(source: _Source, choice: Choice) -> str:
     return f"{name}.{hashlib.sha256(key.encode()).hexdigest()[:8]}"
 
 
-def _decimals_noted(rows: Iterable[Record], names: set[str]) -> Iterator[Record]:
+def _decimal_columns_track(rows: Iterable[Record], names: set[str]) -> Iterator[Record]:
     for row in rows:
         names.update(name for name, value in row.items() if isinstance(value, decimal.Decimal))
         yield row
@@ -285,7 +285,7 @@ def decimals(paths: Iterable[StrPath], columns: Any) -> set[str]:
     A reward function gets them as numbers, as it does from the original table.
     """
     folders = {each for path in paths for each in (Path(path), *Path(path).absolute().parents)}
-    noted = (_note_read(folder).get("decimals") for folder in folders)
+    noted = (_source_note_read(folder).get("decimals") for folder in folders)
     names = {str(name) for listed in noted if isinstance(listed, list) for name in listed}
     columns = columns if isinstance(columns, dict) else {}
     return {name for name in names if _data.is_for_rewards(name, columns)}
@@ -300,7 +300,7 @@ def _write(source: _Source, folder: Path, progress: Progress) -> None:
             shutil.copyfile(rows, folder / name)
             continue
         with (folder / name).open("xb") as file:
-            given = _decimals_noted(rows(), numbers)
+            given = _decimal_columns_track(rows(), numbers)
             _data.write(name.stem, given, file, progress, may_be_empty=True)
     note = source.origin | ({"files": contents.pattern} if contents.pattern else {})
     note |= {"decimals": sorted(numbers)} if numbers else {}
@@ -316,7 +316,11 @@ def convert(
     converted only once.
     """
     given, choice = os.path.expanduser(os.fsdecode(data)), choice or Choice()
-    source = _hub(given, choice, parent) if given.startswith("hf://") else _local(given, choice)
+    source = (
+        _hub_source(given, choice, parent)
+        if given.startswith("hf://")
+        else _local_source(given, choice)
+    )
     folder = Path(parent, _folder_name(source, choice))
     try:
         if not (folder / _SOURCE_FILE).is_file():
@@ -329,7 +333,7 @@ def convert(
                 shutil.rmtree(work)
     except OSError as cause:
         raise error("IO", f"{given} could not be converted: {cause}") from None
-    pattern = source.pattern or _note_read(folder).get("files", "")
+    pattern = source.pattern or _source_note_read(folder).get("files", "")
     return str(Path(glob.escape(str(folder)) if "*" in pattern else folder, pattern))
 
 
@@ -352,13 +356,13 @@ def published(data: Any, choice: Choice) -> Any:
     has_splits = os.path.isfile(os.path.join(given, "dataset_dict.json"))
     if given.startswith("hf://"):
         try:
-            tables, pattern = _hub(given, choice).contents()
+            tables, pattern = _hub_source(given, choice).contents()
         except OSError as cause:
             raise error("IO", f"{given} could not be loaded: {cause}") from None
     elif choice.config is not None:
         raise error("USAGE", "config= is for a dataset of the Hub; init also takes it for a folder")
     elif given and (has_splits or os.path.isfile(os.path.join(given, "state.json"))):
-        tables, pattern = _local(given, choice).contents().tables, "" if has_splits else "*"
+        tables, pattern = _local_source(given, choice).contents().tables, "" if has_splits else "*"
     else:
         return data
     copies = [rows for rows in tables.values() if isinstance(rows, Path)]

@@ -30,7 +30,7 @@ _NO_DATA = re.compile(
 _VALIDATION_SPLITS = ("validation", "valid", "val", "dev", "eval", "test")
 
 
-def _is_a(value: object, module: str, *classes: str) -> bool:
+def _is_instance(value: object, module: str, *classes: str) -> bool:
     """Checks for a class of `module` without importing it: if it is not loaded, none can exist."""
     loaded = sys.modules.get(module)
     return loaded is not None and isinstance(value, tuple(getattr(loaded, c) for c in classes))
@@ -58,7 +58,7 @@ def plain(value: Any, exact: Callable[[Any], Any] | None = None) -> Any:
         return value.isoformat()
     if isinstance(value, (datetime.timedelta, uuid.UUID)):
         return str(value)
-    if isinstance(value, decimal.Decimal) or _is_a(value, "numpy", "floating"):
+    if isinstance(value, decimal.Decimal) or _is_instance(value, "numpy", "floating"):
         return plain(float(value))
     if isinstance(value, os.PathLike):
         return os.fsdecode(value)
@@ -67,7 +67,7 @@ def plain(value: Any, exact: Callable[[Any], Any] | None = None) -> Any:
     raise TypeError(f"a value of type {type(value).__name__}{_NOT_JSON}")
 
 
-def _digits(value: Any) -> Any:
+def _digits_preserved(value: Any) -> Any:
     """Keeps a number's written digits when it is converted for JSON.
 
     A Decimal such as 12.50 becomes a string, and a narrow float gains no spurious digits.
@@ -79,10 +79,10 @@ def _digits(value: Any) -> Any:
     return _tables.narrowed(value.tolist(), kind) if kind in ("float32", "float16") else value
 
 
-def _cell(value: Any) -> Any:
+def _cell_converted(value: Any) -> Any:
     """Converts a table's cell. Bytes are decoded, since some databases export text that way."""
     if not isinstance(value, (bytes, bytearray)):
-        return _digits(value)
+        return _digits_preserved(value)
     try:
         return value.decode()
     except UnicodeDecodeError:
@@ -171,9 +171,11 @@ def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
 
 def bare_rows(what: str, data: Any) -> Any:
     """Returns an iterator over the rows, with their values not yet converted."""
-    if _is_a(data, "pandas", "DataFrame"):
+    if _is_instance(data, "pandas", "DataFrame"):
         return _frame_rows(what, data)
-    if _is_a(data, "polars", "DataFrame"):  # Iterating over a polars frame would give its columns.
+    if _is_instance(
+        data, "polars", "DataFrame"
+    ):  # Iterating over a polars frame would give its columns.
         return data.iter_rows(named=True)
     if not isinstance(data, (bytes, Mapping)):
         try:
@@ -190,12 +192,12 @@ def _rows(what: str, data: Any) -> Any:
     if is_table(data):
         root = os.fsdecode(data)
         return (row for path in table_files(root) for row in _tables.file_rows(path, root))
-    if _is_a(data, "datasets", "Dataset", "IterableDataset"):
+    if _is_instance(data, "datasets", "Dataset", "IterableDataset"):
         return _tables.dataset_rows(data)
-    if _is_a(data, "pyarrow", "Table"):
+    if _is_instance(data, "pyarrow", "Table"):
         return _tables.table_rows(data)
     rows = bare_rows(what, data)
-    if not (_is_a(data, "pandas", "DataFrame") or _is_a(data, "polars", "DataFrame")):
+    if not (_is_instance(data, "pandas", "DataFrame") or _is_instance(data, "polars", "DataFrame")):
         return rows
     kinds = {name: str(kind).partition("[")[0] for name, kind in zip(data.columns, data.dtypes)}
     return (_tables.Row({k: _tables.narrowed(v, kinds.get(k)) for k, v in r.items()}) for r in rows)
@@ -212,7 +214,7 @@ def is_for_rewards(name: str, columns: Mapping[str, Any]) -> bool:
     return name not in named and not any(name in str(column) for column in columns.values())
 
 
-def _line(row: Any, columns: Mapping[str, Any], rewarded: bool) -> bytes:
+def _json_line(row: Any, columns: Mapping[str, Any], rewarded: bool) -> bytes:
     if isinstance(row, str):
         row = {"text": row}
     if not isinstance(row, Mapping):
@@ -222,7 +224,7 @@ def _line(row: Any, columns: Mapping[str, Any], rewarded: bool) -> bytes:
         if rewarded and isinstance(value, decimal.Decimal) and is_for_rewards(str(name), columns):
             value = float(value)  # Reward functions need a number here, not a string.
         try:
-            record[str(name)] = plain(value, _cell if of_table else _digits)
+            record[str(name)] = plain(value, _cell_converted if of_table else _digits_preserved)
         except (TypeError, RecursionError) as cause:
             # Write a marker, which the library rejects only if the job reads this column.
             if of_table:
@@ -258,7 +260,7 @@ def write(
                     'or pattern, such as "data/*.jsonl"',
                 )
             try:
-                file.write(_line(row, columns, rewarded))
+                file.write(_json_line(row, columns, rewarded))
             except (TypeError, ValueError) as cause:
                 raise error("INVALID", f"{what}, row {count}: {cause}") from None
             count += 1

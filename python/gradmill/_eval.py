@@ -13,7 +13,7 @@ from . import _data, _job, _reward, _tools
 from ._convert import Choice, convert, decimals
 from ._errors import Error, error
 from ._library import Listener, Record, StrPath, logger, options, text
-from ._local import Run, _encode, _sampling_check
+from ._local import Run, _sampling_check, _settings_to_json
 from ._progress import Progress
 from ._verify import recorded_job
 
@@ -42,7 +42,7 @@ def evaluate(
     _sampling_check(settings, ("match", "ignore_case", "ignore_punctuation", "chat", "overwrite"))
     columns = settings.get("columns")
     settings["tools"] = None if tools is None else _tools.schemas(tools) or None
-    _encode(settings, ("columns", "chat_template_kwargs", "tools", "reward_weights"))
+    _settings_to_json(settings, ("columns", "chat_template_kwargs", "tools", "reward_weights"))
     for path in ("out", "base", "against", "training_data"):
         if settings.get(path) is not None:
             settings[path] = os.path.expanduser(settings[path])
@@ -51,7 +51,7 @@ def evaluate(
     watch.tools = _tools.runner(tools)
     choice = Choice(settings.get("config"), settings.get("split"))
     if not _data.is_path(data):
-        data = _split(data, settings.pop("split", None))
+        data = _evaluation_split(data, settings.pop("split", None))
     name, chosen = text(os.path.expanduser(model)), options(settings)
     columns = recorded_job(os.path.expanduser(model)).get("columns") if columns is None else columns
 
@@ -80,7 +80,7 @@ def evaluate(
         )
 
 
-def _split(data: Any, named: str | None) -> Any:
+def _evaluation_split(data: Any, named: str | None) -> Any:
     """Picks the split of a DatasetDict to evaluate, as `gradmill eval` does for a folder."""
     if named is not None or not isinstance(data, Mapping):
         return _data.splits(data, named)[0]

@@ -17,24 +17,24 @@ _NAMES = ("job.json", "data.jsonl", "validation.jsonl")
 _LIST = ".gradmill-written.json"
 
 
-def _numbered(folder: Path, name: str) -> Iterator[Path]:
+def _numbered_paths(folder: Path, name: str) -> Iterator[Path]:
     yield folder / name
     for number in itertools.count(2):
         yield folder / name.replace(".", f"-{number}.", 1)
 
 
-def _existing(folder: Path, name: str) -> list[Path]:
-    return list(itertools.takewhile(Path.exists, _numbered(folder, name)))
+def _existing_numbered_paths(folder: Path, name: str) -> list[Path]:
+    return list(itertools.takewhile(Path.exists, _numbered_paths(folder, name)))
 
 
-def _stamp(path: Path) -> list[int]:
+def _size_and_mtime(path: Path) -> list[int]:
     info = path.lstat()
     return [info.st_size, info.st_mtime_ns]
 
 
 def latest_job(folder: Path) -> Path:
     """The job file of the last run in the folder."""
-    return [folder / "job.json", *_existing(folder, "job.json")][-1]
+    return [folder / "job.json", *_existing_numbered_paths(folder, "job.json")][-1]
 
 
 class Files:
@@ -54,7 +54,7 @@ class Files:
 
     def others(self) -> list[Path]:
         """Returns the files that have our names but belong to earlier runs or to the user."""
-        found = (path for name in _NAMES for path in _existing(self._folder, name))
+        found = (path for name in _NAMES for path in _existing_numbered_paths(self._folder, name))
         return [path for path in found if path not in self.used]
 
     def set_aside(self, inputs: Sequence[Path]) -> None:
@@ -63,7 +63,7 @@ class Files:
         for path in self.others():
             if path.resolve() in read:
                 self.used.append(path)
-            elif listed.get(path.name) == _stamp(path):
+            elif listed.get(path.name) == _size_and_mtime(path):
                 # The library removes state/ when a run finishes, so a crash here leaves no litter.
                 (self._folder / "state").mkdir(exist_ok=True)
                 self._aside[path] = path.replace(self._folder / "state" / f"old-{path.name}")
@@ -79,7 +79,7 @@ class Files:
         try:
             with partial.open("xb") as file:
                 yield file
-            for path in _numbered(self._folder, name):
+            for path in _numbered_paths(self._folder, name):
                 if not os.path.lexists(path):
                     self._created.append(path)
                     partial.rename(path)
@@ -101,7 +101,7 @@ class Files:
             path.unlink()
 
     def keep(self) -> None:
-        stamps = {path.name: _stamp(path) for path in self._created if path.exists()}
+        stamps = {path.name: _size_and_mtime(path) for path in self._created if path.exists()}
         # A failure is harmless, since files that are not on the list are never replaced.
         with contextlib.suppress(OSError):
             if stamps:

@@ -14,7 +14,7 @@ from . import _data, _tables
 from ._library import Record
 
 
-def _record(row: Mapping[str, Any], mark: str | None) -> Record:
+def _row_to_record(row: Mapping[str, Any], mark: str | None) -> Record:
     record = {}
     for name, value in row.items():
         try:
@@ -27,7 +27,7 @@ def _record(row: Mapping[str, Any], mark: str | None) -> Record:
 
 def converted(rows: Iterable[Record], schema: Any) -> Iterator[Record]:
     """Converts a table's rows as `init` and `gradmill-convert` did in format 1."""
-    return (_record(row, "<not text>") for row in _tables.featured(rows, schema))
+    return (_row_to_record(row, "<not text>") for row in _tables.featured(rows, schema))
 
 
 def file_rows(path: str, root: str, converts: bool = True) -> Iterator[Record]:
@@ -46,8 +46,8 @@ def rows(what: str, data: Any, converts: bool) -> Iterator[Any]:
     if _data.is_table(data):
         root = os.fsdecode(data)
         given = (row for path in _data.table_files(root) for row in file_rows(path, root, converts))
-    elif _data._is_a(data, "pyarrow", "Table"):  # Iterating over it would give the columns.
+    elif _data._is_instance(data, "pyarrow", "Table"):  # Iterating over it would give the columns.
         given = _tables.batch_rows([data])
     else:
         given = _data.bare_rows(what, data)
-    return (_record(row, None) if isinstance(row, Mapping) else row for row in given)
+    return (_row_to_record(row, None) if isinstance(row, Mapping) else row for row in given)

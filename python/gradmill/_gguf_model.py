@@ -119,7 +119,7 @@ def _model_describe(writer: gguf.GGUFWriter, config: Record) -> None:
         writer.add_rope_dimension_count(config["head_size"])
 
 
-def _origin_describe(writer: gguf.GGUFWriter, folder: Path) -> None:
+def _model_card_describe(writer: gguf.GGUFWriter, folder: Path) -> None:
     """Writes the model's name, base and licence, which come from its model card."""
     counts = writer.get_total_parameter_count()
     metadata = gguf.Metadata.load(None, folder, None, counts[0])
@@ -207,7 +207,7 @@ def write(folder: Path, path: Path, type_name: str) -> None:
         shape = gguf.quant_shape_to_byte_shape(tensor.shape, kind)
         writer.add_tensor_info(tensor.name, shape, np.dtype(np.uint8), math.prod(shape), kind)
         total_bytes += math.prod(shape)
-    _origin_describe(writer, folder)
+    _model_card_describe(writer, folder)
     _model_describe(writer, config)
     writer.add_file_type(file_type)
     writer.add_quantization_version(gguf.GGML_QUANT_VERSION)

@@ -43,7 +43,7 @@ def json_read(path: Path) -> Record:
     return dict(json.loads(path.read_bytes())) if path.is_file() else {}
 
 
-def _added(entry: Record) -> _Token:
+def _added_token(entry: Record) -> _Token:
     text = entry["content"]
     if entry.get("special") or _CONTROL.fullmatch(text):
         return _Token(text, TokenType.CONTROL)
@@ -59,7 +59,7 @@ def _steps(file: Record, stage: str) -> list[Record]:
     return [step] if step else []
 
 
-def _splitter(file: Record) -> str:
+def _pre_tokenizer_name(file: Record) -> str:
     steps = _steps(file, "pre_tokenizer")
     names = tuple(
         step["pattern"].get("Regex") if step["type"] == "Split" else step["type"]
@@ -72,9 +72,9 @@ def _splitter(file: Record) -> str:
     return _SPLITTERS[key]
 
 
-def _byte_pairs(file: Record) -> dict[int, _Token]:
+def _bpe_tokens(file: Record) -> dict[int, _Token]:
     tokens = {i: _Token(text, TokenType.NORMAL) for text, i in file["model"]["vocab"].items()}
-    return tokens | {entry["id"]: _added(entry) for entry in file.get("added_tokens", ())}
+    return tokens | {entry["id"]: _added_token(entry) for entry in file.get("added_tokens", ())}
 
 
 def _pieces_of_model(folder: Path, settings: Record) -> dict[int, _Token]:
@@ -95,7 +95,7 @@ def _pieces_of_model(folder: Path, settings: Record) -> dict[int, _Token]:
     for text, i in json_read(folder / "added_tokens.json").items():
         tokens[i] = _Token(text, TokenType.USER_DEFINED)
     listed = settings.get("added_tokens_decoder", {})
-    return tokens | {int(i): _added(entry) for i, entry in listed.items()}
+    return tokens | {int(i): _added_token(entry) for i, entry in listed.items()}
 
 
 def _pieces_of_merges(file: Record) -> dict[int, _Token]:
@@ -113,17 +113,17 @@ def _pieces_of_merges(file: Record) -> dict[int, _Token]:
         )
         for text, i in file["model"]["vocab"].items()
     }
-    return tokens | {entry["id"]: _added(entry) for entry in file.get("added_tokens", ())}
+    return tokens | {entry["id"]: _added_token(entry) for entry in file.get("added_tokens", ())}
 
 
-def _pieces(folder: Path, file: Record, settings: Record) -> dict[int, _Token]:
+def _sentencepiece_tokens(folder: Path, file: Record, settings: Record) -> dict[int, _Token]:
     tokens = _pieces_of_merges(file)  # Only tokenizer.json is sure to have every added token.
     if (folder / "tokenizer.model").is_file():
         tokens |= _pieces_of_model(folder, settings)
     return tokens
 
 
-def _special_read(folder: Path, file: Record, size: int, pieces: bool) -> gguf.SpecialVocab:
+def _special_tokens_read(folder: Path, file: Record, size: int, pieces: bool) -> gguf.SpecialVocab:
     special = gguf.SpecialVocab(folder, load_merges=not pieces, n_vocab=size)
     adds, steps = special.add_special_token, _steps(file, "post_processor")
     if any(step["type"] == "ByteLevel" for step in steps):
@@ -138,7 +138,7 @@ def _special_read(folder: Path, file: Record, size: int, pieces: bool) -> gguf.S
     return special
 
 
-def _newer_describe(writer: gguf.GGUFWriter, file: Record, settings: Record) -> None:
+def _newer_keys_describe(writer: gguf.GGUFWriter, file: Record, settings: Record) -> None:
     """Writes the keys that llama.cpp's converter has, but the gguf package on PyPI still lacks."""
     schemes = [step.get("prepend_scheme") for step in _steps(file, "pre_tokenizer")]
     values = {
@@ -160,8 +160,8 @@ def describe(writer: gguf.GGUFWriter, folder: Path, size: int) -> None:
     file = json.loads((folder / "tokenizer.json").read_bytes())
     settings = json_read(folder / "tokenizer_config.json")
     pieces, llama = bool(file["model"].get("byte_fallback")), writer.arch == "llama"
-    splitter = "default" if pieces else _splitter(file)
-    known = _pieces(folder, file, settings) if pieces else _byte_pairs(file)
+    splitter = "default" if pieces else _pre_tokenizer_name(file)
+    known = _sentencepiece_tokens(folder, file, settings) if pieces else _bpe_tokens(file)
     tokens = [
         known.get(i) or _Token(f"[PAD{i}]", TokenType.UNUSED, _UNUSED_SCORE) for i in range(size)
     ]
@@ -174,8 +174,8 @@ def describe(writer: gguf.GGUFWriter, folder: Path, size: int) -> None:
         writer.add_token_scores([float(token.score) for token in tokens])
     writer.add_token_types([int(token.kind) for token in tokens])
 
-    special = _special_read(folder, file, size, pieces)
+    special = _special_tokens_read(folder, file, size, pieces)
     if llama and size == _CODE_LLAMA_VOCAB:
         special.special_token_ids["eot"] = _CODE_LLAMA_END
     special.add_to_gguf(writer, quiet=True)
-    _newer_describe(writer, file, settings)
+    _newer_keys_describe(writer, file, settings)

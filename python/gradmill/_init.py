@@ -56,15 +56,15 @@ def init(
         source = written[0] if "data" in job.rows else _data.splits(data, settings.get("split"))[0]
         del fields["model.base"], fields["data.path"]
         chosen = part | {name: settings.get(name) for name in _OPTIONS}
-        chosen |= {"out": path, "set": [f"{k}={_value(k, v)}" for k, v in fields.items()]}
-        return _write(base, source, path.parent, broker, chosen, watch)
+        chosen |= {"out": path, "set": [f"{k}={_set_option_text(k, v)}" for k, v in fields.items()]}
+        return _init_call(base, source, path.parent, broker, chosen, watch)
     except BaseException:
         for file in written:
             file.unlink()
         raise
 
 
-def _write(
+def _init_call(
     base: StrPath,
     data: StrPath,
     folder: Path,
@@ -91,6 +91,6 @@ def _write(
             data = convert(data, folder, watch, Choice(chosen.get("config"), chosen.get("split")))
 
 
-def _value(field: str, value: Any) -> str:
+def _set_option_text(field: str, value: Any) -> str:
     """Formats a value for the option "set", which takes "name" verbatim and the rest as JSON."""
     return str(value) if field == "name" else json.dumps(value)

@@ -53,21 +53,21 @@ _WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config", "obj
 _JOB_FILE_MAX_BYTES = 1 << 20
 
 
-def _get(job: Record, field: str) -> Any:
+def _field_get(job: Record, field: str) -> Any:
     value: Any = job
     for name in field.split("."):
         value = value.get(name) if isinstance(value, dict) else None
     return value
 
 
-def _put(job: Record, field: str, value: Any) -> None:
+def _field_set(job: Record, field: str, value: Any) -> None:
     """Sets a dotted field of the job, or removes it if the value is None.
 
     Under "model.config" None is stored, since it removes that field from the base model's config.
     """
     *parents, last = field.split(".")
     removes = value is None and not field.startswith("model.config.")
-    if removes and _get(job, field) is None:
+    if removes and _field_get(job, field) is None:
         return
     for name in parents:
         if name == "objective" and isinstance(job.get(name), str):
@@ -81,32 +81,36 @@ def _put(job: Record, field: str, value: Any) -> None:
         job[last] = value
 
 
-def _escaped(path: Path) -> Path:
+def _glob_escaped(path: Path) -> Path:
     """Escapes a path so that the library's glob matching takes it literally."""
     return Path(re.sub(r"([*?\[\\])", r"\\\1", str(path)))
 
 
-def _anchored(field: str, value: Any, folder: Path) -> Any:
+def _path_made_absolute(field: str, value: Any, folder: Path) -> Any:
     if field in _GLOBS and isinstance(value, list):
-        return [_anchored(field, item, folder) for item in value]
+        return [_path_made_absolute(field, item, folder) for item in value]
     if not isinstance(value, str):
         return value
     path = folder / os.path.expanduser(value)
     if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
         return value  # This is a model's name on the Hub, not a path.
     if field in _GLOBS:
-        path = _escaped(path) if path.exists() else _escaped(folder) / os.path.expanduser(value)
+        path = (
+            _glob_escaped(path)
+            if path.exists()
+            else _glob_escaped(folder) / os.path.expanduser(value)
+        )
     return str(path)
 
 
-def _anchor(job: Record, folder: Path) -> None:
+def _paths_make_absolute(job: Record, folder: Path) -> None:
     """Makes the paths that are relative to `folder` absolute."""
     for field in (*_GLOBS, *_PATHS, "model.base"):
-        if (value := _get(job, field)) is not None:
-            _put(job, field, _anchored(field, value, folder))
+        if (value := _field_get(job, field)) is not None:
+            _field_set(job, field, _path_made_absolute(field, value, folder))
 
 
-def _unique(pairs: list[tuple[str, Any]]) -> Record:
+def _dict_without_duplicates(pairs: list[tuple[str, Any]]) -> Record:
     names = [name for name, _ in pairs]
     if len(set(names)) < len(names):
         raise ValueError(f'the field "{max(names, key=names.count)}" is given twice')
@@ -119,21 +123,21 @@ def _read(path: Path) -> Record:
             content = file.read(_JOB_FILE_MAX_BYTES + 1)
         if len(content) > _JOB_FILE_MAX_BYTES:
             raise error("LIMIT", f"{path}: a job file may have up to 1 MiB")
-        job = json.loads(content, object_pairs_hook=_unique)
+        job = json.loads(content, object_pairs_hook=_dict_without_duplicates)
     except FileNotFoundError:
         raise error("NOT_FOUND", f"{path}: no such job file") from None
     except (ValueError, RecursionError) as cause:
         raise error("INVALID", f"{path}: not a job file: {cause}") from None
     if not isinstance(job, dict):
         raise error("INVALID", f"{path}: a job file is a JSON object")
-    _anchor(job, path.absolute().parent)
+    _paths_make_absolute(job, path.absolute().parent)
     return job
 
 
-def _setting(field: str, value: Any) -> Any:
+def _setting_to_json(field: str, value: Any) -> Any:
     # NaN is rejected here. It would become None, as in data, and silently select the default.
     if isinstance(value, Mapping):
-        return {k: _setting(f"{field}.{k}", v) for k, v in value.items() if v is not None}
+        return {k: _setting_to_json(f"{field}.{k}", v) for k, v in value.items() if v is not None}
     try:
         result = _data.plain(value)
     except TypeError as cause:
@@ -144,19 +148,19 @@ def _setting(field: str, value: Any) -> Any:
     return result
 
 
-def _value(field: str, value: Any) -> Any:
-    return _data.plain(value) if field.startswith(_WITH_NULLS) else _setting(field, value)
+def _field_value_to_json(field: str, value: Any) -> Any:
+    return _data.plain(value) if field.startswith(_WITH_NULLS) else _setting_to_json(field, value)
 
 
 def value_text(field: str, value: Any) -> str:
     """A field's value as the options "set" and "sweep" take it, with its paths made absolute."""
     job: Record = {}
-    _put(job, field, _value(field, value))
-    _anchor(job, Path.cwd())
-    return json.dumps(_get(job, field), ensure_ascii=False)
+    _field_set(job, field, _field_value_to_json(field, value))
+    _paths_make_absolute(job, Path.cwd())
+    return json.dumps(_field_get(job, field), ensure_ascii=False)
 
 
-def _hint(keyword: str, known: Sequence[str], objective: object) -> str:
+def _unknown_keyword_hint(keyword: str, known: Sequence[str], objective: object) -> str:
     """Suggests a correction for an unknown keyword.
 
     The C library is asked first, since it knows the names that transformers, TRL and PEFT use for
@@ -207,7 +211,7 @@ class JobFile:
         if _data.is_path(data := keywords.get("data")) and str(data).startswith("hf://"):
             known.append("config")
         for keyword in keywords.keys() - known:
-            hint = _hint(keyword, known, self._objective(keywords))
+            hint = _unknown_keyword_hint(keyword, known, self._objective(keywords))
             raise error("USAGE", f'unknown keyword "{keyword}"{hint}')
         changes = self._changes({k: v for k, v in keywords.items() if v is not None})
         self._source = Path(path) if path is not None and not (changes or self.rows) else None
@@ -216,9 +220,9 @@ class JobFile:
         self._changed = list(changes)
         if path is None:
             self._complete()
-        if self.rows and _get(self._job, "data.kind") not in (None, "text"):
+        if self.rows and _field_get(self._job, "data.kind") not in (None, "text"):
             raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
-        objectives = (self._job.get("objective"), _get(self._job, "objective.name"))
+        objectives = (self._job.get("objective"), _field_get(self._job, "objective.name"))
         self.rewarded = "grpo" in objectives
         if "objective.tools" in changes and not self.rewarded:
             advice = 'supervised records list their tools in a column "tools"'
@@ -259,34 +263,34 @@ class JobFile:
         if not isinstance(given.get("set", {}), Mapping):
             raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')
         changes.update(given.get("set", {}))
-        return {field: _value(field, value) for field, value in changes.items()}
+        return {field: _field_value_to_json(field, value) for field, value in changes.items()}
 
     def _apply(self, changes: Record) -> None:
         for field, value in changes.items():
             if value is not None and field in _REPLACES and _REPLACES[field] not in changes:
-                _put(self._job, _REPLACES[field], None)
+                _field_set(self._job, _REPLACES[field], None)
         fresh: Record = {}
         for field, value in changes.items():
-            _put(fresh, field, value)
-        _anchor(fresh, Path.cwd())
+            _field_set(fresh, field, value)
+        _paths_make_absolute(fresh, Path.cwd())
         for field in changes:
-            _put(self._job, field, _get(fresh, field))
+            _field_set(self._job, field, _field_get(fresh, field))
 
     def changed_fields(self) -> Record:
         """Returns the job fields that the keywords have set, with their paths made absolute."""
-        return {field: _get(self._job, field) for field in self._changed}
+        return {field: _field_get(self._job, field) for field in self._changed}
 
     def _complete(self) -> None:
         if "model" not in self._job:
             raise error("USAGE", "give a job file, or base= and data=")
         if "data" not in self._job and "data" not in self.rows:
             raise error("USAGE", "data= is missing")
-        base = Path(str(_get(self._job, "model.base") or "")).name
+        base = Path(str(_field_get(self._job, "model.base") or "")).name
         name = re.sub(r"[^A-Za-z0-9._-]+", "-", base).lstrip(".-")[:64] or "job"
         self._job = {"name": name, **self._job}
 
     def _rows_write(self, what: str, rows: Any) -> Path:
-        columns = _get(self._job, "data.columns")
+        columns = _field_get(self._job, "data.columns")
         with self.files.new(f"{what}.jsonl") as file:
             given = _data.prompt_rows(what, rows) if self.samples else rows
             _data.write(what, given, file, self._progress, columns, rewarded=self.rewarded)
@@ -315,14 +319,16 @@ class JobFile:
             self.files.set_aside(self._inputs())
         for what, rows in self.rows.items():
             self._row_files[what] = self._rows_file(what, rows, continues)
-            _put(self._job, FIELDS[what], self._row_files[what].name)
+            _field_set(self._job, FIELDS[what], self._row_files[what].name)
         with self.files.new("job.json") as file:
             file.write(text(json.dumps(self._job, indent=2, ensure_ascii=False) + "\n"))
         self.path = self.files.used[-1]
 
     def _inputs(self) -> list[Path]:
         """The files that the job reads, apart from its rows."""
-        given = (_get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self.rows)
+        given = (
+            _field_get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self.rows
+        )
         patterns = (p for each in given for p in (each if isinstance(each, list) else [each]))
         found = [] if self._source is None else [self._source]
         for pattern in (p for p in patterns if isinstance(p, str)):
@@ -331,7 +337,7 @@ class JobFile:
         return found
 
     def decimals(self) -> set[str]:
-        return _convert.decimals(self._inputs(), _get(self._job, "data.columns"))
+        return _convert.decimals(self._inputs(), _field_get(self._job, "data.columns"))
 
     def _reworded(self, message: str) -> str:
         """Rewords an error in terms of rows and keywords, since the user never saw our files."""
@@ -346,7 +352,7 @@ class JobFile:
     def call(self, function: str, *handle: object, **more: object) -> Record:
         """Calls a library function on the job, downloading the base model if it is missing."""
         arguments = (*handle, text(self._source or self.path), options({**self._options, **more}))
-        base = _get(self._job, "model.base")
+        base = _field_get(self._job, "model.base")
         if isinstance(scorer := self._progress.scorer, _reward.Scorer):
             scorer.decimals = self.decimals()
         try:

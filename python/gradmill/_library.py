@@ -78,7 +78,7 @@ def version() -> str:
     return str(_c.gradmill_version().decode())
 
 
-def _record(pointer: ctypes.c_void_p) -> Record:
+def _record_to_dict(pointer: ctypes.c_void_p) -> Record:
     return dict(json.loads(_c.gradmill_record_json(pointer).decode(errors="replace")))
 
 
@@ -210,12 +210,12 @@ class _Call:
         # Wait until the listener has run. Then an exception in it stops the run at that very step,
         # and a checkpoint still exists when the listener is told of it.
         if not self._abandoned:
-            self._events.put(_record(_Pointer(event)))
+            self._events.put(_record_to_dict(_Pointer(event)))
             self._handled.get()
 
     def _ask(self, kind: str, batch: int) -> Any:
         """Runs the reward function or tools on the caller's thread, where Ctrl-C reaches them."""
-        request = {"event": kind, **_record(_Pointer(batch))}
+        request = {"event": kind, **_record_to_dict(_Pointer(batch))}
         if not self._abandoned:
             self._events.put(request)
             self._answered.get()
@@ -276,7 +276,7 @@ class _Call:
                     stack.callback(self._handle.turn.release)
             context = stack.enter_context(self._context_opened())
             status = self._function(context, *self._arguments)
-            self._result = _record(_c.gradmill_context_result(context))
+            self._result = _record_to_dict(_c.gradmill_context_result(context))
             if status != 0:
                 message = _c.gradmill_context_error(context).decode(errors="replace")
                 name = _c.gradmill_status_name(status).decode()

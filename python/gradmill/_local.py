@@ -112,7 +112,7 @@ def train(
         )
     if settings.get("ssh") is not None and not settings["ssh"]:
         raise error("USAGE", "ssh: name at least one host")
-    stopped = _stopped_run(folder) if resume else {}
+    stopped = _stopped_run_read(folder) if resume else {}
     given = {name: value for name, value in settings.items() if value is not None}
     settings = {**settings, **stopped.get("options", {}), **given}
     of_keywords = job is None
@@ -163,7 +163,7 @@ def _has_state(folder: Path) -> bool:
     return (folder / "state/checkpoint.cbor").is_file() or (folder / "pool/state.db").is_file()
 
 
-def _stopped_run(folder: Path) -> Record:
+def _stopped_run_read(folder: Path) -> Record:
     """Returns the library's record of the interrupted run in `folder`, or {} if there is none."""
     try:
         return dict(json.loads((folder / "state/run.json").read_bytes()))
@@ -232,7 +232,7 @@ def generate(
     messages. With `out`, the answers go to that file too, and `resume=True` continues it.
     """
     _sampling_check(settings, ("chat", "resume", "overwrite"))
-    _encode(settings, ("columns", "tools", "chat_template_kwargs"))
+    _settings_to_json(settings, ("columns", "tools", "chat_template_kwargs"))
     settings.setdefault("job_version", settings.pop("version", None))
     watch = Progress(progress, cancel, on_event)
     with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
@@ -243,7 +243,7 @@ def generate(
         else:
             settings["prompts"] = rows
             with rows.open("wb") as file:
-                given = map(_writable, _data.prompt_rows("prompts", prompts))
+                given = map(_json_columns_only, _data.prompt_rows("prompts", prompts))
                 _data.write("prompts", given, file, watch)
         watch.call(
             "generate",
@@ -255,7 +255,7 @@ def generate(
             return [json.loads(line) for line in lines]
 
 
-def _writable(row: Any) -> Any:
+def _json_columns_only(row: Any) -> Any:
     """Drops the extra columns that JSON cannot hold.
 
     A media column becomes a placeholder instead, so that the library can still notice it.
@@ -266,7 +266,7 @@ def _writable(row: Any) -> Any:
     return marks | {k: v for k, v in row.items() if k in _PROMPT_FIELDS or _data.is_plain(v)}
 
 
-def _encode(settings: Record, names: Sequence[str]) -> None:
+def _settings_to_json(settings: Record, names: Sequence[str]) -> None:
     tools = settings.get("tools")
     if isinstance(tools, (list, tuple)) and any(map(callable, tools)):
         advice = "pass gradmill.tool_schema(f) to show one to the model"
@@ -357,7 +357,7 @@ class Model(Closing):
         """
         if isinstance(messages, str):
             messages = [{"role": "user", "content": messages}]
-        _encode(settings, ("tools", "chat_template_kwargs"))
+        _settings_to_json(settings, ("tools", "chat_template_kwargs"))
         return self._answer("model_chat", _json("messages", messages), on_text, cancel, settings)
 
     def _answer(

@@ -18,7 +18,7 @@ from ._sweep import Sweep
 SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "second", "pay", "priority", "id")
 
 
-def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:
+def _job_file_for_submit(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:
     if "overwrite" in settings:
         raise error("USAGE", 'unknown keyword "overwrite"; another out= starts a job anew')
     if "sweep" in settings:
@@ -73,7 +73,7 @@ class Broker(Closing):
         same call to continue the job.
         """
         watch = Progress(progress, cancel, on_event, callback)
-        order = _order(job, settings, watch)
+        order = _job_file_for_submit(job, settings, watch)
         _reward_set(order, watch, reward)
         result = order.call_once("broker_submit", self._handle, out=out)
         watch.note_waiting(result)
@@ -122,7 +122,7 @@ class Broker(Closing):
 
         folder = Path(out).expanduser().absolute()
         watch = Progress(progress, cancel, hear)
-        order = _order(job, settings, watch)
+        order = _job_file_for_submit(job, settings, watch)
         _reward_set(order, watch, reward)
         axes = _sweep.axes(sweep)
         try:
@@ -148,7 +148,7 @@ class Broker(Closing):
             settings.pop(name, None)
         sweep = settings.pop("sweep", None)
         axes = None if sweep is None else _sweep.axes(sweep)
-        order = _order(job, settings, Progress(progress, cancel, on_event))
+        order = _job_file_for_submit(job, settings, Progress(progress, cancel, on_event))
         return order.call_once("broker_submit", self._handle, dry_run=True, sweep=axes)
 
     def job(self, id: str) -> Job:

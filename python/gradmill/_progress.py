@@ -37,15 +37,15 @@ def _metrics(event: Record) -> Record:
     return {name: value for name, value in metrics.items() if value is not None}
 
 
-def _rollout_place(metrics: Record) -> tuple[int, bool]:
+def _rollout_order_key(metrics: Record) -> tuple[int, bool]:
     return metrics["step"], "truncated_validation" in metrics
 
 
-def _unit(event: Record) -> str:
+def _progress_unit(event: Record) -> str:
     return "round" if event.get("replicas") else "step"
 
 
-def _someone_watches() -> bool:
+def _is_interactive() -> bool:
     shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
     return hasattr(shell, "kernel") or (sys.stderr is not None and sys.stderr.isatty())
 
@@ -66,7 +66,7 @@ class Progress:
         self.history: list[Record] = []
         self.scorer: Scorer | None = None
         self.tools: ToolRunner | None = None
-        self._bars = _someone_watches() if bars is None else bars
+        self._bars = _is_interactive() if bars is None else bars
         self._cancel = cancel
         self._on_event = on_event
         self._callback = callback
@@ -128,18 +128,20 @@ class Progress:
             metrics = _metrics(event)
             # A GRPO job can be rolled back, so drop the history of steps that are being repeated.
             if metrics.keys() & {"truncated", "truncated_validation"}:
-                while self.history and _rollout_place(self.history[-1]) >= _rollout_place(metrics):
+                while self.history and _rollout_order_key(self.history[-1]) >= _rollout_order_key(
+                    metrics
+                ):
                     self.history.pop()
             self.history.append(metrics)
             shown = ("reward", "answer_tokens") if "reward" in metrics else _LOSSES
             self._losses.update({name: metrics[name] for name in shown if name in metrics})
             if kind == "step":
-                self.show("training", event["step"], event["steps"], _unit(event))
+                self.show("training", event["step"], event["steps"], _progress_unit(event))
             if self._callback is not None:
                 self._callback(dict(metrics))  # Pass a copy, since wandb.log modifies its argument.
         elif kind == "inner_step":
             self._losses["loss"] = event["loss"]
-            self.show("training", event["step"], event["steps"], _unit(event))
+            self.show("training", event["step"], event["steps"], _progress_unit(event))
         elif kind == "answer":
             self.show("generating", event["done"], event["answers"], " answers")
         elif kind == "progress":
@@ -149,7 +151,7 @@ class Progress:
         elif kind == "status":
             self.note_waiting(event)
             if self._bar is None:
-                self.show("training", 0, event["steps"], _unit(event))
+                self.show("training", 0, event["steps"], _progress_unit(event))
         if self._on_event is not None:
             self._on_event(event)
 

@@ -25,7 +25,7 @@ _PROMPTS_NAMED = 16
 _REWARD_NONE = -1e308  # GRADMILL_REWARD_NONE in gradmill.h, for a function that returned None
 
 
-def _prompts(answers: Sequence[Record]) -> str:
+def _prompt_list(answers: Sequence[Record]) -> str:
     numbers = list(dict.fromkeys(answer["index"] for answer in answers))
     more = (
         f" and {len(numbers) - _PROMPTS_NAMED} more"
@@ -43,19 +43,21 @@ def _name(function: Function) -> str:
     return str(getattr(function, "__name__", type(function).__name__))
 
 
-def _failure(function: Function, batch: Record, answers: Sequence[Record], what: str) -> Error:
+def _reward_error(function: Function, batch: Record, answers: Sequence[Record], what: str) -> Error:
     if "model" in batch:  # The batch is from an evaluation, which has no step numbers.
-        place = f"the {batch['model']}'s answers to {_prompts(answers)} (counted from 0)"
+        place = (
+            f"the {batch['model']}'s answers to {_prompt_list(answers)} (counted from 0)"
+        )
         return error("INVALID", f"{place}: the reward function {_name(function)} {what}")
     return error(
         "INVALID",
-        f"step {answers[0]['step']}, {_prompts(answers)} (counted from 0): the reward function "
+        f"step {answers[0]['step']}, {_prompt_list(answers)} (counted from 0): the reward function "
         f"{_name(function)} {what}; nothing is lost: {batch['remedy']} continues with this step",
     )
 
 
 @functools.cache
-def _loop(_pid: int) -> asyncio.AbstractEventLoop:
+def _shared_event_loop(_pid: int) -> asyncio.AbstractEventLoop:
     """Returns the process's event loop for async reward functions and tools.
 
     All steps share it, because semaphores and clients stay bound to the loop that first used them.
@@ -72,7 +74,7 @@ def wait(result: Awaitable[Any]) -> Any:
     async def value() -> Any:
         return await result
 
-    future = asyncio.run_coroutine_threadsafe(value(), _loop(os.getpid()))
+    future = asyncio.run_coroutine_threadsafe(value(), _shared_event_loop(os.getpid()))
     try:
         return future.result()
     finally:
@@ -131,7 +133,7 @@ def _call(function: Function, keywords: Record) -> Any:
     return wait(result) if inspect.isawaitable(result) else result
 
 
-def _culprit(function: Function, batch: Record) -> Sequence[Record]:
+def _failing_answers_find(function: Function, batch: Record) -> Sequence[Record]:
     """Retries a failed reward function prompt by prompt, to find the answers that it fails on.
 
     If no single prompt makes it raise again, all answers are returned.
@@ -149,7 +151,7 @@ def _culprit(function: Function, batch: Record) -> Sequence[Record]:
     return answers
 
 
-def _number(function: Function, batch: Record, answer: Record, value: Any) -> float | None:
+def _reward_checked(function: Function, batch: Record, answer: Record, value: Any) -> float | None:
     if value is None:
         return None
     try:
@@ -157,13 +159,13 @@ def _number(function: Function, batch: Record, answer: Record, value: Any) -> fl
     except (TypeError, ValueError, OverflowError, RuntimeError):
         number = math.nan
     if not abs(number) <= _F32_MAX:
-        raise _failure(
+        raise _reward_error(
             function, batch, [answer], f"returned {value!r:.80}, which is no finite number"
         )
     return number
 
 
-def _numbers(function: Function, batch: Record) -> list[float | None]:
+def _rewards_compute(function: Function, batch: Record) -> list[float | None]:
     answers = batch["answers"]
     keywords = _keywords(function, answers, batch["steps"])
     try:
@@ -174,11 +176,15 @@ def _numbers(function: Function, batch: Record) -> list[float | None]:
         values = list(result) if is_list else None
     except Exception as cause:
         what = f"raised {type(cause).__name__}: {cause}"
-        raise _failure(function, batch, _culprit(function, batch), what) from cause
+        raise _reward_error(
+            function, batch, _failing_answers_find(function, batch), what
+        ) from cause
     if values is None or len(values) != len(answers):
         got = f"{result!r:.80}" if values is None else f"{len(values)} rewards"
-        raise _failure(function, batch, answers, f"returned {got} for {len(answers)} answers")
-    return [_number(function, batch, answer, value) for answer, value in zip(answers, values)]
+        raise _reward_error(function, batch, answers, f"returned {got} for {len(answers)} answers")
+    return [
+        _reward_checked(function, batch, answer, value) for answer, value in zip(answers, values)
+    ]
 
 
 class Scorer:
@@ -226,7 +232,7 @@ class Scorer:
                 # In another split, this column may hold non-numeric text.
                 with contextlib.suppress(ValueError):
                     answer["row"][name] = float(value)
-        columns = [_numbers(function, batch) for function in self._functions]
+        columns = [_rewards_compute(function, batch) for function in self._functions]
         unscored = [
             answer
             for answer, *parts in zip(batch["answers"], *columns)
@@ -234,5 +240,5 @@ class Scorer:
         ]
         if unscored and "model" not in batch:
             message = "step %d: answers to %s got no reward but None, and teach nothing"
-            logger.warning(message, unscored[0]["step"], _prompts(unscored))
+            logger.warning(message, unscored[0]["step"], _prompt_list(unscored))
         return [_REWARD_NONE if part is None else part for parts in columns for part in parts]

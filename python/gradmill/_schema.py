@@ -24,15 +24,15 @@ _TYPES = {**_SCALARS, list: "array", tuple: "array", dict: "object"}
 _UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 
 
-def _choices(values: Sequence[Any]) -> Record:
+def _enum_schema(values: Sequence[Any]) -> Record:
     if not values or any(type(value) not in _SCALARS for value in values):
         raise TypeError(f"the choices {values} are not numbers, strings, booleans or None")
     names = list(dict.fromkeys(_SCALARS[type(value)] for value in values))
     return {"type": names if len(names) > 1 else names[0], "enum": list(values)}
 
 
-def _union(hints: Sequence[Any]) -> Record:
-    options = [_type(hint) for hint in hints if hint is not type(None)]
+def _union_schema(hints: Sequence[Any]) -> Record:
+    options = [_type_schema(hint) for hint in hints if hint is not type(None)]
     schema = options[0] if len(options) == 1 else {"anyOf": options}
     if all(list(option) == ["type"] and isinstance(option["type"], str) for option in options):
         names = sorted({option["type"] for option in options})
@@ -40,26 +40,26 @@ def _union(hints: Sequence[Any]) -> Record:
     return {**schema, "nullable": True} if len(options) < len(hints) else schema
 
 
-def _type(hint: Any) -> Record:
+def _type_schema(hint: Any) -> Record:
     origin, parts = typing.get_origin(hint) or hint, typing.get_args(hint)
     if hint is Any:
         return {}
     if origin in _UNIONS:
-        return _union(parts)
+        return _union_schema(parts)
     if origin is typing.Literal:
-        return _choices(parts)
+        return _enum_schema(parts)
     if isinstance(hint, enum.EnumMeta):
         members: list[enum.Enum] = list(hint)
-        return _choices([member.value for member in members])
+        return _enum_schema([member.value for member in members])
     if origin not in _TYPES or (origin is tuple and (len(parts) == 1 or ... in parts)):
         raise TypeError(f"the type {hint} has no JSON schema")
     schema: Record = {"type": _TYPES[origin]}
     if origin is list and parts:
-        schema["items"] = _type(parts[0])
+        schema["items"] = _type_schema(parts[0])
     elif origin is tuple and parts:
-        schema["prefixItems"] = [_type(part) for part in parts]
+        schema["prefixItems"] = [_type_schema(part) for part in parts]
     elif origin is dict and parts:
-        schema["additionalProperties"] = _type(parts[-1])
+        schema["additionalProperties"] = _type_schema(parts[-1])
     return schema
 
 
@@ -68,7 +68,7 @@ def _section(doc: str, heading: str, ends: str) -> str | None:
     return None if found is None else re.split(ends, found[1])[0].rstrip()
 
 
-def _descriptions(doc: str) -> dict[str, str]:
+def _argument_descriptions(doc: str) -> dict[str, str]:
     """Parses a docstring's "Args:" section into a description for each argument.
 
     A line continues the previous argument, unless it names one and is indented no deeper.
@@ -86,7 +86,9 @@ def _descriptions(doc: str) -> dict[str, str]:
     return {name: " ".join(filter(None, map(str.strip, each))) for name, each in lines.items()}
 
 
-def _property(parameter: inspect.Parameter, hints: Record, descriptions: dict[str, str]) -> Record:
+def _parameter_schema(
+    parameter: inspect.Parameter, hints: Record, descriptions: dict[str, str]
+) -> Record:
     name = parameter.name
     if parameter.kind not in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY):
         raise TypeError(f"a model cannot pass the argument {name} by its name")
@@ -94,7 +96,7 @@ def _property(parameter: inspect.Parameter, hints: Record, descriptions: dict[st
         raise TypeError(f"the argument {name} has no type hint")
     if name not in descriptions:
         raise TypeError(f'the docstring does not describe the argument {name} under "Args:"')
-    schema, description = _type(hints[name]), descriptions[name]
+    schema, description = _type_schema(hints[name]), descriptions[name]
     listed = re.search(r"(?i)\(choices:(.*)\)$", description)
     if listed is not None:
         values = None
@@ -107,15 +109,15 @@ def _property(parameter: inspect.Parameter, hints: Record, descriptions: dict[st
     return {**schema, "description": description}
 
 
-def _function(function: Callable[..., Any]) -> Record:
+def _function_schema(function: Callable[..., Any]) -> Record:
     doc = (inspect.getdoc(function) or "").strip()
     if not doc:
         raise TypeError("it has no docstring")
-    hints, descriptions = typing.get_type_hints(function), _descriptions(doc)
+    hints, descriptions = typing.get_type_hints(function), _argument_descriptions(doc)
     given = inspect.signature(function).parameters.values()
     parameters: Record = {
         "type": "object",
-        "properties": {each.name: _property(each, hints, descriptions) for each in given},
+        "properties": {each.name: _parameter_schema(each, hints, descriptions) for each in given},
     }
     if required := [each.name for each in given if each.default is each.empty]:
         parameters["required"] = required
@@ -123,7 +125,7 @@ def _function(function: Callable[..., Any]) -> Record:
     schema = {"name": function.__name__, "description": summary, "parameters": parameters}
     # The return type is optional, since any result can be shown to the model as text.
     with contextlib.suppress(KeyError, TypeError):
-        schema["return"] = result = _type(hints["return"])
+        schema["return"] = result = _type_schema(hints["return"])
         if (description := _section(doc, "Returns", "Raises:")) is not None:
             result["description"] = description.strip()
     return schema
@@ -137,6 +139,6 @@ def tool_schema(function: Callable[..., Any]) -> Record:
     if not callable(function) or not hasattr(function, "__name__"):
         raise error("USAGE", f"tools: expected a function with a name, not {function!r:.80}")
     try:
-        return {"type": "function", "function": _function(function)}
+        return {"type": "function", "function": _function_schema(function)}
     except (TypeError, ValueError, NameError) as cause:
         raise error("USAGE", f"tools: {function.__name__}: {cause}") from None

@@ -57,32 +57,36 @@ def narrowed(value: Any, kind: object) -> Any:
     return value
 
 
-def _typed(value: Any, kind: Any) -> Any:
+def _floats_narrowed(value: Any, kind: Any) -> Any:
     kind = getattr(kind, "storage_type", kind)
     if isinstance(value, dict) and hasattr(kind, "get_field_index"):
         kinds = {field.name: field.type for field in kind}
-        return {name: _typed(item, kinds.get(name)) for name, item in value.items()}
+        return {name: _floats_narrowed(item, kinds.get(name)) for name, item in value.items()}
     # pyarrow gives a map as a list of pairs.
     if isinstance(value, list) and hasattr(kind, "item_type"):
-        return [(key, _typed(item, kind.item_type)) for key, item in value]
+        return [(key, _floats_narrowed(item, kind.item_type)) for key, item in value]
     if hasattr(kind, "value_type"):  # an Arrow list, or a dictionary-encoded value
         inner = kind.value_type
         return (
-            [_typed(v, inner) for v in value] if isinstance(value, list) else _typed(value, inner)
+            [_floats_narrowed(v, inner) for v in value]
+            if isinstance(value, list)
+            else _floats_narrowed(value, inner)
         )
     return narrowed(value, kind)
 
 
-def _decoded(value: Any, feature: Any) -> Any:
+def _json_features_decoded(value: Any, feature: Any) -> Any:
     """Parses the values that `datasets` stored as JSON strings because their types were mixed."""
     if not isinstance(feature, dict):
         return value
     if isinstance(value, str) and feature.get("_type") == "Json":
         return json.loads(value)
     if isinstance(value, list):
-        return [_decoded(item, feature.get("feature")) for item in value]
+        return [_json_features_decoded(item, feature.get("feature")) for item in value]
     if isinstance(value, dict):
-        return {name: _decoded(item, feature.get(name)) for name, item in value.items()}
+        return {
+            name: _json_features_decoded(item, feature.get(name)) for name, item in value.items()
+        }
     return value
 
 
@@ -94,7 +98,7 @@ def featured(rows: Iterable[Record], schema: Any, stored: bool = True) -> Iterat
         record = Row()
         for name, value in row.items():
             feature = features.get(name)
-            record[name] = _decoded(value, feature) if stored else value
+            record[name] = _json_features_decoded(value, feature) if stored else value
             classes = feature.get("names") if isinstance(feature, dict) else None
             if isinstance(classes, list) and isinstance(value, int) and 0 <= value < len(classes):
                 record.setdefault(f"{name}_text", classes[value])
@@ -104,7 +108,13 @@ def featured(rows: Iterable[Record], schema: Any, stored: bool = True) -> Iterat
 def _records(rows: Iterable[Record], schema: Any, stored: bool = True) -> Iterator[Row]:
     narrow = {field.name: field.type for field in schema if "float" in str(field.type)}
     for row in featured(rows, schema, stored):
-        row.update({name: _typed(row[name], kind) for name, kind in narrow.items() if name in row})
+        row.update(
+            {
+                name: _floats_narrowed(row[name], kind)
+                for name, kind in narrow.items()
+                if name in row
+            }
+        )
         yield row
 
 
@@ -117,7 +127,7 @@ def batch_rows(batches: Iterable[Any]) -> Iterator[Record]:
             yield from batch.slice(first, _BATCH_ROWS).to_pylist()
 
 
-def _partition(path: str, root: str) -> Record:
+def _partition_columns(path: str, root: str) -> Record:
     """Returns the columns that a Hive-partitioned table keeps in folder names such as label=1/."""
     folders = [name for name in PurePath(path).parts[:-1] if name not in PurePath(root).parts]
     pairs = (map(urllib.parse.unquote, name.split("=", 1)) for name in folders if "=" in name)
@@ -141,7 +151,7 @@ def opened(path: str, root: str) -> Iterator[tuple[Iterator[Record], Any]]:
             else:
                 batches = arrow.ipc.open_stream(file)
                 schema = batches.schema
-            outer = _partition(path, root)
+            outer = _partition_columns(path, root)
             yield (outer | row for row in batch_rows(batches)), schema
     except (arrow.ArrowException, OSError, ValueError) as cause:
         raise error("INVALID", f"{path}: {cause}") from None

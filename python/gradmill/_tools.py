@@ -45,15 +45,15 @@ def runner(tools: Sequence[Any] | None) -> Runner | None:
     return Runner(described, [tool[1] if _is_pair(tool) else tool for tool in tools])
 
 
-async def _outcome(result: Awaitable[Any]) -> Any:
+async def _await_or_capture(result: Awaitable[Any]) -> Any:
     try:
         return await result
     except BaseException as cause:  # noqa: BLE001 - SystemExit would end the loop's thread
         return _Raised(cause)
 
 
-async def _side_by_side(results: Sequence[Awaitable[Any]]) -> list[Any]:
-    return list(await asyncio.gather(*map(_outcome, results)))
+async def _await_concurrently(results: Sequence[Awaitable[Any]]) -> list[Any]:
+    return list(await asyncio.gather(*map(_await_or_capture, results)))
 
 
 class _Raised:
@@ -61,7 +61,7 @@ class _Raised:
         self.cause = cause
 
 
-def _text(result: Any) -> str:
+def _result_text(result: Any) -> str:
     """Converts a tool's result to a string. A list of chat text blocks is concatenated."""
     blocks = result if isinstance(result, list) else []
     if blocks and all(isinstance(b, dict) and b.keys() == {"type", "text"} for b in blocks):
@@ -69,7 +69,7 @@ def _text(result: Any) -> str:
     return str(result)
 
 
-def _reason(cause: BaseException) -> str:
+def _exception_text(cause: BaseException) -> str:
     try:
         return str(cause)
     except Exception:  # noqa: BLE001 - its class has a faulty __str__
@@ -95,18 +95,20 @@ class Runner:
         try:
             if isinstance(outcome, _Raised):
                 raise outcome.cause
-            return _text(outcome), False
+            return _result_text(outcome), False
         except (Exception, asyncio.CancelledError) as cause:  # noqa: BLE001 - the model is told
             if name not in self._warned:
                 message = "the tool %s raised %.200r; the model is told of this and later failures"
                 logger.warning(message, name, cause)
             self._warned.add(name)
-            return str({"error": _reason(cause)}), True
+            return str({"error": _exception_text(cause)}), True
 
     def __call__(self, calls: Sequence[Record]) -> list[tuple[str, bool]]:
         outcomes = [self._start(call) for call in calls]
         pending = [i for i, outcome in enumerate(outcomes) if inspect.isawaitable(outcome)]
         if pending:
-            for i, outcome in zip(pending, wait(_side_by_side([outcomes[i] for i in pending]))):
+            for i, outcome in zip(
+                pending, wait(_await_concurrently([outcomes[i] for i in pending]))
+            ):
                 outcomes[i] = outcome
         return [self._result(call["name"], outcome) for call, outcome in zip(calls, outcomes)]

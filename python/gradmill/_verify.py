@@ -40,7 +40,7 @@ def recorded_job(folder: StrPath) -> Record:
         return {}
 
 
-def _folder(path: StrPath) -> StrPath:
+def _result_folder_find(path: StrPath) -> StrPath:
     """Resolves a result's name to its folder, asking the library if it was pulled from the Hub.
 
     Errors are ignored here, because the actual check reports them.
@@ -64,7 +64,9 @@ def _files(role: str, given: Any) -> list[str] | None:
     return None
 
 
-def _readings(role: str, given: Any, job: Record, scratch: str, watch: Progress) -> list[str]:
+def _candidate_files_write(
+    role: str, given: Any, job: Record, scratch: str, watch: Progress
+) -> list[str]:
     """Writes rows to a file as `train` would, in the current and in the old conversion format.
 
     Returns the files whose size matches the recorded one, or else the current format's file.
@@ -99,7 +101,7 @@ def verify(
     "established" says what that shows. A failed check raises an exception.
     """
     watch = Progress(progress, cancel, on_event)
-    job = recorded_job(_folder(path)) if data is not None or inputs else {}
+    job = recorded_job(_result_folder_find(path)) if data is not None or inputs else {}
     choice = _convert.Choice(settings.pop("config", None), settings.pop("split", None))
     splits = _data.splits(_convert.published(data, choice), choice.split)
     given = dict(zip(("data", "validation"), splits)) | dict(inputs or {})
@@ -107,7 +109,10 @@ def verify(
         choices = [
             [[f"{role}={each}" for each in files]]
             if (files := _files(role, value)) is not None
-            else [[f"{role}={each}"] for each in _readings(role, value, job, scratch, watch)]
+            else [
+                [f"{role}={each}"]
+                for each in _candidate_files_write(role, value, job, scratch, watch)
+            ]
             for role, value in given.items()
             if value is not None
         ]

@@ -98,7 +98,7 @@ def _is_worth_computing(g: Graph, data: Data) -> bool:
     return not _is_bytes(data) and all(g.has_made((source, "real")) for source in data.sources)
 
 
-def _real_data(g: Graph, data: Data) -> Value:
+def _data_as_f32_value(g: Graph, data: Data) -> Value:
     if data.translate is not None and _is_worth_computing(g, data):
         with contextlib.suppress(Unsupported):
             return real(g, data.translate())
@@ -113,7 +113,7 @@ def compact(g: Graph, x: Operand) -> Value:
     if isinstance(x, Value):
         return x
     if isinstance(x, Data):
-        return g.once((x, "real"), lambda: _real_data(g, x))
+        return g.once((x, "real"), lambda: _data_as_f32_value(g, x))
     if isinstance(x, (int, float)):
         return fill(g, x, [])
     return _constant(g, without_repeats(x))
@@ -152,7 +152,7 @@ def permute(x: Value, axes: Sequence[int]) -> Value:
     return Value(x.node, [x.shape[axis] for axis in axes], map(axes.index, x.order))
 
 
-def _restored(x: Value, order: Sequence[int]) -> Value:
+def _unpermuted(x: Value, order: Sequence[int]) -> Value:
     """Undoes `permute(x, order)`."""
     return permute(x, [order.index(axis) for axis in range(len(order))])
 
@@ -232,15 +232,15 @@ def _aligned(g: Graph, values: Sequence[Value]) -> tuple[list[Value], list[int]]
     return [plain(g, x) for x in values], list(range(len(values[0].shape)))
 
 
-def _span(x: Value) -> range:
+def _long_axes_range(x: Value) -> range:
     """Returns the range of axes from the first to the last whose size is above 1."""
     long = [axis for axis, size in enumerate(x.shape) if size != 1]
     return range(long[0], long[-1] + 1) if long else range(0)
 
 
-def _gaps(x: Value, shape: Shape) -> list[int]:
+def _inner_broadcast_axes(x: Value, shape: Shape) -> list[int]:
     """Returns the axes between x's first and last long ones along which x must be broadcast."""
-    return [axis for axis in _span(x) if x.shape[axis] != shape[axis]]
+    return [axis for axis in _long_axes_range(x) if x.shape[axis] != shape[axis]]
 
 
 def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
@@ -249,7 +249,7 @@ def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
     Both must be contiguous and of equal rank, and the vector may need broadcasting only along
     leading and trailing axes.
     """
-    span, size = _span(vector), prod(vector.shape)
+    span, size = _long_axes_range(vector), prod(vector.shape)
     outer, inner = x.shape[: span.start], x.shape[span.stop :]
     if prod(inner) == 1:
         op, dims = "add_row", [*outer, size]
@@ -278,7 +278,7 @@ def broadcast(g: Graph, x: Value, shape: Shape) -> Value:
     if prod(x.shape) == 1:
         return apply(g, "scale_by", [fill(g, 1, shape), Value(x.node, [1])], [], shape)
     x = plain(g, x)
-    for axis in _gaps(x, shape):
+    for axis in _inner_broadcast_axes(x, shape):
         sizes = prod(x.shape[:axis]), shape[axis], prod(x.shape[axis:])
         node = g.once((x.node, "repeat", sizes), partial(_repeated_rows, g, x.node, *sizes))
         x = Value(node, resized(x.shape, axis, shape[axis]))
@@ -308,18 +308,23 @@ def binary(g: Graph, op: str, left: Operand, right: Operand) -> Value:
         a, b = b, a
     if op in ("mul", "div") and b.node.op == "fill" and (number := b.node.attrs[0]):
         return scale(g, broadcast(g, a, shape), number if op == "mul" else 1 / number)
-    if op == "sub" and _span(b) and b.shape != shape:
+    if op == "sub" and _long_axes_range(b) and b.shape != shape:
         op, b = "add", scale(g, b, -1)
     (a, b), order = _aligned(g, [a, b])
     dims = [shape[axis] for axis in order]
     a = broadcast(g, a, dims)
-    if op == "add" and _span(b) and b.shape != dims and not _gaps(b, dims):
-        return _restored(_add_vector(g, a, b), order)
-    if op == "mul" and not _span(b):
+    if (
+        op == "add"
+        and _long_axes_range(b)
+        and b.shape != dims
+        and not _inner_broadcast_axes(b, dims)
+    ):
+        return _unpermuted(_add_vector(g, a, b), order)
+    if op == "mul" and not _long_axes_range(b):
         op, other = "scale_by", _reshaped(g, b.node, [1])
     else:
         other = _reshaped(g, broadcast(g, b, dims).node, a.node.shape)
-    return _restored(Value(g.add(op, [a.node, other], [], a.node.shape), dims), order)
+    return _unpermuted(Value(g.add(op, [a.node, other], [], a.node.shape), dims), order)
 
 
 def _sum_of_span(g: Graph, x: Value, start: int, stop: int) -> Value:
@@ -350,7 +355,7 @@ def total(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
             start -= 1
             left.remove(start)
         y = _sum_of_span(g, y, start, stop)
-    return _restored(y, x.order)
+    return _unpermuted(y, x.order)
 
 
 def mean(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
@@ -362,7 +367,7 @@ def along(g: Graph, x: Value, axis: int, function: Callable[[Value], Value]) -> 
     """Applies a function of the last axis to another one, and moves as little as it can."""
     axis %= len(x.shape)
     order = [*(each for each in x.order if each != axis), axis]
-    return _restored(function(plain(g, permute(x, order))), order)
+    return _unpermuted(function(plain(g, permute(x, order))), order)
 
 
 def maximum(g: Graph, left: Operand, right: Operand) -> Value:
@@ -372,7 +377,7 @@ def maximum(g: Graph, left: Operand, right: Operand) -> Value:
     dims = pair[0].shape
     line = [1, prod(dims[:-1]), 1, dims[-1]]
     lines = concat(g, [Value(x.node, line) for x in pair], 2)
-    y = _restored(Value(apply(g, "max_pool2d", [lines], [2, 1, 2, 1], line).node, dims), order)
+    y = _unpermuted(Value(apply(g, "max_pool2d", [lines], [2, 1, 2, 1], line).node, dims), order)
     return y if shape_of(left) or shape_of(right) else view(g, y, [])
 
 
@@ -389,7 +394,7 @@ def narrow(g: Graph, x: Value, axis: int, start: int, size: int) -> Value:
     outer, inner = y.shape[:at], prod(y.shape[at + 1 :])
     rows = Value(y.node, [*outer, y.shape[at] * inner])
     part = apply(g, "slice_cols", [rows], [start * inner, size * inner], [*outer, size * inner])
-    return _restored(Value(part.node, resized(y.shape, at, size)), x.order)
+    return _unpermuted(Value(part.node, resized(y.shape, at, size)), x.order)
 
 
 def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
@@ -403,7 +408,7 @@ def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
     dims = resized(parts[0].shape, at, sum(x.shape[at] for x in parts))
     rows = [Value(x.node, [*dims[:at], prod(x.shape[at:])]) for x in parts]
     y = apply(g, "concat_cols", rows, [], [*dims[:at], prod(dims[at:])])
-    return _restored(Value(y.node, dims), order)
+    return _unpermuted(Value(y.node, dims), order)
 
 
 def pad(g: Graph, x: Value, axis: int, before: int, after: int, value: Number) -> Value:

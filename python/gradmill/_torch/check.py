@@ -35,7 +35,7 @@ _KINKED_GRADIENT_TOLERANCE = 0.1
 _NOISE_TOLERANCE = 1e-5
 
 
-def _close(a: float, b: float) -> bool:
+def _losses_are_close(a: float, b: float) -> bool:
     return math.isclose(a, b, rel_tol=_LOSS_TOLERANCE, abs_tol=1e-5)
 
 
@@ -74,7 +74,7 @@ def _custom_gradient(loss: torch.Tensor, weights: Mapping[str, torch.Tensor]) ->
     return next((type(each).__name__ for each in custom), None)
 
 
-def _refuse_strangers(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> None:
+def _refuse_outside_parameters(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> None:
     """Refuses a trainable tensor outside the model, which torch.export would make a constant."""
     known = set(map(id, weights))
     for function in _backward_functions(loss):
@@ -132,7 +132,7 @@ class Reference:
             if generators != _generator_states():
                 message = "the model uses random or numpy.random, and a graph would keep one draw"
                 raise error("UNSUPPORTED", message)
-            _refuse_strangers(loss, step.weights.values())
+            _refuse_outside_parameters(loss, step.weights.values())
             self.custom_gradient = "a hook" if hooks.seen else _custom_gradient(loss, step.weights)
             wanted = [step.weights[name] for name in names if loss.requires_grad]
             found = torch.autograd.grad(loss, wanted, allow_unused=True) if wanted else ()
@@ -151,7 +151,7 @@ class Reference:
             return float(self._step.loss(batch))
 
     def differs_in_eval_mode(self) -> bool:
-        return not _close(self._loss(self._batch, training=False), self.loss)
+        return not _losses_are_close(self._loss(self._batch, training=False), self.loss)
 
     def _filled(self, document: Document, before: int) -> Batch:
         """Repeats the rows to fill a batch of the size that the graph was traced with."""
@@ -170,7 +170,7 @@ class Reference:
         if made.count is not None and (labels := made.count.inputs[1].origin).op == "fields":
             counts = _label_counts(labels, self._filled(document, 0))[: len(positions)]
         alone = [n * self._loss(self._batch.select([at, at])) for at, n in enumerate(counts) if n]
-        return not _close(sum(alone) / sum(counts), self.loss)
+        return not _losses_are_close(sum(alone) / sum(counts), self.loss)
 
     def compare(self, document: Document, folder: Path, progress: Progress) -> None:
         """Runs the graph as training will, in a scratch folder, and raises if PyTorch differs."""
@@ -205,7 +205,7 @@ class Reference:
         found = f"the loss is {loss:.7g} here and {self.loss:.7g} in PyTorch"
         if wrong:
             found += f", and {len(wrong)} of {len(sizes)} gradients differ, up to {wrong[-1]}"
-        if wrong or not _close(loss, self.loss):
+        if wrong or not _losses_are_close(loss, self.loss):
             raise error(
                 "UNSUPPORTED",
                 "the exported graph is not the model, so nothing was written: on rows "

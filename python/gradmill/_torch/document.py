@@ -23,7 +23,7 @@ _RESERVED_NAMES = ("x", "y", "seed", "step", "loss", "count")
 _NAME_BYTES_MAX = 120
 
 
-def _varies(node: Node) -> Error:
+def _batch_dependence_error(node: Node) -> Error:
     place = node.place
     return error(
         "UNSUPPORTED",
@@ -33,13 +33,13 @@ def _varies(node: Node) -> Error:
     )
 
 
-def _line(values: Sequence[float], sizes: Sequence[int]) -> list[float]:
+def _linear_fit(values: Sequence[float], sizes: Sequence[int]) -> list[float]:
     slope = (values[1] - values[0]) / (sizes[1] - sizes[0])
     start = values[0] - slope * sizes[0]
     return [0.0 if abs(start) < 1e-9 * abs(slope) else start, slope]
 
 
-def _number(node: Node, values: Sequence[Number], sizes: Sequence[int]) -> Any:
+def _batch_size_formula(node: Node, values: Sequence[Number], sizes: Sequence[int]) -> Any:
     """Expresses an attribute or a dimension as a function of the batch size, from two values.
 
     It is constant or linear, except that a float which shrinks with the batch is assumed to be a
@@ -49,11 +49,11 @@ def _number(node: Node, values: Sequence[Number], sizes: Sequence[int]) -> Any:
         return values[0]
     if isinstance(values[0], float):
         if 0 < abs(values[1]) < abs(values[0]):
-            return [1.0, 0.0, *_line([1 / value for value in values], sizes)]
-        return _line(values, sizes)
-    start, slope = _line(values, sizes)
+            return [1.0, 0.0, *_linear_fit([1 / value for value in values], sizes)]
+        return _linear_fit(values, sizes)
+    start, slope = _linear_fit(values, sizes)
     if slope % 1 or slope < 0 or start + slope < 0:
-        raise _varies(node)
+        raise _batch_dependence_error(node)
     return [int(start), int(slope)]
 
 
@@ -67,9 +67,9 @@ def _check_same(small: Translation, large: Translation) -> None:
     # Both node lists end with the loss, so if their lengths differ, this loop finds a mismatch.
     for a, b in zip(small.nodes, large.nodes):
         if outline(a) != outline(b) or (a.op == "constants" and not a.content.equal(b.content)):
-            raise _varies(a)
+            raise _batch_dependence_error(a)
     if len(small.nodes) != len(large.nodes):
-        raise _varies(small.loss)
+        raise _batch_dependence_error(small.loss)
 
 
 def _divides_by_batch(small: Translation, large: Translation) -> bool:
@@ -137,10 +137,10 @@ class Document:
         return names
 
     def _node(self, small: Node, large: Node, sizes: Sequence[int]) -> list[Any]:
-        attrs = [_number(large, pair, sizes) for pair in zip(small.attrs, large.attrs)]
+        attrs = [_batch_size_formula(large, pair, sizes) for pair in zip(small.attrs, large.attrs)]
         dims = zip(small.shape, large.shape) if large.op in _WITH_DIMS else ()
         entry = [large.op, [self._numbers[node] for node in large.inputs], attrs]
-        entry.append([_number(large, pair, sizes) for pair in dims])
+        entry.append([_batch_size_formula(large, pair, sizes) for pair in dims])
         while not entry[-1]:
             entry.pop()
         return entry

@@ -41,7 +41,7 @@ _COUPLED = (
 )
 
 
-def _checked_rows(rows: Rows) -> Batch:
+def _comparison_rows(rows: Rows) -> Batch:
     """Picks the rows to compare with PyTorch: spread out, and not the traced ones if possible."""
     first = max(_TRACED_SAMPLES) + 1
     first = first if rows.count >= first + _CHECKED_SAMPLES else 0
@@ -49,9 +49,9 @@ def _checked_rows(rows: Rows) -> Batch:
     return rows.batch([first + at * stride for at in range(_CHECKED_SAMPLES)])
 
 
-def _inner(model: torch.nn.Module) -> torch.nn.Module:
+def _unwrapped_model(model: torch.nn.Module) -> torch.nn.Module:
     """Unwraps a PEFT model, whose forward only passes its arguments on to the base model."""
-    return model.get_base_model() if _data._is_a(model, "peft", "PeftModel") else model
+    return model.get_base_model() if _data._is_instance(model, "peft", "PeftModel") else model
 
 
 def _translated(step: Step, rows: Rows, precision: str) -> Document:
@@ -65,7 +65,7 @@ def _translated(step: Step, rows: Rows, precision: str) -> Document:
     return document
 
 
-def _document(
+def _document_build(
     step: Step, rows: Rows, reference: Reference, copies: int, precision: str
 ) -> Document:
     document = _translated(step, rows, precision)
@@ -172,16 +172,16 @@ def export(
     has_splits = isinstance(data, Mapping) and "train" in data
     data, split = _data.splits(data) if has_splits else (data, None)
     rows = Rows("data", data)
-    rows.choose_columns(loss or _inner(model).forward, loss is not None)
+    rows.choose_columns(loss or _unwrapped_model(model).forward, loss is not None)
     validation = _validation(split if validation is None else validation, rows, copies)
 
     step = Step(model, loss, rows.columns)
     step.federated = federated
-    reference = Reference(step, _checked_rows(rows))
+    reference = Reference(step, _comparison_rows(rows))
     # Parameters without a gradient are not trained, as in PyTorch's optimizers.
     step.trained = set(reference.gradients)
-    document = _document(step, rows, reference, copies, precision)
-    document.graph["source"] = type(_inner(model)).__name__
+    document = _document_build(step, rows, reference, copies, precision)
+    document.graph["source"] = type(_unwrapped_model(model)).__name__
     document.graph["pytorch"]["untrained"] = checksums(model, document.frozen())
 
     # The scratch folder is on the file system of `out`, so that its files can be moved there.

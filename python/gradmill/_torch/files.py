@@ -22,7 +22,7 @@ from .rows import Batch
 _NUMPY_TYPES = {"u8": "|u1", "u32": "<u4", "f32": "<f4"}
 
 
-def _packed(fields: Sequence[Node], batch: Batch) -> torch.Tensor:
+def _fields_packed(fields: Sequence[Node], batch: Batch) -> torch.Tensor:
     """Concatenates the fields into one row per sample. Without fields, a row is a single zero."""
     samples = len(batch.indices)
     parts = [node.content.on(batch).reshape(samples, -1) for node in fields]
@@ -47,7 +47,7 @@ def write_arrays(
         last: dict[str, torch.Tensor] = {}
         for batch, new in batches:
             for array, (dtype, fields) in document.arrays.items():
-                rows = _packed(fields, batch)
+                rows = _fields_packed(fields, batch)
                 # Each batch repeats the previous one's last row, which must give the same values.
                 # Tracing checked this only on the first rows, which may have agreed by chance.
                 if not agree(rows[0], last.get(array, rows[0])):

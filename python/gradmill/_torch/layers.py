@@ -94,7 +94,7 @@ def _norm(
     return view(g, apply(g, op, [rows, *vectors], [float(eps)], rows.shape), value.shape)
 
 
-def _or(x: Operand | None, default: float) -> Operand:
+def _or_default(x: Operand | None, default: float) -> Operand:
     return default if x is None else x
 
 
@@ -102,7 +102,7 @@ def _or(x: Operand | None, default: float) -> Operand:
 def _layer_norm(
     g: Graph, x: Operand, normalized_shape: Shape, weight: Any, bias: Any, eps: float
 ) -> Value:
-    return _norm(g, x, prod(normalized_shape), _or(weight, 1), _or(bias, 0), eps)
+    return _norm(g, x, prod(normalized_shape), _or_default(weight, 1), _or_default(bias, 0), eps)
 
 
 @rule("rms_norm")
@@ -110,7 +110,7 @@ def _rms_norm(
     g: Graph, x: Operand, normalized_shape: Shape, weight: Any, eps: float | None
 ) -> Value:
     eps = torch.finfo(torch.float32).eps if eps is None else eps
-    return _norm(g, x, prod(normalized_shape), _or(weight, 1), None, eps)
+    return _norm(g, x, prod(normalized_shape), _or_default(weight, 1), None, eps)
 
 
 def direction(g: Graph, x: Value, axis: int, eps: float) -> Value:
@@ -120,7 +120,7 @@ def direction(g: Graph, x: Value, axis: int, eps: float) -> Value:
 
 
 @rule("linalg_vector_norm")
-def _length(g: Graph, x: Operand, dim: Shape | None, keepdim: bool, result: Shape) -> Value:
+def _vector_norm(g: Graph, x: Operand, dim: Shape | None, keepdim: bool, result: Shape) -> Value:
     """Computes a vector's L2 norm as its dot product with its unit vector, from an RMS norm."""
     if dim is None or len(dim) != 1:
         raise Unsupported("over several dimensions")
@@ -150,9 +150,9 @@ def _batch_norm(g: Graph, x: Operand, weight: Any, bias: Any, eps: float, **rest
     if rest["training"]:
         raise Unsupported("with the statistics of the batch")
     factor = binary(
-        g, "mul", _or(weight, 1), then(rest["running_var"], lambda v: (v + eps).rsqrt())
+        g, "mul", _or_default(weight, 1), then(rest["running_var"], lambda v: (v + eps).rsqrt())
     )
-    shift = binary(g, "sub", _or(bias, 0), binary(g, "mul", factor, rest["running_mean"]))
+    shift = binary(g, "sub", _or_default(bias, 0), binary(g, "mul", factor, rest["running_mean"]))
     y = _per_channel(g, x, factor, shift)
     y.node.note = "Batch norm uses its running statistics, as in eval mode, and they do not change."
     return y
@@ -172,7 +172,7 @@ def _prelu(g: Graph, x: Operand, weight: Operand) -> Value:
     return binary(g, "add", positive, binary(g, "mul", binary(g, "sub", x, positive), slopes))
 
 
-def _pair(sizes: Shape) -> list[int]:
+def _height_and_width(sizes: Shape) -> list[int]:
     """Expands sizes to [height, width], since ATen lets one number stand for both."""
     return [sizes[0], sizes[-1]]
 
@@ -188,7 +188,13 @@ def _conv2d(
         raise Unsupported('with padding="same" and a kernel of even size')
     if isinstance(padding, str):
         padding = [side // 2 if padding == "same" else 0 for side in kernel]
-    return apply(g, "conv2d", [x, weight, bias], _pair(stride) + _pair(padding), result)
+    return apply(
+        g,
+        "conv2d",
+        [x, weight, bias],
+        _height_and_width(stride) + _height_and_width(padding),
+        result,
+    )
 
 
 @rule("conv1d")
@@ -217,7 +223,7 @@ def _conv_transpose2d(
     """Each position within a stride has its own taps, so one convolution gives it a channel."""
     if len(result) != 4:
         raise Unsupported("without a batch dimension")
-    (samples, inputs, *sides), outputs, steps = shape_of(x), result[1], _pair(stride)
+    (samples, inputs, *sides), outputs, steps = shape_of(x), result[1], _height_and_width(stride)
     w = real(g, weight)
     taps = [-(-side // step) for side, step in zip(w.shape[2:], steps)]
     for at in (0, 1):
@@ -231,7 +237,7 @@ def _conv_transpose2d(
     y = apply(g, "conv2d", [x, w], attrs, [samples, w.shape[0], *sides])
     y = permute(view(g, y, [samples, outputs, *steps, *sides]), [0, 1, 4, 2, 5, 3])
     y = view(g, y, [samples, outputs, sides[0] * steps[0], sides[1] * steps[1]])
-    for axis, border in zip((2, 3), _pair(padding)):
+    for axis, border in zip((2, 3), _height_and_width(padding)):
         y = pad(g, y, axis, -border, result[axis] + border - y.shape[axis], 0)
     return _per_channel(g, y, None, bias)
 
@@ -242,9 +248,15 @@ def _max_pool2d(
 ) -> Value:
     y = real(g, x)
     for axis in (-1, -2):
-        border = _pair(padding)[axis]
+        border = _height_and_width(padding)[axis]
         y = pad(g, y, axis, border, border, torch.finfo(torch.float32).min)
-    return apply(g, "max_pool2d", [y], _pair(kernel_size) + _pair(stride or kernel_size), result)
+    return apply(
+        g,
+        "max_pool2d",
+        [y],
+        _height_and_width(kernel_size) + _height_and_width(stride or kernel_size),
+        result,
+    )
 
 
 def _resampled(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:

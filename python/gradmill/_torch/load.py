@@ -22,7 +22,7 @@ def _checksum(tensor: torch.Tensor) -> int:
     return zlib.crc32(rounded.view(torch.int16).numpy().astype("<i2", copy=False).data)
 
 
-def _comparable(model: torch.nn.Module) -> dict[str, torch.Tensor]:
+def _comparable_tensors(model: torch.nn.Module) -> dict[str, torch.Tensor]:
     named = (*model.named_parameters(remove_duplicate=False), *model.named_buffers())
     return {name: each for name, each in named if each.dtype in _COMPARABLE and not each.is_meta}
 
@@ -31,11 +31,13 @@ def checksums(model: torch.nn.Module, frozen: Iterable[str]) -> dict[str, int]:
     """Checksums the frozen parameters and saved buffers, which a result needs but does not hold."""
     saved = model.state_dict().keys()
     names = {*frozen, *(name for name, _ in model.named_buffers() if name in saved)}
-    return {name: _checksum(each) for name, each in _comparable(model).items() if name in names}
+    return {
+        name: _checksum(each) for name, each in _comparable_tensors(model).items() if name in names
+    }
 
 
 def _compare_untrained(model: torch.nn.Module, exported: dict[str, int]) -> None:
-    tensors = _comparable(model)
+    tensors = _comparable_tensors(model)
     differing = [
         name for name in exported if name in tensors and _checksum(tensors[name]) != exported[name]
     ]

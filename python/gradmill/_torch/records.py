@@ -20,7 +20,7 @@ from .._errors import error
 from .._library import logger
 from .._progress import Progress
 from .files import _NUMPY_TYPES
-from .rows import Rows, _entries, _tensor
+from .rows import Rows, _row_as_mapping, _tensor
 
 _GRAPH_BYTES_MAX = 1 << 20
 # Bytes never stand for floats, because the model would get an image that nobody has normalized.
@@ -154,7 +154,7 @@ def _class_count(data: Any, key: str | int) -> int | None:
 def _warn_of_differences(data: Any, sources: list[Source], people: Any) -> None:
     """Such rows fit the graph, but they may not mean what the buyer's examples did."""
     used = {source.key for source in sources} | ({people} if isinstance(people, str) else set())
-    row = _entries(data[0])
+    row = _row_as_mapping(data[0])
     if unused := [key for key in row if key not in used and _tensor(row[key]) is not None]:
         logger.warning("the model does not take the columns %s, so they are left out", unused)
     for key, limit in {source.key: source.limit for source in sources if source.limit}.items():
@@ -211,7 +211,7 @@ def write_records(
             numpy.lib.format.write_array_header_1_0(files[f"{array}.npy"], header)
         for index in range(rows.count):
             watch.check()
-            row = _entries(data[index])
+            row = _row_as_mapping(data[index])
             if isinstance(people, str) and people not in row:
                 raise error("INVALID", f"data, row {index}: the column {people!r} is missing")
             person = _person(index, row[people] if isinstance(people, str) else names[index])

@@ -46,7 +46,7 @@ class Batch:
 
 def _tensor(value: Any) -> torch.Tensor | None:
     """Converts a cell to a tensor, or returns None if it is not numeric, such as text."""
-    if _data._is_a(value, "PIL.Image", "Image"):
+    if _data._is_instance(value, "PIL.Image", "Image"):
         return torch.from_numpy(numpy.atleast_3d(numpy.array(value))).permute(2, 0, 1)
     try:
         tensor = value if torch.is_tensor(value) else torch.from_numpy(numpy.array(value))
@@ -56,13 +56,13 @@ def _tensor(value: Any) -> torch.Tensor | None:
     return tensor.float() if tensor.is_floating_point() else tensor
 
 
-def _entries(row: Any) -> Mapping[Any, Any]:
+def _row_as_mapping(row: Any) -> Mapping[Any, Any]:
     if isinstance(row, Mapping):
         return row
     return dict(enumerate(row if isinstance(row, (tuple, list)) else [row]))
 
 
-def _keywords(
+def _column_keywords(
     row: Mapping[str, Any], function: Callable[..., Any], is_loss: bool
 ) -> dict[str, str]:
     """Maps each column that the function accepts to the keyword that it is passed as."""
@@ -91,7 +91,7 @@ class Rows:
 
     def __init__(self, what: str, dataset: Any) -> None:
         sized = hasattr(dataset, "__len__") and hasattr(dataset, "__getitem__")
-        other = _data.is_path(dataset) or _data._is_a(dataset, "pandas", "DataFrame")
+        other = _data.is_path(dataset) or _data._is_instance(dataset, "pandas", "DataFrame")
         if other or not sized or isinstance(dataset, (Mapping, torch.utils.data.IterableDataset)):
             raise error(
                 "USAGE",
@@ -108,10 +108,10 @@ class Rows:
     def choose_columns(self, function: Callable[..., Any], is_loss: bool) -> None:
         """Selects the columns that the function accepts. The first row fixes their shapes."""
         row = self._dataset[0]
-        entries = _entries(row)
+        entries = _row_as_mapping(row)
         keywords: Mapping[Any, str | None] = dict.fromkeys(entries)
         if isinstance(row, Mapping):
-            keywords = _keywords(row, function, is_loss)
+            keywords = _column_keywords(row, function, is_loss)
         self.columns = [Column(k, word, self._cell(0, entries, k)) for k, word in keywords.items()]
 
     def _cell(self, index: int, entries: Mapping[Any, Any], key: str | int) -> torch.Tensor:
@@ -124,7 +124,7 @@ class Rows:
         return tensor
 
     def _row(self, index: int) -> list[torch.Tensor]:
-        entries = _entries(self._dataset[index])
+        entries = _row_as_mapping(self._dataset[index])
         cells = []
         for column in self.columns:
             cell, example = self._cell(index, entries, column.key), column.example

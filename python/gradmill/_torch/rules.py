@@ -40,7 +40,7 @@ def rule(names: str, *, exact: bool = False) -> Callable[[_Rule], _Rule]:
 
 @rule("alias clone contiguous", exact=True)
 @rule("to _to_copy type_as")
-def _same(g: Graph, x: Operand, **_: Any) -> Value:
+def _identity(g: Graph, x: Operand, **_: Any) -> Value:
     y = real(g, x)
     return Value(y.node, y.shape, y.order)  # Flags that are converted become numbers.
 
@@ -346,12 +346,12 @@ def _mean(g: Graph, x: Operand, result: Shape, dim: Shape | None = None, **_: An
     return view(g, algebra.mean(g, real(g, x), dim), result)
 
 
-def _is_flipped(x: Value) -> bool:
+def _is_stored_transposed(x: Value) -> bool:
     """Returns whether x's matrices are stored transposed, which matmul can read without a copy."""
-    return not x.plain and _flip(x).plain
+    return not x.plain and _last_axes_swapped(x).plain
 
 
-def _flip(x: Value) -> Value:
+def _last_axes_swapped(x: Value) -> Value:
     return algebra.permute(x, [*range(len(x.shape) - 2), -1, -2])
 
 
@@ -366,8 +366,8 @@ def matmul(
     outer = list(torch.broadcast_shapes(a.shape[:-2], b.shape[:-2]))
     if batched:
         a, b = (algebra.broadcast(g, each, outer + each.shape[-2:]) for each in (a, b))
-    flip_a, flip_b = _is_flipped(a) and (batched or not outer), _is_flipped(b)
-    pair = [_flip(a) if flip_a else a, _flip(b) if flip_b else b]
+    flip_a, flip_b = _is_stored_transposed(a) and (batched or not outer), _is_stored_transposed(b)
+    pair = [_last_axes_swapped(a) if flip_a else a, _last_axes_swapped(b) if flip_b else b]
     attrs = [int(flip_a), int(flip_b), int(batched)]
     y = algebra.apply(g, "matmul", pair, attrs, [*outer, a.shape[-2], b.shape[-1]])
     return Value(y.node, result)

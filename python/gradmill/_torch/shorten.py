@@ -24,7 +24,7 @@ def _works_by_rows(node: Node) -> bool:
     return node.op in _ROW_OPERANDS and len(node.shape) == 3 and not is_batched
 
 
-def _tokens(g: Graph, node: Node, start: int, size: int) -> Node:
+def _token_slice(g: Graph, node: Node, start: int, size: int) -> Node:
     """Slices a range of tokens out of a node.
 
     Unlike `algebra.narrow`, it never reuses a cached node, which might come too late in the graph.
@@ -35,7 +35,9 @@ def _tokens(g: Graph, node: Node, start: int, size: int) -> Node:
     return g.add("reshape", [cut], [], [samples, size, width])
 
 
-def _move_up(g: Graph, cut: Node, nodes: Sequence[Node], users: Mapping[Node, set[Node]]) -> None:
+def _slice_hoist(
+    g: Graph, cut: Node, nodes: Sequence[Node], users: Mapping[Node, set[Node]]
+) -> None:
     """Hoists a slice of tokens above the nodes that compute other tokens only for it to discard."""
     flat, whole = cut.inputs[0], cut.inputs[0].origin
     if not _works_by_rows(whole) or users[flat] != {cut} or users[whole] != {flat}:
@@ -54,7 +56,7 @@ def _move_up(g: Graph, cut: Node, nodes: Sequence[Node], users: Mapping[Node, se
         inputs = list(node.inputs)
         for at, source in enumerate(inputs[: _ROW_OPERANDS[node.op]]):
             if source not in copies:
-                copies[source] = _tokens(g, source, start, size)
+                copies[source] = _token_slice(g, source, start, size)
             inputs[at] = copies[source]
         shape = [samples, size, node.shape[2]]
         copies[node] = g.add(node.op, inputs, node.attrs, shape, note=node.note)
@@ -71,4 +73,4 @@ def shorten(g: Graph, loss: Node) -> None:
             users[source].add(node)
     for node in nodes:
         if node.op == "slice_cols":
-            _move_up(g, node, nodes, users)
+            _slice_hoist(g, node, nodes, users)

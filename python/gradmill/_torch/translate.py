@@ -40,17 +40,19 @@ class Translation:
     classifier: Node | None  # the cross-entropy whose logits and labels give the accuracy
 
 
-def _name(target: Any) -> str:
+def _operation_name(target: Any) -> str:
     """Returns an operation's name without its overload or in-place suffix, as rules are keyed."""
     name = str(getattr(getattr(target, "overloadpacket", target), "__name__", target))
     return name if name.endswith("__") else name.removesuffix("_")
 
 
-def _place(node: torch.fx.Node) -> Place:
+def _source_location(node: torch.fx.Node) -> Place:
     modules = [path for path, _ in (node.meta.get("nn_module_stack") or {}).values()]
     frames = re.findall(r'File "(.*)", line (\d+)', node.meta.get("stack_trace") or "")
     lines = [f"{file}:{line}" for file, line in frames if not file.startswith(_OWN_FOLDERS)]
-    return Place(_name(node.target), "".join(modules[-1:]) or "the loss", "".join(lines[-1:]))
+    return Place(
+        _operation_name(node.target), "".join(modules[-1:]) or "the loss", "".join(lines[-1:])
+    )
 
 
 def _leaves(structure: Any, kind: type) -> list[Any]:
@@ -77,7 +79,7 @@ def _is_default(argument: Any, value: Any) -> bool:
 def _apply_rule(
     g: Graph, node: torch.fx.Node, args: Sequence[Any], kwargs: Mapping[str, Any]
 ) -> Any:
-    function = RULES.get(_name(node.target))
+    function = RULES.get(_operation_name(node.target))
     if function is None:
         raise Unsupported("")
     result = node.meta.get("val")
@@ -98,7 +100,7 @@ def _apply_rule(
     return function(g, args[0], **chosen)
 
 
-def _other_types(node: torch.fx.Node) -> set[torch.dtype]:
+def _non_f32_result_types(node: torch.fx.Node) -> set[torch.dtype]:
     return {each.dtype for each in _leaves(node.meta.get("val"), torch.Tensor)} - {torch.float32}
 
 
@@ -114,9 +116,9 @@ def _is_random(node: torch.fx.Node) -> bool:
     return torch.Tag.nondeterministic_seeded in getattr(node.target, "tags", ())
 
 
-def _writes(node: torch.fx.Node) -> bool:
+def _mutates_in_place(node: torch.fx.Node) -> bool:
     schema = getattr(node.target, "_schema", None)
-    return schema is not None and schema.is_mutable and _name(node.target) != "detach"
+    return schema is not None and schema.is_mutable and _operation_name(node.target) != "detach"
 
 
 def _storage(node: torch.fx.Node) -> StorageWeakRef | None:
@@ -146,7 +148,7 @@ def _has_infinity(x: Any) -> bool:
 
 def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
     """Replaces an argument by a constant if only its shape and dtype are read, as in zeros_like."""
-    name = _name(node.target)
+    name = _operation_name(node.target)
     at = int(name.endswith("_as"))
     is_like = name.startswith("new_") or name.endswith(("_like", "_as"))
     if is_like and isinstance(args[at], (Value, Data)):
@@ -201,9 +203,9 @@ class _Walk:
             elif node.op == "get_attr":
                 values[node] = operator.attrgetter(node.target)(module)
             else:
-                self.graph.place = _place(node)
+                self.graph.place = _source_location(node)
                 values[node] = self._call(node, _shapes_only(node, list(args)), kwargs)
-                if _writes(node):
+                if _mutates_in_place(node):
                     self._write(node, aliases.get(_storage(node), []), values)
             aliases.setdefault(_storage(node), []).append(node)
         raise AssertionError("the graph has no output")
@@ -241,7 +243,7 @@ class _Walk:
         return Data(compute, self.probes, may_be_infinite=_has_infinity(old) or _has_infinity(new))
 
     def _call(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
-        name = _name(node.target)
+        name = _operation_name(node.target)
         if name.startswith(("_assert", "sym_constrain")):
             return None
         if name in ("wrap_with_set_grad_enabled", "wrap_with_autocast"):
@@ -261,7 +263,7 @@ class _Walk:
     def _translated(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
         try:
             result = _apply_rule(self.graph, node, args, kwargs)
-            if not isinstance(result, Flags) and (others := _other_types(node)):
+            if not isinstance(result, Flags) and (others := _non_f32_result_types(node)):
                 raise Unsupported(f"with a result of {others.pop()}")
             return result
         except Unsupported as reason:
@@ -285,14 +287,19 @@ class _Walk:
             given, named = map_aggregate(
                 (args, kwargs), lambda x: x.on(batch) if isinstance(x, Data) else x
             )
-            return node.target(given[0].clone() if _writes(node) else given[0], *given[1:], **named)
+            return node.target(
+                given[0].clone() if _mutates_in_place(node) else given[0], *given[1:], **named
+            )
 
-        data, name = Data(compute, self.probes, _leaves((args, kwargs), Data)), _name(node.target)
+        data, name = (
+            Data(compute, self.probes, _leaves((args, kwargs), Data)),
+            _operation_name(node.target),
+        )
         data.may_be_infinite = any(map(_has_infinity, _leaves((args, kwargs), object)))
         has_rule = name in RULES and torch.is_tensor(node.meta.get("val"))
         # A product combines masks of integers too, but one of bytes would wrap around.
         exact_types = {torch.bool, torch.int64} if name == "mul" else set()
-        if has_rule and (name in EXACT or _other_types(node) <= exact_types):
+        if has_rule and (name in EXACT or _non_f32_result_types(node) <= exact_types):
             data.translate = lambda: _apply_rule(self.graph, node, args, kwargs)
         if has_rule and args and isinstance(args[0], Data) and args[0].reading is not None:
             kept = _keeps_elements(name, args[0].example.dtype, node.meta["val"].dtype)
@@ -300,7 +307,7 @@ class _Walk:
         return data
 
 
-def _refuse(refused: Sequence[Node]) -> None:
+def _raise_if_unsupported(refused: Sequence[Node]) -> None:
     modules: dict[tuple[str, str], list[str]] = {}
     for node in refused:
         what = f"{node.place.operation} {node.note}".strip()
@@ -315,7 +322,7 @@ def _refuse(refused: Sequence[Node]) -> None:
         )
 
 
-def _classifier(nodes: Sequence[Node], logits: Any) -> Node | None:
+def _classifier_loss_find(nodes: Sequence[Node], logits: Any) -> Node | None:
     """Finds the only cross-entropy with labels from the data, or else the one over `logits`."""
     found = [node for node in nodes if node.op in ("cross_entropy", "token_losses")]
     found = [node for node in found if node.inputs[1].origin.op == "fields"]
@@ -338,7 +345,9 @@ def translate(step: Step, trace: Trace, *, for_older_peers: bool = False) -> Tra
     g, program = walk.graph, trace.program
     g.federated = step.federated
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
-    _refuse([n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"])
+    _raise_if_unsupported(
+        [n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"]
+    )
     if step.changed_buffers:  # An assignment to a buffer leaves no operation in the trace.
         name = min(step.changed_buffers)
         raise error("UNSUPPORTED", f"the model changes its buffer {name}, which a graph cannot do")
@@ -346,4 +355,6 @@ def translate(step: Step, trace: Trace, *, for_older_peers: bool = False) -> Tra
     loss, count = g.means.get(mean.node, by_samples)
     shorten(g, loss)
     nodes = g.needed([loss, count or loss])
-    return Translation(g, nodes, loss, count, _classifier(nodes, logits[0] if logits else None))
+    return Translation(
+        g, nodes, loss, count, _classifier_loss_find(nodes, logits[0] if logits else None)
+    )

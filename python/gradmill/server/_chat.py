@@ -135,7 +135,10 @@ class Chat:
             "total_tokens": read + written,
         }
         reason = "stop" if stops.stopped else result["finish_reason"]
-        calls = [_call(n, call["function"]) for n, call in enumerate(result.get("tool_calls", []))]
+        calls = [
+            _tool_call_json(n, call["function"])
+            for n, call in enumerate(result.get("tool_calls", []))
+        ]
         reason = "tool_calls" if calls and reason == "stop" else reason
         return {"reason": reason, "usage": usage, "calls": {"tool_calls": calls} if calls else {}}
 
@@ -194,7 +197,7 @@ class Chat:
         )
 
 
-def _call(index: int, function: Record) -> Record:
+def _tool_call_json(index: int, function: Record) -> Record:
     function = {**function, "arguments": json.dumps(function["arguments"])}
     name = f"call_{secrets.token_hex(12)}"
     return {"index": index, "id": name, "type": "function", "function": function}

@@ -24,7 +24,7 @@ def _digest(text: str) -> bytes:
     return hashlib.sha256(text.encode()).digest()
 
 
-def _refusal(headers: Headers, token: str | None) -> ApiError | None:
+def _access_error(headers: Headers, token: str | None) -> ApiError | None:
     if token is not None:
         scheme, _, key = headers.get("authorization", "").partition(" ")
         # Comparing digests takes constant time, and so does not reveal even the token's length.
@@ -62,7 +62,7 @@ class Guard:
                 raise too_large(limit)
             return message
 
-        refusal = _refusal(headers, self._options.token)
+        refusal = _access_error(headers, self._options.token)
         if refusal is None and int(headers.get("content-length", 0)) > left:
             refusal = too_large(limit)
         await (refusal.response() if refusal else self._app)(scope, receive_within_limit, send)

@@ -43,7 +43,7 @@ def is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def _model(word: str) -> tuple[str, str]:
+def _model_option_parse(word: str) -> tuple[str, str]:
     name, _, source = word.partition("=")
     folder = Path(source or name).expanduser().resolve()
     if not name or name.startswith("ft:"):
@@ -55,7 +55,7 @@ def _model(word: str) -> tuple[str, str]:
     return name, source or name
 
 
-def _credits(word: str) -> Decimal:
+def _credits_parse(word: str) -> Decimal:
     if not re.fullmatch(r"[0-9]+(\.[0-9]{1,9})?", word):
         raise argparse.ArgumentTypeError(f'"{word}" is not an amount such as 2.50')
     return Decimal(word)
@@ -71,7 +71,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--dir", type=Path, required=True, help="the folder for files, jobs and weights")
     add(
         "--model",
-        type=_model,
+        type=_model_option_parse,
         action="append",
         required=True,
         metavar="[NAME=]MODEL",
@@ -95,7 +95,12 @@ def _parser() -> argparse.ArgumentParser:
         help="train through this broker; without a line, the one of `gradmill join`",
     )
     add("--key", metavar="FILE", help="your key at the broker")
-    add("--max-budget", type=_credits, metavar="CREDITS", help="the most that one job may spend")
+    add(
+        "--max-budget",
+        type=_credits_parse,
+        metavar="CREDITS",
+        help="the most that one job may spend",
+    )
     add("--device", help="the device for local training and chat, as for `gradmill train`")
     add("--threads", type=int, metavar="N", help="the number of CPU threads for them")
     add(

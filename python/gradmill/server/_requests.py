@@ -115,12 +115,12 @@ class JobRequest(Strict):
         return Hyperparameters(**given)
 
 
-def _given(**fields: Any) -> Record:
+def _without_nones(**fields: Any) -> Record:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _adapter(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record | None:
-    adapter = _given(rank=chosen.lora_r, alpha=chosen.lora_alpha, modules=extra.modules)
+def _adapter_settings(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record | None:
+    adapter = _without_nones(rank=chosen.lora_r, alpha=chosen.lora_alpha, modules=extra.modules)
     if start is not None and (adapter or chosen.lora is False):
         message = "this adapter can only be trained further in the shape that it has; leave out "
         raise invalid("model", message + "lora, lora_r, lora_alpha and modules")
@@ -128,7 +128,7 @@ def _adapter(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record
         raise invalid("lora", "lora_r, lora_alpha, modules and quantize need it to be true")
     if chosen.lora is False and extra.precision == "int8":
         raise invalid("lora", 'the precision "int8" is for a frozen base, and needs lora')
-    return None if chosen.lora is False else adapter | _given(**{"from": start})
+    return None if chosen.lora is False else adapter | _without_nones(**{"from": start})
 
 
 def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str]) -> Record:
@@ -138,27 +138,29 @@ def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str
     "adapter" with its "quantize" setting.
     """
     chosen, extra, kind = request.chosen(), request.gradmill, request.method.type
-    adapter = _adapter(chosen, extra, origin.get("adapter"))
+    adapter = _adapter_settings(chosen, extra, origin.get("adapter"))
     rate = chosen.learning_rate or _LEARNING_RATES[kind, adapter is not None]
     rate *= chosen.learning_rate_multiplier
-    train = _given(
+    train = _without_nones(
         epochs=None if extra.steps else chosen.n_epochs,
         batch=chosen.batch_size,
         seq=chosen.context_length,
         seed=request.seed,
         clip_norm=chosen.max_grad_norm,
-        optimizer=_given(lr=rate, weight_decay=chosen.weight_decay),
-        schedule=_given(name=extra.schedule, warmup=chosen.warmup_ratio) or None,
+        optimizer=_without_nones(lr=rate, weight_decay=chosen.weight_decay),
+        schedule=_without_nones(name=extra.schedule, warmup=chosen.warmup_ratio) or None,
     )
     same_names = {"steps", "shards", "eval_every", "eval_batches", "save_every", "early_stopping"}
-    return _given(
+    return _without_nones(
         version=extra.version or origin["version"],
         name=name,
-        model=_given(base=origin["base"], quantize=extra.quantize or origin.get("quantize")),
+        model=_without_nones(
+            base=origin["base"], quantize=extra.quantize or origin.get("quantize")
+        ),
         adapter=adapter,
-        objective=_given(name="dpo", beta=chosen.beta) if kind == "dpo" else None,
+        objective=_without_nones(name="dpo", beta=chosen.beta) if kind == "dpo" else None,
         precision=extra.precision,
-        data=_given(
+        data=_without_nones(
             path=data["training_file"],
             validation=data.get("validation_file", 0),
             packing=chosen.packing,

@@ -56,7 +56,9 @@ class Turns:
                 self._changed.notify_all()
 
 
-def _plan(journal: Journal, stop: threading.Event, reading: Turns, device: Record) -> None:
+def _dry_run_and_record(
+    journal: Journal, stop: threading.Event, reading: Turns, device: Record
+) -> None:
     """Validates the data with a dry run, which also fixes the settings that were left open."""
     job, private = journal.row()
     if "steps" in private:
@@ -100,7 +102,7 @@ class Local:
         )
 
     def run(self, journal: Journal, stop: threading.Event) -> None:
-        _plan(journal, stop, self._reading, self._device)
+        _dry_run_and_record(journal, stop, self._reading, self._device)
         if journal.row().public["status"] == "validating_files":
             journal.advance("queued", "The files are valid. Jobs train one at a time.")
         with self._training.take(journal, stop):
@@ -123,7 +125,7 @@ class Local:
         """Does nothing, since a local job has already stopped when `run` returns."""
 
 
-def _budget(quote: Record, asked: Decimal | None, most: Decimal) -> Decimal:
+def _budget_choose(quote: Record, asked: Decimal | None, most: Decimal) -> Decimal:
     """Returns the client's budget or one based on the quote, within `most`. A free job gets 0."""
     if Decimal(quote["price"]) == 0:
         return Decimal(0)
@@ -155,12 +157,12 @@ def _stopped_by_fraud(status: Record) -> ApiError:
     return ApiError(402, "redo_limit_exceeded", message)
 
 
-def _version(status: Record) -> list[object]:
+def _weights_fingerprint(status: Record) -> list[object]:
     """Fingerprints a job's weights by the status fields that a recheck would change."""
     return [status.get(name) for name in ("cost", "rewinds", "loss_last")]
 
 
-def _pause(stop: threading.Event) -> None:
+def _retry_wait(stop: threading.Event) -> None:
     if stop.wait(_RETRY_S):
         raise gradmill.CancelledError("cancelled", "CANCELLED")
 
@@ -208,7 +210,7 @@ class Market:
                 if not absent or failure.result.get("state") == "failed":
                     raise
                 journal.say(f"Waiting for the broker: {failure.message}", "warn")
-            _pause(stop)
+            _retry_wait(stop)
 
     def _find(self, journal: Journal) -> gradmill.Job | None:
         job, private = journal.row()
@@ -228,7 +230,7 @@ class Market:
             if "budget" not in private:
                 quote = self._broker.quote(journal.job_file, **control)
                 asked = private["asked_budget"] and Decimal(private["asked_budget"])
-                budget = _budget(quote, asked, self._max_budget)
+                budget = _budget_choose(quote, asked, self._max_budget)
                 journal.update({}, budget=f"{budget:f}" if budget else None)
             amount = journal.row().private["budget"]
             try:
@@ -271,7 +273,7 @@ class Market:
                 if job := attempt():
                     return job
                 while self._running() >= running and time.monotonic() < deadline:
-                    _pause(stop)
+                    _retry_wait(stop)
 
     def _note_cost(self, journal: Journal, status: Record) -> None:
         journal.note(**{k: status[k] for k in ("budget", "cost", "currency") if k in status})
@@ -308,7 +310,7 @@ class Market:
         return run
 
     def run(self, journal: Journal, stop: threading.Event) -> None:
-        _plan(journal, stop, self._reading, self._device)
+        _dry_run_and_record(journal, stop, self._reading, self._device)
         try:
             self._buy(journal, stop)
         except gradmill.NotFoundError as failure:
@@ -331,7 +333,7 @@ class Market:
         status = self._patiently(journal, stop, lambda: self._watch(journal, stop, job))
         self._note_cost(journal, status)
         run = self._patiently(journal, stop, lambda: self._fetch(journal, stop, job))
-        journal.update({}, version=_version(status))
+        journal.update({}, version=_weights_fingerprint(status))
         journal.doubt(own=run.result["doubtful_steps"])
         journal.succeed(run.step, run.params, run.result.get("best_step"))
 
@@ -345,7 +347,11 @@ class Market:
         if status["doubtful_steps"] or status["rechecking"] or status["state"] != "done":
             return None
         was_doubtful = private.get("doubts", {}).get("own")
-        return status if was_doubtful or private.get("version") != _version(status) else None
+        return (
+            status
+            if was_doubtful or private.get("version") != _weights_fingerprint(status)
+            else None
+        )
 
     def fetch_again(self, journal: Journal, status: Record, stop: threading.Event) -> None:
         before = journal.row().public["gradmill"]
@@ -353,7 +359,7 @@ class Market:
         journal.update({"result_files": journal.checkpoint(run.step, journal.out)})
         journal.note(params=run.params)
         journal.doubt(own=run.result["doubtful_steps"])
-        journal.update({}, version=_version(status))
+        journal.update({}, version=_weights_fingerprint(status))
         if run.params != before["params"]:
             message = f"A recheck has replaced the weights with {run.params}. Download them again."
             journal.say(message, "warn")

@@ -50,11 +50,11 @@ _ADDED_BYTES = {_TRANSFER_FEE: 8, _NON_TRANSFERABLE: 0, _TRANSFER_HOOK: 1, _PAUS
 _HEADER = struct.Struct("<HH")  # an extension's type and length
 
 
-def _read(address: Pubkey) -> AccountMeta:
+def _readonly_meta(address: Pubkey) -> AccountMeta:
     return AccountMeta(address, is_signer=False, is_writable=False)
 
 
-def _write(address: Pubkey, is_signer: bool = False) -> AccountMeta:
+def _writable_meta(address: Pubkey, is_signer: bool = False) -> AccountMeta:
     return AccountMeta(address, is_signer, is_writable=True)
 
 
@@ -170,10 +170,10 @@ def record_create(record: Record, token: Token, rent: dict[int, int]) -> list[In
     return [
         *stored.create(payer, MULTISIG_BYTES, rent[MULTISIG_BYTES]),
         Instruction(TOKEN, bytes([_INITIALIZE_MULTISIG, len(fields)]),
-                    [_write(stored.address), *map(_read, fields)]),
+                    [_writable_meta(stored.address), *map(_readonly_meta, fields)]),
         *mint.create(payer, MINT_BYTES, rent[MINT_BYTES]),
         Instruction(TOKEN, bytes([_INITIALIZE_MINT, token.decimals]) + authorities,
-                    [_write(mint.address)]),
+                    [_writable_meta(mint.address)]),
     ]
 
 
@@ -209,8 +209,8 @@ def payment(
 ) -> list[Instruction]:
     """Raises the wallet's paid total to `total`, and fails unless that is exactly `paid` now."""
     assert 0 <= paid < total
-    seeded, payer = counter(record, wallet), _write(record.payer, is_signer=True)
-    account, mint = _write(seeded.address), _write(record.counter_mint)
+    seeded, payer = counter(record, wallet), _writable_meta(record.payer, is_signer=True)
+    account, mint = _writable_meta(seeded.address), _writable_meta(record.counter_mint)
     # The compare step: burning `paid` fails if the counter holds less, and closing fails if it
     # holds more. A first payment needs neither, because creating the counter fails if it exists.
     compare = [
@@ -228,15 +228,18 @@ def payment(
 
 
 def _transfer(token: Token, payer: AccountMeta, wallet: Pubkey, amount: int) -> list[Instruction]:
-    source, target = _write(token.account(payer.pubkey)), _write(token.account(wallet))
+    source, target = (
+        _writable_meta(token.account(payer.pubkey)),
+        _writable_meta(token.account(wallet)),
+    )
     if token.program == TOKEN:
         data = struct.pack("<BQB", _TRANSFER_CHECKED, amount, token.decimals)
     else:  # Requiring a transfer fee of 0 keeps the counter equal to what the wallet has received.
         data = _TRANSFER_CHECKED_WITH_FEE + struct.pack("<QBQ", amount, token.decimals, 0)
-    named = map(_read, (wallet, token.mint, system_program.ID, token.program))
+    named = map(_readonly_meta, (wallet, token.mint, system_program.ID, token.program))
     return [
         Instruction(_ASSOCIATED, _CREATE_IDEMPOTENT, [payer, target, *named]),
         # Some token accounts refuse transfers that have no memo.
         Instruction(_MEMO, b"Gradmill payout", []),
-        Instruction(token.program, data, [source, _read(token.mint), target, payer]),
+        Instruction(token.program, data, [source, _readonly_meta(token.mint), target, payer]),
     ]

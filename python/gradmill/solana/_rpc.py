@@ -83,7 +83,7 @@ def _statuses(result: Any) -> list[tuple[bool, Any]]:
     ]
 
 
-def _explanation(cause: urllib.error.HTTPError) -> str:
+def _http_error_detail(cause: urllib.error.HTTPError) -> str:
     try:
         return f": {json.load(cause)['error']['message']!r:.300}"
     except (OSError, http.client.HTTPException, ValueError, TypeError, LookupError):
@@ -116,7 +116,7 @@ class Node:
                 if method == "getMultipleAccounts" and error["code"] in _TOO_MANY:
                     raise _TooLarge(PEER, f"{method}: {why}")
             except urllib.error.HTTPError as cause:
-                why = f"the node answers with HTTP {cause.code}{_explanation(cause)}"
+                why = f"the node answers with HTTP {cause.code}{_http_error_detail(cause)}"
                 if cause.code < 500 and cause.code not in (408, 429):
                     kind = _TooLarge if cause.code == 413 else Failure
                     raise kind(PEER, f"{method}: {why}") from None

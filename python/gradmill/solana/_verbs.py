@@ -26,7 +26,7 @@ _RESTORING = (
 )
 
 
-def _text(units: int, decimals: int = _SOL_DECIMALS) -> str:
+def _amount(units: int, decimals: int = _SOL_DECIMALS) -> str:
     return f"{Decimal(units).scaleb(-decimals).normalize():f}"
 
 
@@ -35,10 +35,12 @@ def _warn(text: str) -> None:
 
 
 def _confirm(options: Namespace, node: Node, payer: Pubkey, lamports: int) -> None:
-    print(f"Fees and rent will be about {_text(lamports)} SOL.", flush=True)
+    print(f"Fees and rent will be about {_amount(lamports)} SOL.", flush=True)
     has, needs = node.accounts([payer])[0].lamports, lamports + node.rent(0)
     if has < needs:
-        raise Failure(NO_FUNDS, f"nothing was sent: {payer} has {_text(has)} of {_text(needs)} SOL")
+        raise Failure(
+            NO_FUNDS, f"nothing was sent: {payer} has {_amount(has)} of {_amount(needs)} SOL"
+        )
     if options.yes:
         return
     if sys.stdin.isatty():
@@ -57,13 +59,15 @@ def _log_read(options: Namespace, broker: Pubkey, token: Token, first_day: str) 
     for row in log_rows(log, token):
         left_nano = row["total_nano"] - row["before_nano"]
         if row["decimals"] != token.decimals and left_nano:
-            _warn(f"settlements with {row['decimals']} decimals are left out, since the token has "
-                  f"{token.decimals}: correct the broker's --pays-on, and pay {_text(left_nano)} "
-                  f"to {row['address']} by hand, once")
+            _warn(
+                f"settlements with {row['decimals']} decimals are left out, since the token has "
+                f"{token.decimals}: correct the broker's --pays-on, and pay {_amount(left_nano)} "
+                f"to {row['address']} by hand, once"
+            )
     return log
 
 
-def _final_check(log: Any, first_day: str) -> None:
+def _totals_final_check(log: Any, first_day: str) -> None:
     advice = f"settle on {first_day} or later, and run this once that day has ended (UTC)"
     if log["days"]:
         last = log["days"][-1]["day"]
@@ -75,7 +79,7 @@ def _final_check(log: Any, first_day: str) -> None:
     raise Failure(REFUSED, f"the log's totals before {first_day} are not final yet: {advice}")
 
 
-def _before(options: Namespace, token: Token, log: Any) -> tuple[dict[str, int], list[str]]:
+def _earlier_totals(options: Namespace, token: Token, log: Any) -> tuple[dict[str, int], list[str]]:
     """Returns the totals before the first day, and the days that the log lost and they omit."""
     folder, before = options.record.parent, log_amounts(log, token, "before_nano")
     claims = claims_read(folder, token.mint, options.first_day)
@@ -98,9 +102,9 @@ def init(options: Namespace) -> None:
     payer, broker = (key.pubkey() for key in keys)
     token = Token.parse(mint, *node.accounts([mint]))
     log = _log_read(options, broker, token, first_day)
-    _final_check(log, first_day)
+    _totals_final_check(log, first_day)
     counter_mint = _chain.counter_mint(payer, broker, mint).address
-    before, lost_days = _before(options, token, log)
+    before, lost_days = _earlier_totals(options, token, log)
     record = Record(broker, payer, mint, counter_mint, first_day, before)
     address = _chain.record_account(record).address
     if options.record.exists() and Record.read(options.record) != record:
@@ -126,8 +130,8 @@ def init(options: Namespace) -> None:
         settled = sum(debt.settled for debt in debts_list(record, token, log))
         print(f"This can never be changed: {payer} pays the settlements of the broker "
               f"{log['broker']} in the token {mint}, from {first_day} on.\n"
-              f"They come to {_text(settled, token.decimals)} so far. The earlier ones, "
-              f"{_text(sum(before.values()), token.decimals)} in all, are left to distributors.")
+              f"They come to {_amount(settled, token.decimals)} so far. The earlier ones, "
+              f"{_amount(sum(before.values()), token.decimals)} in all, are left to distributors.")
         rent = {size: node.rent(size) for size in (_chain.MULTISIG_BYTES, _chain.MINT_BYTES)}
         priority = int(options.priority_fee.scaleb(_SOL_DECIMALS))
         _confirm(options, node, payer, sum(rent.values()) + 2 * _SIGNATURE_LAMPORTS + priority)
@@ -159,7 +163,7 @@ class _Books:
         return overpaid(self.payout.record, self.payout.token, self.log, self.debts, supply)
 
 
-def _open(options: Namespace, only: Pubkey | None = None) -> _Books:
+def _payout_state_load(options: Namespace, only: Pubkey | None = None) -> _Books:
     node, record = Node(options.rpc), Record.read(options.record)
     stored, mint, counter_mint = node.accounts(
         [_chain.record_account(record).address, record.mint, record.counter_mint]
@@ -194,8 +198,8 @@ def _overpaid_check(books: _Books, acknowledged: Decimal) -> None:
     # `least` and `most` are equal unless a concurrent payout has run since the supply was read.
     most = books.overpaid(_chain.supply(*payout.node.accounts([payout.record.counter_mint])))
     if not least <= acknowledged.scaleb(payout.token.decimals) <= max(least, most):
-        amount = _text(least, payout.token.decimals)
-        _show([debt for debt in books.debts if debt.paid != debt.settled], payout.token)
+        amount = _amount(least, payout.token.decimals)
+        _debts_print([debt for debt in books.debts if debt.paid != debt.settled], payout.token)
         raise Failure(
             REFUSED,
             f"nothing was sent: {amount} tokens were paid that this log does not explain. If it "
@@ -209,7 +213,7 @@ def _payable(node: Node, debts: list[Debt], token: Token) -> list[Debt]:
     due, payable = [debt for debt in debts if debt.due], []
     for debt, account in zip(due, node.accounts([debt.wallet for debt in due])):
         if _chain.is_token_owned(account):
-            _warn(f"{_text(debt.due, token.decimals)} for {debt.wallet} is held back: a token "
+            _warn(f"{_amount(debt.due, token.decimals)} for {debt.wallet} is held back: a token "
                   "program owns that address, as it does a mint or a token account. The provider "
                   "must register a wallet's address")
         else:
@@ -217,33 +221,33 @@ def _payable(node: Node, debts: list[Debt], token: Token) -> list[Debt]:
     return payable
 
 
-def _show(debts: list[Debt], token: Token, as_json: bool = False) -> None:
+def _debts_print(debts: list[Debt], token: Token, as_json: bool = False) -> None:
     names, line = ("address", "settled", "paid", "due"), "{:44} {:>16} {:>16} {:>16}"
     if debts and not as_json:
         print(line.format(*names))
     for x in debts:
-        row = [str(x.wallet), *(_text(n, token.decimals) for n in (x.settled, x.paid, x.due))]
+        row = [str(x.wallet), *(_amount(n, token.decimals) for n in (x.settled, x.paid, x.due))]
         print(json.dumps(dict(zip(names, row))) if as_json else line.format(*row))
 
 
 def status(options: Namespace) -> None:
-    books = _open(options, address_parse(options.address) if options.address else None)
+    books = _payout_state_load(options, address_parse(options.address) if options.address else None)
     payout, token = books.payout, books.payout.token
-    _show(books.debts, token, options.json)
+    _debts_print(books.debts, token, options.json)
     _payable(payout.node, books.debts, token)
     if not options.address and (excess := books.overpaid(books.supply)):
-        _warn(f"{_text(excess, token.decimals)} tokens were paid that this log does not explain")
+        _warn(f"{_amount(excess, token.decimals)} tokens were paid that this log does not explain")
     if options.json:
         return
     if earlier := sum(debt.earlier for debt in books.debts):
-        print(f"Another {_text(earlier, token.decimals)} was settled before "
+        print(f"Another {_amount(earlier, token.decimals)} was settled before "
               f"{payout.record.first_day}, and is left to distributors.")
     print("Today's settlement shows only once the day has ended (UTC).")
 
 
 def pay(options: Namespace) -> None:
     key = payer_read(options.payer)
-    books = _open(options)
+    books = _payout_state_load(options)
     payout = books.payout
     node, token, payer = payout.node, payout.token, payout.record.payer
     if key.pubkey() != payer:
@@ -261,17 +265,19 @@ def pay(options: Namespace) -> None:
     # Tiny payments must not open accounts, since a recipient can close one and keep its rent.
     minimum = options.minimum.scaleb(token.decimals)
     chosen = [debt for debt in debts if debt.due >= minimum or not rents[debt.wallet]]
-    _show(chosen, token)
+    _debts_print(chosen, token)
     if len(chosen) < len(debts):
         print(f"Payments that wait for --minimum {options.minimum}: {len(debts) - len(chosen)}.")
     if not chosen:
         print("There is nothing to send.")
         return
     total, has = sum(debt.due for debt in chosen), _chain.balance(treasury)
-    print(f"This sends {_text(total, token.decimals)} in all. Fund no distributor for these days.")
+    print(
+        f"This sends {_amount(total, token.decimals)} in all. Fund no distributor for these days."
+    )
     if has < total:
-        raise Failure(NO_FUNDS, f"nothing was sent: {payer} has {_text(has, token.decimals)} of "
-                                f"{_text(total, token.decimals)} tokens")
+        raise Failure(NO_FUNDS, f"nothing was sent: {payer} has {_amount(has, token.decimals)} of "
+                                f"{_amount(total, token.decimals)} tokens")
     priority = int(options.priority_fee.scaleb(_SOL_DECIMALS))
     cost = sum(rents[debt.wallet] + _SIGNATURE_LAMPORTS + priority for debt in chosen)
     _confirm(options, node, payer, cost)

@@ -577,7 +577,7 @@ def every_rule_is_tested(request):
     used, apply_rule = set(), translate._apply_rule
 
     def noting(graph, node, *rest):
-        used.add(rules.RULES.get(translate._name(node.target)))
+        used.add(rules.RULES.get(translate._operation_name(node.target)))
         return apply_rule(graph, node, *rest)
 
     with pytest.MonkeyPatch.context() as patch:
