@@ -9,7 +9,7 @@
 
 /* Returns how many earlier tokens a token's convolution reads. `stored` of them are in memory, and
    `offset` of them belong to its own sample. */
-GM_FN gm_u64 gm_causal_lags(gm_u64 taps, gm_u64 stored, gm_u32 offset)
+GM_FN gm_u64 gm_causal_lookback_count(gm_u64 taps, gm_u64 stored, gm_u32 offset)
 {
     gm_u64 lags = stored < offset ? stored : offset;
     return lags < taps - 1 ? lags : taps - 1;
@@ -28,7 +28,7 @@ GM_KERNEL void gm_k_causal_conv(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBA
         return;
     gm_u64 t = row % t_count;
     float sum = 0.0f;
-    for (gm_u64 lag = gm_causal_lags(taps, t + kept, offsets[row]) + 1; lag-- > 0;) {
+    for (gm_u64 lag = gm_causal_lookback_count(taps, t + kept, offsets[row]) + 1; lag-- > 0;) {
         float term = lag <= t ? x[(row - lag) * n + c]
                               : past[((row / t_count + 1) * kept + t - lag) * n + c];
         sum = GM_FMA(w[c * taps + taps - 1 - lag], term, sum);

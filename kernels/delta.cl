@@ -59,10 +59,11 @@ GM_DELTA_DOT(gm_delta_dot, GM_GLOBAL)
 
 /* Runs the forward pass over a chunk for `s`, column j of the state, and writes that column of o
    and e. */
-GM_FN void gm_delta_column(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *s,
-                           GM_GLOBAL const float *q, GM_GLOBAL const float *k,
-                           GM_GLOBAL const float *v, GM_GLOBAL const float *gates,
-                           GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL float *o, GM_GLOBAL float *e)
+GM_FN void gm_delta_column_forward(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *s,
+                                   GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                                   GM_GLOBAL const float *v, GM_GLOBAL const float *gates,
+                                   GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL float *o,
+                                   GM_GLOBAL float *e)
 {
     for (gm_u64 row = span.first; row < span.end; row++) {
         gm_u64 key = gm_delta_key_at(z, row, span.head);
@@ -98,12 +99,12 @@ GM_FN void gm_delta_column_back(struct gm_delta z, struct gm_delta_span span, gm
 /* Adds one value head's contribution to element i of dq and dk. The first of the value heads that
    share a key head starts them at +0. `state` is the head's saved state before the chunk, and
    `dstate` the state's gradient after it. */
-GM_FN void gm_delta_row(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
-                        GM_GLOBAL const float *q, GM_GLOBAL const float *k,
-                        GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
-                        GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
-                        GM_GLOBAL const float *state, GM_GLOBAL const float *dstate,
-                        GM_GLOBAL float *dq, GM_GLOBAL float *dk)
+GM_FN void gm_delta_row_grad_qk(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
+                                GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                                GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
+                                GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
+                                GM_GLOBAL const float *state, GM_GLOBAL const float *dstate,
+                                GM_GLOBAL float *dq, GM_GLOBAL float *dk)
 {
     float line[GM_DELTA_DIM_MAX];
     gm_u64 n = z.value_dim;
@@ -132,8 +133,8 @@ GM_FN void gm_delta_row(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
 }
 
 /* Returns the bilinear form x M y, restricted to `width` columns of the matrix M. */
-GM_FN float gm_delta_form_block(struct gm_delta z, gm_u64 width, GM_GLOBAL const float *x,
-                                GM_GLOBAL const float *m, GM_GLOBAL const float *y)
+GM_FN float gm_delta_bilinear_block(struct gm_delta z, gm_u64 width, GM_GLOBAL const float *x,
+                                    GM_GLOBAL const float *m, GM_GLOBAL const float *y)
 {
     float line[GM_DELTA_BLOCK] = {0.0f};
     for (gm_u64 i = 0; i < z.key_dim; i++)
@@ -143,14 +144,15 @@ GM_FN float gm_delta_form_block(struct gm_delta z, gm_u64 width, GM_GLOBAL const
 
 /* Returns the bilinear form x M y, where M is a saved state or its gradient. Full blocks of columns
    use a constant width, so that they stay in registers. */
-GM_FN float gm_delta_form(struct gm_delta z, GM_GLOBAL const float *x, GM_GLOBAL const float *m,
-                          GM_GLOBAL const float *y)
+GM_FN float gm_delta_bilinear(struct gm_delta z, GM_GLOBAL const float *x, GM_GLOBAL const float *m,
+                              GM_GLOBAL const float *y)
 {
     float sum = 0.0f;
     gm_u64 j = 0;
     for (; j + GM_DELTA_BLOCK <= z.value_dim; j += GM_DELTA_BLOCK)
-        sum += gm_delta_form_block(z, GM_DELTA_BLOCK, x, m + j, y + j);
-    return j < z.value_dim ? sum + gm_delta_form_block(z, z.value_dim - j, x, m + j, y + j) : sum;
+        sum += gm_delta_bilinear_block(z, GM_DELTA_BLOCK, x, m + j, y + j);
+    return j < z.value_dim ? sum + gm_delta_bilinear_block(z, z.value_dim - j, x, m + j, y + j)
+                           : sum;
 }
 
 /* The gradient of a token's log decay is a sum over all pairs of a write to the state before the
@@ -160,17 +162,17 @@ GM_FN float gm_delta_form(struct gm_delta z, GM_GLOBAL const float *x, GM_GLOBAL
    This computes one token's GM_DELTA_TERMS pairs, without their decays: its read of the state saved
    before the chunk, its read of each earlier token's write, and last, the reads of its own write
    after the chunk. */
-GM_FN void gm_delta_terms(struct gm_delta z, struct gm_delta_span span, gm_u64 row,
-                          GM_GLOBAL const float *q, GM_GLOBAL const float *k,
-                          GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
-                          GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
-                          GM_GLOBAL const float *state, GM_GLOBAL const float *dstate,
-                          GM_GLOBAL float *terms)
+GM_FN void gm_delta_decay_terms(struct gm_delta z, struct gm_delta_span span, gm_u64 row,
+                                GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                                GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
+                                GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
+                                GM_GLOBAL const float *state, GM_GLOBAL const float *dstate,
+                                GM_GLOBAL float *terms)
 {
     gm_u64 key = gm_delta_key_at(z, row, span.head), at = gm_delta_value_at(z, row, span.head);
     GM_GLOBAL const float *k_s = k + gm_delta_key_at(z, span.first, span.head);
-    terms[0] =
-        gm_delta_form(z, q + key, state, d_o + at) - gm_delta_form(z, k + key, state, dv + at);
+    terms[0] = gm_delta_bilinear(z, q + key, state, d_o + at) -
+               gm_delta_bilinear(z, k + key, state, dv + at);
     for (gm_u64 s = span.first; s < row; s++, k_s += z.key_heads * z.key_dim) {
         GM_GLOBAL const float *e_s = e + gm_delta_value_at(z, s, span.head);
         float by_o =
@@ -181,16 +183,16 @@ GM_FN void gm_delta_terms(struct gm_delta z, struct gm_delta_span span, gm_u64 r
             factors[gm_delta_gate_at(z, s, span.head) + z.heads] * (by_o - by_e);
     }
     terms[GM_DELTA_CHUNK] = factors[gm_delta_gate_at(z, row, span.head) + z.heads] *
-                            gm_delta_form(z, k + key, dstate, e + at);
+                            gm_delta_bilinear(z, k + key, dstate, e + at);
 }
 
-/* Sums the chunk's terms from gm_delta_terms into the gradients of the log decays. While the loop
-   is at token t, read[0] totals the reads of the saved state by tokens from t on, and read[1 + s]
-   their reads of what token s wrote. */
-GM_FN void gm_delta_decays(struct gm_delta z, struct gm_delta_span span,
-                           GM_GLOBAL const float *factors, GM_GLOBAL const float *state,
-                           GM_GLOBAL const float *dstate, GM_GLOBAL const float *terms,
-                           GM_GLOBAL float *dgates)
+/* Sums the chunk's terms from gm_delta_decay_terms into the gradients of the log decays. While the
+   loop is at token t, read[0] totals the reads of the saved state by tokens from t on, and read[1 +
+   s] their reads of what token s wrote. */
+GM_FN void gm_delta_decay_grads(struct gm_delta z, struct gm_delta_span span,
+                                GM_GLOBAL const float *factors, GM_GLOBAL const float *state,
+                                GM_GLOBAL const float *dstate, GM_GLOBAL const float *terms,
+                                GM_GLOBAL float *dgates)
 {
     gm_u64 gate = gm_delta_gate_at(z, span.first, span.head), step = 2 * z.heads;
     float read[GM_DELTA_TERMS] = {0.0f};
@@ -213,8 +215,9 @@ GM_FN void gm_delta_decays(struct gm_delta z, struct gm_delta_span span,
     }
 }
 
-GM_FN void gm_delta_betas(struct gm_delta z, struct gm_delta_span span, GM_GLOBAL const float *e,
-                          GM_GLOBAL const float *dv, GM_GLOBAL float *dgates)
+GM_FN void gm_delta_beta_grads(struct gm_delta z, struct gm_delta_span span,
+                               GM_GLOBAL const float *e, GM_GLOBAL const float *dv,
+                               GM_GLOBAL float *dgates)
 {
     for (gm_u64 row = span.first; row < span.end; row++) {
         gm_u64 at = gm_delta_value_at(z, row, span.head);
@@ -241,9 +244,11 @@ GM_KERNEL void gm_k_delta_rule(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL
     float s[GM_DELTA_DIM_MAX];
     for (gm_u64 i = 0; i < key_dim; i++)
         s[i] = has_initial != 0 ? initial[own + i * value_dim] : 0.0f;
-    for (gm_u64 c = batch * gm_delta_chunks(z); c < (batch + 1) * gm_delta_chunks(z); c++) {
+    for (gm_u64 c = batch * gm_delta_chunk_count(z); c < (batch + 1) * gm_delta_chunk_count(z);
+         c++) {
         gm_line_store(s, key_dim, states + gm_delta_state_at(z, c, head) + j, value_dim);
-        gm_delta_column(z, gm_delta_span_of(z, c, head), j, s, q, k, v, gates, offsets, o, e);
+        gm_delta_column_forward(z, gm_delta_span_of(z, c, head), j, s, q, k, v, gates, offsets, o,
+                                e);
     }
     gm_line_store(s, key_dim, last + own, value_dim);
 }
@@ -261,8 +266,9 @@ GM_KERNEL void gm_k_delta_rule_grad_v(gm_u64 count, GM_GLOBAL const float *q,
     float d[GM_DELTA_DIM_MAX];
     for (gm_u64 i = 0; i < key_dim; i++)
         d[i] = 0.0f;
-    for (gm_u64 c = batch * gm_delta_chunks(z); c < (batch + 1) * gm_delta_chunks(z); c++) {
-        struct gm_delta_span span = gm_delta_span_of(z, gm_delta_mirror(z, c), head);
+    for (gm_u64 c = batch * gm_delta_chunk_count(z); c < (batch + 1) * gm_delta_chunk_count(z);
+         c++) {
+        struct gm_delta_span span = gm_delta_span_of(z, gm_delta_chunk_reversed(z, c), head);
         gm_line_store(d, key_dim, dstates + gm_delta_state_at(z, c, head) + j, value_dim);
         gm_delta_column_back(z, span, j, d, q, k, d_o, factors, dv);
     }
@@ -281,9 +287,10 @@ GM_KERNEL void gm_k_delta_rule_grad_qk(gm_u64 count, GM_GLOBAL const float *q,
     struct gm_delta z = GM_DELTA_SIZES;
     gm_u64 key_head = GM_ID(0) / key_dim, c = GM_ID(1), group = heads / key_heads;
     for (gm_u64 head = key_head * group; head < (key_head + 1) * group; head++)
-        gm_delta_row(z, gm_delta_span_of(z, c, head), GM_ID(0) % key_dim, q, k, e, factors, d_o, dv,
-                     states + gm_delta_state_at(z, c, head),
-                     dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head), dq, dk);
+        gm_delta_row_grad_qk(z, gm_delta_span_of(z, c, head), GM_ID(0) % key_dim, q, k, e, factors,
+                             d_o, dv, states + gm_delta_state_at(z, c, head),
+                             dstates + gm_delta_state_at(z, gm_delta_chunk_reversed(z, c), head),
+                             dq, dk);
 }
 
 /* Computes the terms of the decays' gradient, with one thread per head and token of each chunk. */
@@ -299,10 +306,10 @@ GM_KERNEL void gm_k_delta_rule_grad_terms(
     gm_u64 head = GM_ID(0) / GM_DELTA_CHUNK, t = GM_ID(0) % GM_DELTA_CHUNK, c = GM_ID(1);
     struct gm_delta_span span = gm_delta_span_of(z, c, head);
     if (span.first + t < span.end)
-        gm_delta_terms(z, span, span.first + t, q, k, e, factors, d_o, dv,
-                       states + gm_delta_state_at(z, c, head),
-                       dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head),
-                       terms + gm_delta_terms_at(z, span) + t * GM_DELTA_TERMS);
+        gm_delta_decay_terms(z, span, span.first + t, q, k, e, factors, d_o, dv,
+                             states + gm_delta_state_at(z, c, head),
+                             dstates + gm_delta_state_at(z, gm_delta_chunk_reversed(z, c), head),
+                             terms + gm_delta_terms_at(z, span) + t * GM_DELTA_TERMS);
 }
 
 /* Computes the gradients of the decays and betas, with one thread per head and chunk of tokens. */
@@ -318,10 +325,10 @@ GM_KERNEL void gm_k_delta_rule_grad_gates(gm_u64 count, GM_GLOBAL const float *e
     struct gm_delta z = GM_DELTA_SIZES;
     gm_u64 head = GM_ID(0) % heads, c = GM_ID(0) / heads;
     struct gm_delta_span span = gm_delta_span_of(z, c, head);
-    gm_delta_decays(z, span, factors, states + gm_delta_state_at(z, c, head),
-                    dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head),
-                    terms + gm_delta_terms_at(z, span), dgates);
-    gm_delta_betas(z, span, e, dv, dgates);
+    gm_delta_decay_grads(z, span, factors, states + gm_delta_state_at(z, c, head),
+                         dstates + gm_delta_state_at(z, gm_delta_chunk_reversed(z, c), head),
+                         terms + gm_delta_terms_at(z, span), dgates);
+    gm_delta_beta_grads(z, span, e, dv, dgates);
 }
 
 #endif

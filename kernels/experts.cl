@@ -21,7 +21,7 @@ GM_FN gm_u64 gm_route_key(float logit, gm_u32 index)
 #define GM_ROUTE_FIRST (~(gm_u64)0) /* greater than every sort key */
 
 /* Returns the greatest sort key below `last`, which identifies the next best expert. */
-GM_FN gm_u64 gm_route_next(GM_GLOBAL const float *x, gm_u32 experts, gm_u64 last)
+GM_FN gm_u64 gm_route_next_best(GM_GLOBAL const float *x, gm_u32 experts, gm_u64 last)
 {
     gm_u64 best = 0;
     for (gm_u32 e = 0; e < experts; e++) {
@@ -31,7 +31,7 @@ GM_FN gm_u64 gm_route_next(GM_GLOBAL const float *x, gm_u32 experts, gm_u64 last
     return best;
 }
 
-GM_FN float gm_route_total(GM_GLOBAL const float *x, gm_u32 experts, float top)
+GM_FN float gm_route_exp_sum(GM_GLOBAL const float *x, gm_u32 experts, float top)
 {
     float sum = 0.0f;
     for (gm_u32 e = 0; e < experts; e++)
@@ -52,13 +52,13 @@ GM_KERNEL void gm_k_route(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL floa
     gm_u64 key = GM_ROUTE_FIRST;
     float sum = 0.0f;
     for (gm_u32 j = 0; j < k; j++) {
-        key = gm_route_next(x, experts, key);
+        key = gm_route_next_best(x, experts, key);
         index[j] = ~(gm_u32)key;
         weights[j] = gm_f32_exp(x[index[j]] - x[index[0]]);
         sum += weights[j];
     }
     if (all)
-        sum = gm_route_total(x, experts, x[index[0]]);
+        sum = gm_route_exp_sum(x, experts, x[index[0]]);
     for (gm_u32 j = 0; j < k; j++)
         weights[j] = gm_f32_canonical(GM_DIV(weights[j], sum));
 }
@@ -73,23 +73,23 @@ GM_KERNEL void gm_k_route_grad(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL
     if (row >= count)
         return;
     x += row * experts, dx += row * experts, dw += row * k;
-    const float top = x[~(gm_u32)gm_route_next(x, experts, GM_ROUTE_FIRST)];
+    const float top = x[~(gm_u32)gm_route_next_best(x, experts, GM_ROUTE_FIRST)];
     gm_u64 key = GM_ROUTE_FIRST;
     float sum = 0.0f, mean = 0.0f;
     for (gm_u32 j = 0; j < k; j++) {
-        key = gm_route_next(x, experts, key);
+        key = gm_route_next_best(x, experts, key);
         const float power = gm_f32_exp(x[~(gm_u32)key] - top);
         sum += power;
         mean = GM_FMA(power, dw[j], mean);
     }
     if (all)
-        sum = gm_route_total(x, experts, top);
+        sum = gm_route_exp_sum(x, experts, top);
     mean = GM_DIV(mean, sum);
     for (gm_u32 e = 0; e < experts; e++)
         dx[e] = all ? gm_f32_canonical(GM_DIV(gm_f32_exp(x[e] - top), sum) * -mean) : 0.0f;
     key = GM_ROUTE_FIRST;
     for (gm_u32 j = 0; j < k; j++) {
-        key = gm_route_next(x, experts, key);
+        key = gm_route_next_best(x, experts, key);
         const gm_u32 e = ~(gm_u32)key;
         dx[e] = gm_f32_canonical(GM_DIV(gm_f32_exp(x[e] - top), sum) * (dw[j] - mean));
     }
@@ -109,7 +109,7 @@ GM_FN float gm_expert_weight(GM_EXPERT_PARAMS, gm_u64 row, gm_u64 col, gm_u64 k)
 {
     (void)y, (void)m, (void)share;
     const gm_u64 within = turned ? k * n + col : col * terms + k;
-    return gm_int8_element(w, (gm_u64)index[row] * n * terms + within, format);
+    return gm_matrix_element_as_f32(w, (gm_u64)index[row] * n * terms + within, format);
 }
 
 GM_FN void gm_expert_element(GM_GLOBAL const float *a, GM_EXPERT_PARAMS, gm_u64 row, gm_u64 col,
@@ -155,11 +155,11 @@ GM_KERNEL void gm_k_expert_matmul_int8(gm_u64 count, GM_GLOBAL const gm_u32 *a,
             const gm_u64 k = block * GM_INT8_BLOCK + i;
             v[i] = k < terms ? gm_expert_weight(GM_EXPERT_GIVEN, row, col, k) : 0.0f;
         }
-        const gm_i32 top = gm_int8_spread(v);
-        const float factor = gm_int8_factor(top);
+        const gm_i32 top = gm_int8_block_transform(v);
+        const float factor = gm_int8_quantize_factor(top);
         gm_i32 sum = 0;
         for (gm_u32 i = 0; i < GM_INT8_WORDS; i++)
-            sum = GM_DOT4(codes[i], gm_int8_word(v + 4 * i, factor), sum);
+            sum = GM_DOT4(codes[i], gm_int8_quantize_four(v + 4 * i, factor), sum);
         gm_dot_reach(&dot, block);
         dot.chain = gm_int8_term(dot.chain, (float)sum,
                                  gm_bits_f32(a[gm_int8_scales_at(m / share, blocks, block) + line]),

@@ -20,7 +20,7 @@
         GM_GLOBAL float *y, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 has_bias, gm_u32 columns,     \
         gm_u32 first
 
-GM_FN float gm_int8_element(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)
+GM_FN float gm_matrix_element_as_f32(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)
 {
     return format == GM_WEIGHTS_F32 ? ((GM_GLOBAL const float *)x)[i] : gm_weight_at(x, i, format);
 }
@@ -36,7 +36,7 @@ GM_KERNEL void gm_k_int8_codes(gm_u64 count, GM_INT8_CODES_PARAMS GM_ITEM_PARAMS
     for (gm_u32 i = 0; i < GM_INT8_BLOCK; i++) {
         const gm_u64 k = block * GM_INT8_BLOCK + i;
         const gm_u64 at = turned ? k * cols + first + line : (first + line) * cols + k;
-        v[i] = k < terms ? gm_int8_element(x, at, format) : 0.0f;
+        v[i] = k < terms ? gm_matrix_element_as_f32(x, at, format) : 0.0f;
     }
     const float scale = gm_int8_block(v, y + (line * blocks + block) * GM_INT8_WORDS);
     y[gm_int8_scales_at(lines, blocks, block) + line] = gm_f32_bits(scale);

@@ -6,7 +6,7 @@
 
 /* Returns an integer that sorts like the float: -infinity ... -0, +0 ... infinity, and any NaN
    last. */
-GM_FN gm_u32 gm_f32_place(float x)
+GM_FN gm_u32 gm_f32_sort_key(float x)
 {
     gm_u32 bits = gm_f32_bits(x);
     gm_u32 key = bits ^ ((0u - (bits >> 31)) | GM_F32_SIGN);
@@ -14,21 +14,21 @@ GM_FN gm_u32 gm_f32_place(float x)
 }
 
 /* Returns 1 unless the weight is +0 or -0. */
-GM_FN gm_u32 gm_f32_counts(float w)
+GM_FN gm_u32 gm_f32_is_nonzero(float w)
 {
     return (gm_u32)((gm_f32_bits(w) & ~GM_F32_SIGN) != 0u);
 }
 
 /* Returns how many of the row's n elements sort before x[i], counting only those whose weight in w
    is not zero. */
-GM_FN gm_u64 gm_middle_before(GM_GLOBAL const float *x, GM_GLOBAL const float *w, gm_u64 n,
-                              gm_u64 i)
+GM_FN gm_u64 gm_middle_sorted_rank(GM_GLOBAL const float *x, GM_GLOBAL const float *w, gm_u64 n,
+                                   gm_u64 i)
 {
-    gm_u32 place = gm_f32_place(x[i]);
+    gm_u32 place = gm_f32_sort_key(x[i]);
     gm_u64 before = 0;
     for (gm_u64 j = 0; j < n; j++) {
-        gm_u32 other = gm_f32_place(x[j]);
-        before += gm_f32_counts(w[j]) &
+        gm_u32 other = gm_f32_sort_key(x[j]);
+        before += gm_f32_is_nonzero(w[j]) &
                   ((gm_u32)(other < place) | ((gm_u32)(other == place) & (gm_u32)(j < i)));
     }
     return before;
@@ -43,15 +43,15 @@ GM_KERNEL void gm_k_middle(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL con
         return;
     gm_u64 there = 0;
     for (gm_u64 i = 0; i < n; i++)
-        there += gm_f32_counts(w[i]);
+        there += gm_f32_is_nonzero(w[i]);
     gm_u64 cut = there * percent / 100;
     /* Keep at least the middle one or two elements, which gives the median. */
     if (2 * cut >= there && there > 0)
         cut = (there - 1) / 2;
     float sum = 0.0f;
     for (gm_u64 i = 0; i < n; i++) {
-        gm_u64 before = gm_middle_before(x + row * n, w, n, i);
-        if (gm_f32_counts(w[i]) && before >= cut && before < there - cut)
+        gm_u64 before = gm_middle_sorted_rank(x + row * n, w, n, i);
+        if (gm_f32_is_nonzero(w[i]) && before >= cut && before < there - cut)
             sum += x[row * n + i];
     }
     y[row] = there == 0 ? 0.0f : gm_f32_canonical(GM_DIV(sum, (float)(gm_u32)(there - 2 * cut)));

@@ -23,7 +23,7 @@ static const struct row {
     {"4,096 tokens, window of 512", 1, 4096, 0, 512},
 };
 
-static void first_add(struct gm_case *c, const struct row *row)
+static void first_keys_input_add(struct gm_case *c, const struct row *row)
 {
     gm_case_input(c, GM_FILL_SMALL_U32, 1, DIMS(1, row->t_count));
     uint32_t *first = c->inputs[c->input_count - 1].data;
@@ -36,7 +36,7 @@ static void first_add(struct gm_case *c, const struct row *row)
 }
 
 /* Builds the test case's inputs. Its seed is used as the index into ROWS. */
-static void make(struct gm_case *c)
+static void attention_case_make(struct gm_case *c)
 {
     const struct row *row = &ROWS[c->seed];
     const uint64_t b = row->batch, t = row->t_count, d = HEAD_DIM;
@@ -50,7 +50,7 @@ static void make(struct gm_case *c)
         gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(b, t, HEADS * d));
     }
     if (row->sample != 0 || row->window != 0)
-        first_add(c, row);
+        first_keys_input_add(c, row);
     gm_case_attr(c, HEADS);
     gm_case_attr(c, KV_HEADS);
     gm_case_attr(c, 1);
@@ -62,8 +62,8 @@ static enum gm_status cell_print(struct gm_device *device, enum gm_op op, size_t
 {
     struct gm_case c;
     double best_ms = 1e9;
-    enum gm_status status =
-        gm_case_init(&c, &(struct gm_case_op){.op = op, .make = make}, GM_CASE_PLAIN, row, err);
+    enum gm_status status = gm_case_init(
+        &c, &(struct gm_case_op){.op = op, .make = attention_case_make}, GM_CASE_PLAIN, row, err);
     for (int i = 0; status == GM_OK && i < ROUNDS; i++) {
         const clock_t start = clock();
         status = gm_case_run(&c, device, GM_PROFILE_EXACT, err);

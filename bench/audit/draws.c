@@ -41,7 +41,7 @@ static double cpu_s(void)
     return (double)clock() / CLOCKS_PER_SEC;
 }
 
-static uint64_t number(int argc, char **argv, int at, uint64_t otherwise)
+static uint64_t argument_or_default(int argc, char **argv, int at, uint64_t otherwise)
 {
     return at < argc ? strtoull(argv[at], NULL, 10) : otherwise;
 }
@@ -52,8 +52,8 @@ struct leaves {
 };
 
 /* Supplies made-up inputs for a tile: floats of about 0.01 in every format, and indices of 0. */
-static enum gm_status give_leaf(void *ctx, uint32_t leaf, const struct gm_region *region, void *out,
-                                struct gm_error *err)
+static enum gm_status fake_input_fill(void *ctx, uint32_t leaf, const struct gm_region *region,
+                                      void *out, struct gm_error *err)
 {
     const struct leaves *leaves = ctx;
     uint32_t count;
@@ -78,7 +78,7 @@ static enum gm_status recompute(const struct gm_program *program, const struct g
         status = stages.count == 0
                      ? gm_cone_strip_new(program, value, tile->chunk, tile->strip, &cone, err)
                      : gm_cone_stage_new(program, value, tile->chunk, tile->strip, s, &cone, err);
-        const struct gm_cone_source source = {&(struct leaves){program, cone}, give_leaf};
+        const struct gm_cone_source source = {&(struct leaves){program, cone}, fake_input_fill};
         if (status == GM_OK)
             status = stages.count == 0 ? gm_cone_run(cone, &source, out, err)
                                        : gm_cone_stage_run(cone, &source, out, err);
@@ -90,7 +90,7 @@ static enum gm_status recompute(const struct gm_program *program, const struct g
 
 /* Returns the share of committed tensors that have an audited tile, in the forward or the backward
    pass. An error in any one forward tensor spoils every gradient. */
-static double seen_share(const struct gm_answer_shape *shape, bool backward)
+static double audited_share(const struct gm_answer_shape *shape, bool backward)
 {
     const struct gm_program *program = shape->view.program;
     uint32_t loss = 0;
@@ -110,8 +110,9 @@ static double seen_share(const struct gm_answer_shape *shape, bool backward)
     return seen / all;
 }
 
-static enum gm_status measure(const struct bench *b, const struct gm_challenge_token *challenge,
-                              struct figures *f, struct gm_error *err)
+static enum gm_status audit_measure(const struct bench *b,
+                                    const struct gm_challenge_token *challenge, struct figures *f,
+                                    struct gm_error *err)
 {
     const struct gm_task task = {.iterations = 1};
     const struct gm_attestation attestation = {0};
@@ -131,8 +132,8 @@ static enum gm_status measure(const struct bench *b, const struct gm_challenge_t
     f->tiles += shape.tiles.count;
     f->bytes += (double)gm_answer_size(&shape);
     f->bytes_max = fmax(f->bytes_max, (double)gm_answer_size(&shape));
-    f->forward += seen_share(&shape, false);
-    f->backward += seen_share(&shape, true);
+    f->forward += audited_share(&shape, false);
+    f->backward += audited_share(&shape, true);
     gm_answer_shape_fini(&shape);
     return status;
 }
@@ -145,7 +146,7 @@ static void row_print(const struct bench *b, const char *name, enum gm_challenge
     struct figures f = {0};
     for (uint64_t i = 0; i < b->draws; i++) {
         gm_store_u64(challenge.nonce, i);
-        const enum gm_status status = measure(b, &challenge, &f, &err);
+        const enum gm_status status = audit_measure(b, &challenge, &f, &err);
         f.too_large += status == GM_LIMIT;
         if ((status != GM_OK && status != GM_LIMIT) || f.too_large == b->draws) {
             (void)printf("| %s | %s |\n", name, err.text);
@@ -188,7 +189,7 @@ static enum purpose purpose_of(const struct gm_program *program, const struct gm
                : OUTPUTS_TRAIL;
 }
 
-static enum gm_status split_add(struct split *split, const struct gm_answer_shape *shape)
+static enum gm_status breakdown_add(struct split *split, const struct gm_answer_shape *shape)
 {
     const struct gm_program *program = shape->view.program;
     struct gm_audit_needs needs = {0};
@@ -216,7 +217,7 @@ static enum gm_status split_add(struct split *split, const struct gm_answer_shap
     return status;
 }
 
-static void split_print(const struct bench *b)
+static void breakdown_print(const struct bench *b)
 {
     struct gm_challenge_token challenge = {
         .samples = b->samples, .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS};
@@ -230,7 +231,7 @@ static void split_print(const struct bench *b)
         gm_store_u64(challenge.nonce, i);
         if (gm_answer_shape_init(&shape, &audit, NULL) != GM_OK)
             return;
-        const enum gm_status status = split_add(&split, &shape);
+        const enum gm_status status = breakdown_add(&split, &shape);
         gm_answer_shape_fini(&shape);
         if (status != GM_OK)
             return;
@@ -304,12 +305,12 @@ static void table_print(const struct bench *b)
     row_print(b, "by cost, with a trail", GM_CHALLENGE_TILES, GM_CHALLENGE_BY_TRAIL);
     row_print(b, "and the outputs", GM_CHALLENGE_TILES, GM_CHALLENGE_BY_OUTPUTS);
     row_print(b, "full set", GM_CHALLENGE_FULL_SET, GM_CHALLENGE_BY_OUTPUTS);
-    split_print(b);
+    breakdown_print(b);
     (void)fflush(stdout);
     expensive_print(b->program);
 }
 
-static void adapt(struct gm_training *training, uint64_t rank, enum gm_profile profile)
+static void lora_setup(struct gm_training *training, uint64_t rank, enum gm_profile profile)
 {
     for (uint32_t i = 0; i < training->model->param_count; i++) {
         if (training->model->params[i].desc.rank == 2)
@@ -333,16 +334,17 @@ int main(int argc, char **argv)
     enum gm_status status = gm_file_read(argv[1], &config, &err);
     gm_buf_append(&config, "", 1);
     setup.config = (const char *)config.data;
-    setup.batch = number(argc, argv, 3, 0);
-    setup.seq = number(argc, argv, 4, 0);
+    setup.batch = argument_or_default(argc, argv, 3, 0);
+    setup.seq = argument_or_default(argc, argv, 4, 0);
     if (status == GM_OK)
         status = gm_training_init(&training, &setup, 1, &err);
     if (status == GM_OK) {
         gm_program_profile_set(training.programs[GM_TRAINING_GRAD_A], profile);
-        if (number(argc, argv, 2, 0) != 0)
-            adapt(&training, number(argc, argv, 2, 0), profile);
+        if (argument_or_default(argc, argv, 2, 0) != 0)
+            lora_setup(&training, argument_or_default(argc, argv, 2, 0), profile);
         table_print(&(struct bench){training.programs[GM_TRAINING_GRAD_A],
-                                    number(argc, argv, 5, 20), number(argc, argv, 6, 8)});
+                                    argument_or_default(argc, argv, 5, 20),
+                                    argument_or_default(argc, argv, 6, 8)});
     } else {
         (void)fprintf(stderr, "%s\n", err.text);
     }

@@ -11,8 +11,8 @@
 enum { HEADS = 32, KEY_HEADS = 16, DIM = 128, CHUNK = 64, ROUNDS = 3 };
 
 /* Adds an input tensor whose values are shift + factor * x, for pseudorandom x in [0, 4). */
-static void tensor(struct gm_case *c, uint32_t rank, const uint64_t *dims, float factor,
-                   float shift)
+static void input_tensor_add(struct gm_case *c, uint32_t rank, const uint64_t *dims, float factor,
+                             float shift)
 {
     const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, rank, dims);
     const uint64_t count = gm_tensor_count(&desc);
@@ -23,25 +23,25 @@ static void tensor(struct gm_case *c, uint32_t rank, const uint64_t *dims, float
         ((float *)x->data)[i] = shift + factor * 0x1p-30f * (float)(uint32_t)(i * i * 2654435761U);
 }
 
-static void input(struct gm_case *c, uint64_t cols, float factor, float shift)
+static void token_input_add(struct gm_case *c, uint64_t cols, float factor, float shift)
 {
-    tensor(c, DIMS(1, c->seed, cols), factor, shift);
+    input_tensor_add(c, DIMS(1, c->seed, cols), factor, shift);
 }
 
 /* Builds the operation's inputs and attributes. `c->seed` is used to pass the number of tokens. */
-static void make(struct gm_case *c)
+static void case_inputs_make(struct gm_case *c)
 {
     const uint64_t values = (uint64_t)HEADS * DIM, keys = (uint64_t)KEY_HEADS * DIM;
     for (int i = 0; i < 2; i++)
-        input(c, keys, 0.04f, -0.08f);
-    input(c, values, 1.0f, -2.0f);
-    input(c, (uint64_t)2 * HEADS, -0.05f, c->op == GM_OP_DELTA_RULE ? 0.0f : 1.0f);
+        token_input_add(c, keys, 0.04f, -0.08f);
+    token_input_add(c, values, 1.0f, -2.0f);
+    token_input_add(c, (uint64_t)2 * HEADS, -0.05f, c->op == GM_OP_DELTA_RULE ? 0.0f : 1.0f);
     if (c->op == GM_OP_DELTA_RULE)
         gm_case_input(c, GM_FILL_SMALL_U32, 1000, DIMS(1, c->seed));
     for (int i = 0; c->op > GM_OP_DELTA_RULE_GRAD_V && i < 2; i++)
-        input(c, values, 1.0f, -2.0f);
+        token_input_add(c, values, 1.0f, -2.0f);
     for (int i = 0; c->op > GM_OP_DELTA_RULE_GRAD_V && i < 2; i++)
-        tensor(c, DIMS(1, (c->seed + CHUNK - 1) / CHUNK, values, DIM), 1.0f, -2.0f);
+        input_tensor_add(c, DIMS(1, (c->seed + CHUNK - 1) / CHUNK, values, DIM), 1.0f, -2.0f);
     gm_case_attr(c, HEADS);
     gm_case_attr(c, KEY_HEADS);
 }
@@ -51,8 +51,8 @@ static enum gm_status measure(struct gm_device *device, enum gm_op op, uint64_t 
 {
     struct gm_case c;
     double best_ms = 0;
-    enum gm_status status =
-        gm_case_init(&c, &(struct gm_case_op){.op = op, .make = make}, GM_CASE_PLAIN, tokens, err);
+    enum gm_status status = gm_case_init(
+        &c, &(struct gm_case_op){.op = op, .make = case_inputs_make}, GM_CASE_PLAIN, tokens, err);
     for (int round = 0; status == GM_OK && round < ROUNDS; round++) {
         const clock_t start = clock();
         status = gm_case_run(&c, device, GM_PROFILE_EXACT, err);

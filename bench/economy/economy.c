@@ -71,23 +71,23 @@ struct market {
     double backlog; /* waiting work, in units of what one provider does in an epoch */
 };
 
-static double chance(struct market *market)
+static double uniform_draw(struct market *market)
 {
-    return gm_draw_share(&market->state);
+    return gm_draw_uniform(&market->state);
 }
 
-static double normal(struct market *market)
+static double normal_draw(struct market *market)
 {
     double sum = 0;
     for (int i = 0; i < 12; i++)
-        sum += chance(market);
+        sum += uniform_draw(market);
     return sum - 6;
 }
 
 /* ---- a provider's epoch ---- */
 
 /* Returns the fraction of its work that the provider really computes, and so bears the cost of. */
-static double done_well(const struct market *market, const struct provider *one)
+static double computed_share(const struct market *market, const struct provider *one)
 {
     const uint64_t age = market->unix_ms / EPOCH_MS / EPOCHS - one->key_day;
     switch (one->strategy) {
@@ -110,7 +110,7 @@ static bool is_caught(struct market *market, const struct provider *one, double 
 {
     const double wrong = 1 - well;
     const double passes = one->strategy == GREEDY_RARELY ? 1 - wrong : pow(1 - wrong, TILES);
-    return wrong > 0 && chance(market) > pow(passes, tasks);
+    return wrong > 0 && uniform_draw(market) > pow(passes, tasks);
 }
 
 /* Bans a cheater. Its escrowed pay is refunded, half of its stake is burnt (the least that the
@@ -126,7 +126,7 @@ static void punish(struct market *market, struct provider *one)
     one->key_day = market->unix_ms / EPOCH_MS / EPOCHS;
 }
 
-static void release(const struct market *market, struct provider *one)
+static void escrow_release(const struct market *market, struct provider *one)
 {
     const uint64_t before = one->escrow.released, held = gm_broker_escrow_held(&one->escrow);
     gm_broker_escrow_release(&one->escrow, market->unix_ms);
@@ -142,9 +142,9 @@ static void release(const struct market *market, struct provider *one)
 }
 
 /* Simulates one epoch of a provider, who has work for the fraction `share` of it. */
-static void work(struct market *market, struct provider *one, double share)
+static void provider_epoch_run(struct market *market, struct provider *one, double share)
 {
-    const double well = done_well(market, one), tasks = TASKS * share;
+    const double well = computed_share(market, one), tasks = TASKS * share;
     const bool washes = one->strategy == WASH || one->strategy == WASH_BONDED;
     double pay = (double)market->price * share;
     /* A new key gets half pay, because its results are replayed at its expense once a job has paid
@@ -163,7 +163,7 @@ static void work(struct market *market, struct provider *one, double share)
         one->wanted += (uint64_t)(pay * fmin(1, (double)market->price / (double)START_PRICE - 1));
     if (is_caught(market, one, well, tasks))
         punish(market, one);
-    release(market, one);
+    escrow_release(market, one);
 }
 
 /* ---- the market ---- */
@@ -183,7 +183,8 @@ static void market_open(struct market *market, uint64_t seed)
     for (int i = 0; i < PROVIDERS; i++) {
         struct provider *one = &market->providers[i];
         one->strategy = i < STRATEGIES ? (enum strategy)i : HONEST;
-        one->cost = i < STRATEGIES ? COST : (uint64_t)((double)COST * exp(0.5 * normal(market)));
+        one->cost =
+            i < STRATEGIES ? COST : (uint64_t)((double)COST * exp(0.5 * normal_draw(market)));
         one->bond = 7 * EPOCHS * START_PRICE; /* The stake equals a week's pay. */
         if (one->strategy == WASH_BONDED)
             one->bond *= 50;
@@ -197,14 +198,14 @@ static double demand(struct market *market, uint64_t day)
 {
     const double level = (day % 7 < 5 ? 0.55 : 0.3) * (day < DAYS / 2 ? 1 : 1.6);
     const double wish = pow((double)START_PRICE / (double)market->price, 0.8);
-    return fmax(0, PROVIDERS * level * wish * (1 + 0.15 * normal(market)));
+    return fmax(0, PROVIDERS * level * wish * (1 + 0.15 * normal_draw(market)));
 }
 
 struct sums {
     double price, idle, waiting;
 };
 
-static void epoch(struct market *market, uint64_t day, struct sums *sums)
+static void market_epoch_run(struct market *market, uint64_t day, struct sums *sums)
 {
     bool offers[PROVIDERS];
     double able = 0;
@@ -219,7 +220,7 @@ static void epoch(struct market *market, uint64_t day, struct sums *sums)
     market->backlog -= done;
     for (int i = 0; i < PROVIDERS; i++) {
         if (offers[i])
-            work(market, &market->providers[i], done / able);
+            provider_epoch_run(market, &market->providers[i], done / able);
     }
     const struct gm_broker_epoch figures = {.waiting = (uint64_t)(market->backlog * UNITS),
                                             .idle = (uint64_t)((able - done) * UNITS),
@@ -234,7 +235,7 @@ static void epoch(struct market *market, uint64_t day, struct sums *sums)
 
 /* Simulates a year, and returns whether honest work earned the most. Pay that is still in escrow at
    the end counts as profit. */
-static bool year(uint64_t seed)
+static bool year_simulate(uint64_t seed)
 {
     static struct market market;
     bool honest_wins = true;
@@ -243,7 +244,7 @@ static bool year(uint64_t seed)
         struct sums sums = {0};
         market.day_price = market.price;
         for (int i = 0; i < EPOCHS; i++)
-            epoch(&market, day, &sums);
+            market_epoch_run(&market, day, &sums);
         if (seed == 1)
             (void)printf("day %" PRIu64 " %.4f %.4f %.4f\n", day, sums.price * 1e-9, sums.idle,
                          sums.waiting);
@@ -266,6 +267,6 @@ int main(int argc, char **argv)
         return 2;
     }
     for (uint64_t seed = 1; seed <= seeds; seed++)
-        honest_wins = year(seed) && honest_wins;
+        honest_wins = year_simulate(seed) && honest_wins;
     return honest_wins ? EXIT_SUCCESS : EXIT_FAILURE;
 }

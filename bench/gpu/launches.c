@@ -42,8 +42,8 @@ static void transfers_print(const struct gm_plan *plan)
 
 /* Builds a "packed", "grpo" or "check" program. `text` is its shape, as
    ROWS,LENGTH,HEAD,DISTINCT. */
-static enum gm_status shaped_make(const struct gm_model *model, const char *kind, const char *text,
-                                  struct gm_program **out)
+static enum gm_status shaped_program_make(const struct gm_model *model, const char *kind,
+                                          const char *text, struct gm_program **out)
 {
     uint32_t numbers[4];
     for (int i = 0; i < 4; i++) {
@@ -96,7 +96,7 @@ static enum gm_status program_make(const char *kind, const char *sizes, enum gm_
         status = gm_train_grad_program(model, 1, size, out, NULL);
     model->packed = strcmp(kind, "grpo") == 0;
     if (strcmp(kind, "packed") == 0 || strcmp(kind, "grpo") == 0 || strcmp(kind, "check") == 0)
-        status = shaped_make(model, kind, sizes, out);
+        status = shaped_program_make(model, kind, sizes, out);
     if (strcmp(kind, "update") == 0)
         status = gm_train_update_program(model, &update, size, out, NULL);
     if (strcmp(kind, "reduction") == 0)

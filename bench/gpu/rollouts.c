@@ -25,8 +25,8 @@ static bool answers_read(const struct gm_composed *job, const struct gm_recipe *
     memset(step->answers, 0xff, gm_feed_answers_bytes(recipe));
     for (uint32_t i = 0; i < step->rollouts.count; i++) {
         struct gm_rollout *rollout = &step->rollouts.list[i];
-        const struct gm_decode_request request =
-            gm_composed_request(job, (struct gm_rollout_batch){number, 0}, i, &rollout->index);
+        const struct gm_decode_request request = gm_composed_decode_request(
+            job, (struct gm_rollout_batch){number, 0}, i, &rollout->index);
         char words[2][16];
         if (scanf("%15s %15s", words[0], words[1]) != 2)
             return false;

@@ -66,18 +66,19 @@ static void time_note(struct times *times, double since_ms)
         times->ms[at] = now_ms() - since_ms;
 }
 
-static void ask(struct gm_client *client, enum gm_port port, const struct gm_message *message,
-                struct gm_reply *reply)
+static void request_retry(struct gm_client *client, enum gm_port port,
+                          const struct gm_message *message, struct gm_reply *reply)
 {
     struct gm_error err = {.text = ""};
     while (gm_client_call(client, port, message, CALL_MS, reply, &err) != GM_OK)
         (void)fprintf(stderr, "bench_crowd: %s\n", err.text);
 }
 
-static void tell(struct gm_client *client, enum gm_port port, const struct gm_message *message)
+static void request_drop_reply(struct gm_client *client, enum gm_port port,
+                               const struct gm_message *message)
 {
     struct gm_reply reply;
-    ask(client, port, message, &reply);
+    request_retry(client, port, message, &reply);
     gm_reply_fini(&reply);
 }
 
@@ -94,7 +95,7 @@ static struct gm_client *client_open(const struct crowd *crowd, const struct gm_
     return client;
 }
 
-static void hold(const struct worker *worker, const struct gm_msg_lease *lease)
+static void lease_hold(const struct worker *worker, const struct gm_msg_lease *lease)
 {
     struct gm_lease_token token;
     struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
@@ -106,12 +107,12 @@ static void hold(const struct worker *worker, const struct gm_msg_lease *lease)
     memcpy(release.release.lease, token.lease, GM_ID_BYTES);
     for (int passed_ms = 0; passed_ms < HOLD_MS; passed_ms += HEARTBEAT_MS) {
         gm_clock_wait_ms(HEARTBEAT_MS);
-        tell(worker->client, GM_PORT_CONTROL, &beat);
+        request_drop_reply(worker->client, GM_PORT_CONTROL, &beat);
     }
-    tell(worker->client, GM_PORT_CONTROL, &release);
+    request_drop_reply(worker->client, GM_PORT_CONTROL, &release);
 }
 
-static void work(const struct worker *worker)
+static void lease_cycle_run(const struct worker *worker)
 {
     struct gm_message question = {.type = GM_MESSAGE_LEASE_ASK};
     struct gm_reply reply;
@@ -120,10 +121,10 @@ static void work(const struct worker *worker)
     question.lease_ask.memory_bytes = worker->number % 2 == 0 ? UINT64_C(1) << 40 : 1;
     question.lease_ask.profiles = GM_PROFILES_ALL;
     const double since_ms = now_ms();
-    ask(worker->client, GM_PORT_CONTROL, &question, &reply);
+    request_retry(worker->client, GM_PORT_CONTROL, &question, &reply);
     if (reply.message.type == GM_MESSAGE_LEASE) {
         time_note(&worker->crowd->leases, since_ms);
-        hold(worker, &reply.message.lease);
+        lease_hold(worker, &reply.message.lease);
     } else if (reply.message.type == GM_MESSAGE_LEASE_NONE) {
         gm_clock_wait_ms(reply.message.lease_none.retry_ms);
     } else {
@@ -143,13 +144,13 @@ static void *worker_run(void *context)
     hello.hello.memory_bytes = 1 << 30;
     hello.hello.profiles = GM_PROFILES_ALL;
     worker->client = client_open(worker->crowd, &worker->key);
-    tell(worker->client, GM_PORT_CONTROL, &hello);
-    tell(worker->client, GM_PORT_BLOBS, &tree);
+    request_drop_reply(worker->client, GM_PORT_CONTROL, &hello);
+    request_drop_reply(worker->client, GM_PORT_BLOBS, &tree);
     (void)pthread_barrier_wait(&worker->crowd->heard);
     (void)pthread_barrier_wait(&worker->crowd->begun);
     gm_clock_wait_ms(worker->number * UINT64_C(7919) % HOLD_MS); /* Stagger the workers' starts. */
     for (;;)
-        work(worker);
+        lease_cycle_run(worker);
     return NULL;
 }
 
@@ -173,19 +174,19 @@ static void workers_start(struct crowd *crowd, uint32_t count)
 }
 
 /* Times the two requests that `gradmill status` sends. */
-static void look(struct crowd *crowd, struct gm_client *client)
+static void status_query_time(struct crowd *crowd, struct gm_client *client)
 {
     const struct gm_message list = {.type = GM_MESSAGE_JOB_LIST};
     struct gm_message job = {.type = GM_MESSAGE_JOB_ASK};
     struct gm_reply reply;
     const double since_ms = now_ms();
-    ask(client, GM_PORT_CONTROL, &list, &reply);
+    request_retry(client, GM_PORT_CONTROL, &list, &reply);
     const struct gm_bytes jobs = reply.message.job_listed.jobs;
     if (reply.message.type != GM_MESSAGE_JOB_LISTED || jobs.size_bytes == 0)
         fail("the requester", "has no job");
     memcpy(job.job_ask.job, jobs.data, GM_ID_BYTES);
     gm_reply_fini(&reply);
-    tell(client, GM_PORT_CONTROL, &job);
+    request_drop_reply(client, GM_PORT_CONTROL, &job);
     time_note(&crowd->looks, since_ms);
 }
 
@@ -229,7 +230,7 @@ int main(int argc, char **argv)
     (void)getchar();
     (void)pthread_barrier_wait(&crowd.begun);
     for (const double end_ms = now_ms() + seconds * 1e3; now_ms() < end_ms;) {
-        look(&crowd, client);
+        status_query_time(&crowd, client);
         gm_clock_wait_ms(LOOK_MS);
     }
     times_print("leases", &crowd.leases);

@@ -74,8 +74,8 @@ static struct gm_task_source source_of(struct rounds *rounds)
 
 /* ---- tasks ---- */
 
-static struct gm_task_result house_run(struct rounds *rounds, struct gm_task_id id,
-                                       const struct gm_hash *tensors, size_t count)
+static struct gm_task_result trusted_task_run(struct rounds *rounds, struct gm_task_id id,
+                                              const struct gm_hash *tensors, size_t count)
 {
     struct gm_error err = {.text = ""};
     struct gm_task_result result;
@@ -87,7 +87,7 @@ static struct gm_task_result house_run(struct rounds *rounds, struct gm_task_id 
     return result;
 }
 
-static void lie(struct rounds *rounds, struct gm_task_result *result)
+static void gradients_corrupt(struct rounds *rounds, struct gm_task_result *result)
 {
     struct gm_error err = {.text = ""};
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < result->output_count; i++) {
@@ -123,7 +123,7 @@ static void site_run(struct rounds *rounds, uint32_t step, uint32_t number)
         status = gm_site_run(NULL, &place, &task, result, &err);
     check(status, &err);
     if (!gone && number + 1 == rounds->liar)
-        lie(rounds, result);
+        gradients_corrupt(rounds, result);
     gm_task_fini(&task);
 }
 
@@ -141,7 +141,7 @@ static struct gm_hash *operands_make(struct rounds *rounds, uint32_t step, size_
             const struct gm_graph_span span = gm_graph_operands(recipe, id);
             struct gm_task_result sum = rounds->results[span.first];
             if (span.count > 1)
-                sum = house_run(rounds, id, roots + span.first * each, span.count * each);
+                sum = trusted_task_run(rounds, id, roots + span.first * each, span.count * each);
             for (uint32_t j = 0; j < span.count && span.count > 1; j++)
                 gm_task_result_drop(rounds->executor, &rounds->results[span.first + j]);
             rounds->results[i] = sum;
@@ -165,7 +165,7 @@ static void step_run(struct rounds *rounds, uint32_t step)
     memcpy(tensors, rounds->state, recipe->state_count * sizeof *tensors);
     memcpy(tensors + recipe->state_count, operands, count * sizeof *tensors);
     const struct gm_task_id id = {GM_TASK_UPDATE, step, 0, 0};
-    struct gm_task_result next = house_run(rounds, id, tensors, recipe->state_count + count);
+    struct gm_task_result next = trusted_task_run(rounds, id, tensors, recipe->state_count + count);
     for (uint32_t i = 0; i < count / (recipe->param_count + GM_OUTPUT_GRADIENTS); i++)
         gm_task_result_drop(rounds->executor, &rounds->results[i]);
     for (uint32_t i = 0; i < recipe->state_count; i++) {
@@ -185,7 +185,8 @@ static void step_run(struct rounds *rounds, uint32_t step)
 
 /* Returns whether the most likely class is the row's label. A text is judged at its first token
    that counts towards the loss. */
-static bool is_right(struct rounds *rounds, const struct gm_task_output *output, uint64_t row)
+static bool is_prediction_right(struct rounds *rounds, const struct gm_task_output *output,
+                                uint64_t row)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
     const uint64_t places = recipe->tokens_per_sample, classes = rounds->job.model->vocab;
@@ -209,7 +210,7 @@ static bool is_right(struct rounds *rounds, const struct gm_task_output *output,
 }
 
 /* Returns the model's accuracy on the buyer's validation rows, which it runs one by one. */
-static double share_right(struct rounds *rounds)
+static double validation_accuracy(struct rounds *rounds)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
     const struct gm_slice *x = &recipe->evaluate[0];
@@ -236,7 +237,7 @@ static double share_right(struct rounds *rounds)
         struct gm_task_result result;
         task.inputs[weights].slice.position = row;
         check(gm_executor_run(rounds->executor, &task, &result, &err), &err);
-        right += is_right(rounds, &result.outputs[0], row);
+        right += is_prediction_right(rounds, &result.outputs[0], row);
         gm_task_result_drop(rounds->executor, &result);
     }
     gm_task_fini(&task);
@@ -250,7 +251,7 @@ static double mean_loss(struct rounds *rounds)
     const struct gm_task_id id = {GM_TASK_EVALUATE, rounds->job.recipe.step_count, 0, 0};
     struct gm_error err = {.text = ""};
     struct gm_task_result result =
-        house_run(rounds, id, rounds->state, rounds->job.recipe.param_count);
+        trusted_task_run(rounds, id, rounds->state, rounds->job.recipe.param_count);
     float loss;
     uint32_t count;
     check(gm_executor_get(rounds->executor, &result.outputs[0].root, &result.outputs[0].desc, &loss,
@@ -267,7 +268,7 @@ struct spending {
     double most;
 };
 
-static enum gm_status spent_note(void *ctx, const char *name, struct gm_error *err)
+static enum gm_status epsilon_max_update(void *ctx, const char *name, struct gm_error *err)
 {
     struct spending *spending = ctx;
     struct gm_site_dataset set;
@@ -310,7 +311,7 @@ static void rounds_open(struct rounds *rounds, const char *job, const char *site
         gm_mem_free(dir);
     }
     const struct gm_task_result made =
-        house_run(rounds, (struct gm_task_id){.kind = GM_TASK_INIT}, NULL, 0);
+        trusted_task_run(rounds, (struct gm_task_id){.kind = GM_TASK_INIT}, NULL, 0);
     rounds->state = gm_mem_new(recipe->state_count, sizeof *rounds->state);
     for (uint32_t i = 0; i < recipe->state_count; i++)
         rounds->state[i] =
@@ -337,11 +338,13 @@ int main(int argc, char **argv)
         char *dir = site_dir(argv[2], i);
         gm_site_close(rounds.sites[i]);
         spending.private_dir = gm_path_join(dir, "private");
-        check(gm_site_datasets_list(spending.private_dir, spent_note, &spending, &err), &err);
+        check(gm_site_datasets_list(spending.private_dir, epsilon_max_update, &spending, &err),
+              &err);
         gm_mem_free(spending.private_dir);
         gm_mem_free(dir);
     }
-    (void)printf("%.4f %.4f %.4f\n", share_right(&rounds), mean_loss(&rounds), spending.most);
+    (void)printf("%.4f %.4f %.4f\n", validation_accuracy(&rounds), mean_loss(&rounds),
+                 spending.most);
     gm_executor_free(rounds.executor);
     rounds.device->ops->close(rounds.device);
     gm_composed_fini(&rounds.job);

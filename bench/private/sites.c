@@ -63,7 +63,7 @@ static double now_ms(void)
     return (double)gm_clock_monotonic_ns() / 1e6;
 }
 
-static struct gm_card card_of(uint32_t number)
+static struct gm_card site_dataset_card(uint32_t number)
 {
     const uint64_t x[2] = {100, 4}, y = 100;
     struct gm_card card = {.x = gm_tensor_desc_make(GM_DTYPE_F32, 2, x),
@@ -133,7 +133,8 @@ static void result_free(struct result *result)
 /* ---- messages to the broker ---- */
 
 /* Sends a request to the broker. Returns false if it is refused, as when the lease has ended. */
-static bool ask(struct site *site, const struct gm_message *message, enum gm_message_type expected)
+static bool broker_request(struct site *site, const struct gm_message *message,
+                           enum gm_message_type expected)
 {
     struct gm_error err = {.text = ""};
     struct gm_reply reply;
@@ -194,13 +195,13 @@ static bool attest(struct site *site, const struct gm_lease_token *lease,
     memcpy(message.attest.lease, lease->lease, GM_ID_BYTES);
     message.attest.token = gm_buf_view(&token);
     message.attest.roots = gm_buf_view(&roots);
-    const bool taken = ask(site, &message, GM_MESSAGE_RECEIPT);
+    const bool taken = broker_request(site, &message, GM_MESSAGE_RECEIPT);
     gm_buf_fini(&token);
     gm_buf_fini(&roots);
     return taken;
 }
 
-static void round_note(struct crowd *crowd, uint32_t step, double since_ms)
+static void round_result_count(struct crowd *crowd, uint32_t step, double since_ms)
 {
     (void)pthread_mutex_lock(&crowd->lock);
     if (step < ROUNDS_MAX) {
@@ -211,7 +212,7 @@ static void round_note(struct crowd *crowd, uint32_t step, double since_ms)
     (void)pthread_mutex_unlock(&crowd->lock);
 }
 
-static void answer(struct site *site, const struct gm_msg_lease *message)
+static void lease_complete(struct site *site, const struct gm_msg_lease *message)
 {
     const double since_ms = now_ms();
     struct gm_message uploaded = {.type = GM_MESSAGE_UPLOADED};
@@ -227,15 +228,15 @@ static void answer(struct site *site, const struct gm_msg_lease *message)
     if (attest(site, &lease, &task, program, &result) &&
         gm_transfer_put(&site->transfer, lease.lease, result.blobs, result.count, &source, &err) ==
             GM_OK &&
-        ask(site, &uploaded, GM_MESSAGE_VERDICT))
-        round_note(site->crowd, task.step, since_ms);
+        broker_request(site, &uploaded, GM_MESSAGE_VERDICT))
+        round_result_count(site->crowd, task.step, since_ms);
     result_free(&result);
     gm_task_fini(&task);
 }
 
 /* ---- sites ---- */
 
-static void work(struct site *site, const struct gm_hash *root)
+static void lease_cycle_run(struct site *site, const struct gm_hash *root)
 {
     struct gm_message question = {.type = GM_MESSAGE_LEASE_ASK};
     struct gm_error err = {.text = ""};
@@ -247,7 +248,7 @@ static void work(struct site *site, const struct gm_hash *root)
     question.lease_ask.sites = (struct gm_bytes){root->bytes, GM_HASH_SIZE};
     check(gm_client_call(site->client, GM_PORT_CONTROL, &question, CALL_MS, &reply, &err), &err);
     if (reply.message.type == GM_MESSAGE_LEASE)
-        answer(site, &reply.message.lease);
+        lease_complete(site, &reply.message.lease);
     else
         gm_clock_wait_ms(reply.message.lease_none.retry_ms);
     gm_reply_fini(&reply);
@@ -256,7 +257,7 @@ static void work(struct site *site, const struct gm_hash *root)
 static void *site_run(void *context)
 {
     struct site *site = context;
-    const struct gm_card card = card_of(site->number);
+    const struct gm_card card = site_dataset_card(site->number);
     const struct gm_hash root = gm_card_root(&card);
     struct gm_client_config config = site->crowd->broker;
     struct gm_message hello = {.type = GM_MESSAGE_HELLO};
@@ -268,11 +269,11 @@ static void *site_run(void *context)
     hello.hello.thread_count = 1;
     hello.hello.memory_bytes = 1 << 30;
     hello.hello.profiles = GM_PROFILES_ALL;
-    if (!ask(site, &hello, GM_MESSAGE_HELLO_OK))
+    if (!broker_request(site, &hello, GM_MESSAGE_HELLO_OK))
         fail("a site", "is not wanted");
     (void)pthread_barrier_wait(&site->crowd->heard);
     for (;;)
-        work(site, &root);
+        lease_cycle_run(site, &root);
     return NULL;
 }
 
@@ -315,7 +316,7 @@ int main(int argc, char **argv)
         fail("sites", "the count must be a number above 0");
     for (uint32_t i = 0; i < count && argc == 3; i++) {
         char text[GM_CARD_TEXT_SIZE];
-        const struct gm_card card = card_of(i);
+        const struct gm_card card = site_dataset_card(i);
         (void)puts(gm_card_text(text, &card));
     }
     if (argc == 3)

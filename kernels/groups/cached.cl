@@ -28,13 +28,13 @@ GM_GROUP_KERNEL(64) void gm_k_cached_tile_scores(GM_GLOBAL const float *q, GM_GL
     const struct gm_cached_group group =
         gm_cached_group_of(GM_GROUP(1), spans, heads, kv_heads, head_dim, window);
     const gm_u32 item = GM_LOCAL_ID, first = (gm_u32)GM_GROUP(0) * GM_CACHED_TILE;
-    const gm_u32 dims = gm_cached_sees(&group, first, GM_CACHED_TILE) ? head_dim : 0;
+    const gm_u32 dims = gm_cached_attends_to(&group, first, GM_CACHED_TILE) ? head_dim : 0;
     const gm_u32 lane = item % GM_CACHED_DIMS;
     float chains[GM_CACHED_GROUP_HEADS] = {0.0f};
     for (gm_u32 begin = 0; begin < dims; begin += GM_CACHED_DIMS) {
         const gm_u32 dim = begin + lane;
         for (gm_u32 i = item / GM_CACHED_DIMS; i < GM_CACHED_TILE; i += 2)
-            tile[i][lane] = dim < dims && gm_cached_sees(&group, first + i, 1)
+            tile[i][lane] = dim < dims && gm_cached_attends_to(&group, first + i, 1)
                                 ? cache[gm_cached_key_at(&group, first + i) + dim]
                                 : 0.0f;
         for (gm_u32 head = item / GM_CACHED_DIMS; head < GM_CACHED_GROUP_HEADS; head += 2)
@@ -47,7 +47,7 @@ GM_GROUP_KERNEL(64) void gm_k_cached_tile_scores(GM_GLOBAL const float *q, GM_GL
     }
     GM_UNROLL
     for (gm_u32 head = 0; head < GM_CACHED_GROUP_HEADS; head++) {
-        if (head < group.head_count && gm_cached_sees(&group, first + item, 1))
+        if (head < group.head_count && gm_cached_attends_to(&group, first + item, 1))
             scores[(group.query + head) * keys + first + item] = (0.0f + chains[head]) * scale;
     }
 }
@@ -103,9 +103,10 @@ GM_GROUP_KERNEL(64) void gm_k_cached_tile_values(GM_GLOBAL const float *weights,
          first += GM_CACHED_TILE) {
         GM_UNROLL
         for (gm_u32 head = 0; head < GM_CACHED_GROUP_HEADS; head++) {
-            tile[item][head] = head < group.head_count && gm_cached_sees(&group, first + item, 1)
-                                   ? weights[(group.query + head) * keys + first + item]
-                                   : 0.0f;
+            tile[item][head] =
+                head < group.head_count && gm_cached_attends_to(&group, first + item, 1)
+                    ? weights[(group.query + head) * keys + first + item]
+                    : 0.0f;
             if (first % GM_DOT_SEGMENT == 0) {
                 totals[head] += chains[head];
                 chains[head] = 0.0f;
@@ -116,7 +117,7 @@ GM_GROUP_KERNEL(64) void gm_k_cached_tile_values(GM_GLOBAL const float *weights,
             float values[GM_CACHED_AHEAD];
             GM_UNROLL
             for (gm_u32 i = 0; i < GM_CACHED_AHEAD; i++)
-                values[i] = dim < head_dim && gm_cached_sees(&group, first + j + i, 1)
+                values[i] = dim < head_dim && gm_cached_attends_to(&group, first + j + i, 1)
                                 ? cache[gm_cached_key_at(&group, first + j + i) + group.cols + dim]
                                 : 0.0f;
             GM_UNROLL
@@ -129,7 +130,7 @@ GM_GROUP_KERNEL(64) void gm_k_cached_tile_values(GM_GLOBAL const float *weights,
     for (gm_u32 head = 0; head < GM_CACHED_GROUP_HEADS; head++) {
         if (head < group.head_count && dim < head_dim)
             o[(group.query + head) * head_dim + dim] =
-                gm_cached_result(&group, totals[head] + chains[head], sums[group.query + head]);
+                gm_cached_normalize(&group, totals[head] + chains[head], sums[group.query + head]);
     }
 }
 

@@ -43,7 +43,7 @@ GM_FN struct gm_cached_group gm_cached_group_of(gm_u64 number, GM_GLOBAL const g
 }
 
 /* Returns whether the token attends to any of the `count` keys from `key` on. */
-GM_FN bool gm_cached_sees(const struct gm_cached_group *group, gm_u32 key, gm_u32 count)
+GM_FN bool gm_cached_attends_to(const struct gm_cached_group *group, gm_u32 key, gm_u32 count)
 {
     return key + count > group->span.first && key < group->span.end;
 }
@@ -55,7 +55,7 @@ GM_FN gm_u64 gm_cached_key_at(const struct gm_cached_group *group, gm_u32 key)
 }
 
 /* Divides by the softmax denominator. An unused row of the batch has no weights, and gives zero. */
-GM_FN float gm_cached_result(const struct gm_cached_group *group, float total, float weights_sum)
+GM_FN float gm_cached_normalize(const struct gm_cached_group *group, float total, float weights_sum)
 {
     return group->span.end == 0 ? 0.0f : gm_f32_canonical(GM_DIV(total, weights_sum));
 }

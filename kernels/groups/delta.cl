@@ -69,7 +69,7 @@ GM_FN float gm_head_dot(const float *line, GM_LOCAL_MEM const float *x)
 }
 
 /* Returns how many of the `left` remaining tokens are staged next. */
-GM_FN gm_u32 gm_head_tokens(gm_u64 left)
+GM_FN gm_u32 gm_head_stage_count(gm_u64 left)
 {
     return left < GM_HEAD_TOKENS ? (gm_u32)left : GM_HEAD_TOKENS;
 }
@@ -114,8 +114,8 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_128(
         gm_head_load(s, initial + gm_delta_state_at(z, batch, head) + j, GM_HEAD_DIM);
     for (gm_u64 done = 0; done < t_count; done += GM_HEAD_TOKENS) {
         gm_u64 row = batch * t_count + done, key = gm_delta_key_at(z, row, head);
-        gm_u64 chunk = batch * gm_delta_chunks(z) + done / GM_DELTA_CHUNK;
-        gm_u32 count = gm_head_tokens(t_count - done);
+        gm_u64 chunk = batch * gm_delta_chunk_count(z) + done / GM_DELTA_CHUNK;
+        gm_u32 count = gm_head_stage_count(t_count - done);
         if (done % GM_DELTA_CHUNK == 0)
             gm_head_store(s, states + gm_delta_state_at(z, chunk, head) + j);
         gm_head_stage(qs, q + key, key_heads, count);
@@ -161,9 +161,9 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_v_128(
     gm_head_clear(d);
     for (gm_u64 part = (t_count + GM_HEAD_TOKENS - 1) / GM_HEAD_TOKENS; part > 0; part--) {
         gm_u64 first = (part - 1) * GM_HEAD_TOKENS, row = batch * t_count + first;
-        gm_u64 number = (batch + 1) * gm_delta_chunks(z) - 1 - first / GM_DELTA_CHUNK;
+        gm_u64 number = (batch + 1) * gm_delta_chunk_count(z) - 1 - first / GM_DELTA_CHUNK;
         gm_u64 key = gm_delta_key_at(z, row, head);
-        gm_u32 count = gm_head_tokens(t_count - first);
+        gm_u32 count = gm_head_stage_count(t_count - first);
         if (first + count == t_count || (first + count) % GM_DELTA_CHUNK == 0)
             gm_head_store(d, dstates + gm_delta_state_at(z, number, head) + j);
         gm_head_stage(qs, q + key, key_heads, count);
@@ -209,9 +209,10 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_qk_128(
         gm_u64 head = span.head + step / parts / 2;
         gm_u64 row = span.first + (back ? parts - 1 - part : part) * GM_HEAD_TOKENS;
         gm_u64 at = gm_delta_value_at(z, row, head), keys = gm_delta_key_at(z, row, head) + i;
-        gm_u32 count = gm_head_tokens(span.end - row);
+        gm_u32 count = gm_head_stage_count(span.end - row);
         if (part == 0) {
-            gm_u64 state = gm_delta_state_at(z, back ? gm_delta_mirror(z, chunk) : chunk, head);
+            gm_u64 state =
+                gm_delta_state_at(z, back ? gm_delta_chunk_reversed(z, chunk) : chunk, head);
             gm_head_load(line, (back ? dstates : states) + state + i * GM_HEAD_DIM, 1);
         }
         gm_head_stage(es, e + at, heads, count);

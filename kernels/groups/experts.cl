@@ -71,7 +71,7 @@ GM_GROUP_KERNEL(128) void gm_k_expert_tiles(GM_GLOBAL const float *a, GM_EX_PARA
     const gm_u32 row = GM_LOCAL_ID / 16 * 8, col = GM_LOCAL_ID % 16 * 4;
     const gm_u32 end = tile.count == 0 ? 0 : terms;
     float chain[8][4] = {{0.0f}};
-    gm_ex_begin(GM_EX_GIVEN, &tile, rows, nf4);
+    gm_ex_tile_setup(GM_EX_GIVEN, &tile, rows, nf4);
     for (gm_u32 term = 0; term < end; term += 32) {
         for (gm_u32 which = 0; which < 2; which++) {
             float v[8];

@@ -51,8 +51,8 @@ GM_FN struct gm_ex_tile gm_ex_tile_of(GM_EX_PARAMS, gm_u32 slot)
 
 /* Fills shared memory with the tile's row numbers in y, using m for missing rows, and with the NF4
    decoding table. */
-GM_FN void gm_ex_begin(GM_EX_PARAMS, const struct gm_ex_tile *tile, GM_LOCAL_MEM gm_u32 *rows,
-                       GM_LOCAL_MEM float *nf4)
+GM_FN void gm_ex_tile_setup(GM_EX_PARAMS, const struct gm_ex_tile *tile, GM_LOCAL_MEM gm_u32 *rows,
+                            GM_LOCAL_MEM float *nf4)
 {
     (void)w, (void)y, (void)n, (void)terms, (void)share, (void)turned, (void)format;
     const gm_u32 item = GM_LOCAL_ID;
@@ -65,9 +65,9 @@ GM_FN void gm_ex_begin(GM_EX_PARAMS, const struct gm_ex_tile *tile, GM_LOCAL_MEM
 
 /* Reads eight consecutive values of a row of the matrix that starts at element `first` of x. Values
    beyond its edges are +0. */
-GM_FN void gm_ex_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 first, gm_u32 rows,
-                      gm_u32 cols, gm_u32 row, gm_u32 col, gm_u32 format,
-                      GM_LOCAL_MEM const float *nf4)
+GM_FN void gm_ex_read_eight(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 first,
+                            gm_u32 rows, gm_u32 cols, gm_u32 row, gm_u32 col, gm_u32 format,
+                            GM_LOCAL_MEM const float *nf4)
 {
     const gm_u32 left = row < rows && col < cols ? cols - col : 0;
     gm_codes_read(v, x, first + (gm_u64)row * cols + col, left < 8 ? left : 8, cols % 8 == 0,
@@ -94,8 +94,8 @@ GM_FN void gm_ex_left_read(float v[8], GM_GLOBAL const float *a, GM_EX_PARAMS,
 {
     (void)w, (void)sorted, (void)y, (void)n, (void)turned, (void)format, (void)experts;
     const struct gm_ex_piece p = gm_ex_piece(which, 0);
-    gm_ex_read(v, (GM_GLOBAL const unsigned short *)a, 0, m / share, terms, rows[p.line] / share,
-               term + p.term, GM_WEIGHTS_F32, nf4);
+    gm_ex_read_eight(v, (GM_GLOBAL const unsigned short *)a, 0, m / share, terms,
+                     rows[p.line] / share, term + p.term, GM_WEIGHTS_F32, nf4);
 }
 
 GM_FN void gm_ex_right_read(float v[8], GM_EX_PARAMS, const struct gm_ex_tile *tile,
@@ -104,8 +104,8 @@ GM_FN void gm_ex_right_read(float v[8], GM_EX_PARAMS, const struct gm_ex_tile *t
     (void)sorted, (void)y, (void)m, (void)share, (void)experts;
     const struct gm_ex_piece p = gm_ex_piece(which, turned);
     col += p.line, term += p.term;
-    gm_ex_read(v, w, tile->weight_first, turned ? terms : n, turned ? n : terms,
-               turned ? term : col, turned ? col : term, format, nf4);
+    gm_ex_read_eight(v, w, tile->weight_first, turned ? terms : n, turned ? n : terms,
+                     turned ? term : col, turned ? col : term, format, nf4);
 }
 
 /* ---- the int8/1 profile: `a` is already quantized, and a tile has 32 columns ---- */
@@ -128,14 +128,14 @@ GM_FN void gm_ex_block_fetch(GM_LOCAL_MEM struct gm_ex_block *to, GM_GLOBAL cons
     const gm_u64 within = turned ? (gm_u64)k * n + col : (gm_u64)col * terms + k;
     const gm_u32 item = GM_LOCAL_ID;
     gm_u32 words[8];
-    const float scale = gm_codes_make(words, to->weights, to->tops, w, tile->weight_first + within,
-                                      turned ? n : terms, n - col,
-                                      /* The barriers in this call let all threads finish with the
-                                         previous block before it is overwritten. */
-                                      terms - k, turned, format, to->nf4);
+    const float scale = gm_codes_quantize(words, to->weights, to->tops, w,
+                                          tile->weight_first + within, turned ? n : terms, n - col,
+                                          /* The barriers in this call let all threads finish with
+                                             the previous block before it is overwritten. */
+                                          terms - k, turned, format, to->nf4);
     GM_UNROLL
     for (gm_u32 i = 0; i < 8; i++) {
-        const gm_u32 word = gm_codes_word(i);
+        const gm_u32 word = gm_codes_word_index(i);
         to->b[gm_codes_at(item / 4, word / 4) + word % 4] = words[i];
     }
     if (item % 4 == 0)

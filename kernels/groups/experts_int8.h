@@ -46,7 +46,7 @@ GM_FN void gm_ex_int8_tile(GM_GLOBAL const gm_u32 *a, GM_EX_PARAMS,
     const gm_u32 row = GM_LOCAL_ID / 8 * 4, col = GM_LOCAL_ID % 8 * 4;
     const gm_u32 end = tile.count == 0 ? 0 : terms;
     float chain[4][4] = {{0.0f}};
-    gm_ex_begin(GM_EX_GIVEN, &tile, block->rows, block->nf4);
+    gm_ex_tile_setup(GM_EX_GIVEN, &tile, block->rows, block->nf4);
     for (gm_u32 at = 0; at * GM_INT8_BLOCK < end; at++) {
         gm_ex_block_fetch(block, a, GM_EX_GIVEN, &tile, first, at);
         if (row < tile.count)

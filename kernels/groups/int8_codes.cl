@@ -19,15 +19,15 @@ GM_GROUP_KERNEL(128) void gm_k_int8_codes_tile(GM_INT8_CODES_PARAMS GM_GROUP_PAR
         nf4[GM_LOCAL_ID] = gm_bits_f32(gm_nf4_table[GM_LOCAL_ID]);
     GM_BARRIER();
     gm_u32 words[8];
-    const float scale = gm_codes_make(words, tile, tops, x,
-                                      turned ? k * cols + first + base : (first + base) * cols + k,
-                                      cols, lines - base, terms - k, turned, format, nf4);
+    const float scale = gm_codes_quantize(
+        words, tile, tops, x, turned ? k * cols + first + base : (first + base) * cols + k, cols,
+        lines - base, terms - k, turned, format, nf4);
     const gm_u64 line = base + GM_LOCAL_ID / 4;
     if (line >= lines)
         return;
     GM_UNROLL
     for (gm_u32 i = 0; i < 8; i++)
-        y[(line * blocks + block) * GM_INT8_WORDS + gm_codes_word(i)] = words[i];
+        y[(line * blocks + block) * GM_INT8_WORDS + gm_codes_word_index(i)] = words[i];
     if (GM_LOCAL_ID % 4 == 0)
         y[gm_int8_scales_at(lines, blocks, block) + line] = gm_f32_bits(scale);
 }

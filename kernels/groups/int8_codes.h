@@ -38,7 +38,7 @@ GM_FN void gm_codes_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 a
     } else {
         GM_UNROLL
         for (gm_u32 j = 0; j < 8; j++)
-            v[j] = j < count ? gm_int8_element(x, at + j, format) : 0.0f;
+            v[j] = j < count ? gm_matrix_element_as_f32(x, at + j, format) : 0.0f;
     }
 }
 
@@ -63,14 +63,14 @@ GM_FN void gm_codes_fetch(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned sho
 
 /* Applies the signs and the first five stages of the Hadamard transform. Each thread takes 32
    consecutive values of one line. */
-GM_FN void gm_codes_first_stages(GM_LOCAL_MEM float *tile)
+GM_FN void gm_codes_hadamard_begin(GM_LOCAL_MEM float *tile)
 {
     const gm_u32 first = GM_LOCAL_ID / GM_CODES_LINES * 32;
     GM_LOCAL_MEM float *own = tile + GM_LOCAL_ID % GM_CODES_LINES * GM_CODES_PITCH + first;
     float v[32];
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
-        v[i] = gm_int8_signed(own[i], first | i);
+        v[i] = gm_int8_sign_flip(own[i], first | i);
     gm_int8_transform(v, 32, 1);
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
@@ -79,7 +79,7 @@ GM_FN void gm_codes_first_stages(GM_LOCAL_MEM float *tile)
 
 /* Four threads share line GM_LOCAL_ID / 4, and each produces eight of its packed words. Returns the
    position in the line of this thread's word `i`. */
-GM_FN gm_u32 gm_codes_word(gm_u32 i)
+GM_FN gm_u32 gm_codes_word_index(gm_u32 i)
 {
     return i / 2 * 8 + GM_LOCAL_ID % 4 * 2 + i % 2;
 }
@@ -87,16 +87,16 @@ GM_FN gm_u32 gm_codes_word(gm_u32 i)
 /* Quantizes a block, storing this thread's packed words in `words` and returning their line's
    scale. The block is given as for gm_codes_fetch, but the counts may exceed its size. `tops` is
    scratch space for each thread's maximum. */
-GM_FN float gm_codes_make(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
-                          GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
-                          gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
-                          GM_LOCAL_MEM const float *nf4)
+GM_FN float gm_codes_quantize(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
+                              GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
+                              gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
+                              GM_LOCAL_MEM const float *nf4)
 {
     gm_codes_fetch(
         tile, x, at, cols, line_count < GM_CODES_LINES ? (gm_u32)line_count : GM_CODES_LINES,
         term_count < GM_INT8_BLOCK ? (gm_u32)term_count : GM_INT8_BLOCK, turned, format, nf4);
     GM_BARRIER();
-    gm_codes_first_stages(tile);
+    gm_codes_hadamard_begin(tile);
     GM_BARRIER();
     const gm_u32 line = GM_LOCAL_ID / 4, place = GM_LOCAL_ID % 4;
     float v[32];
@@ -107,16 +107,16 @@ GM_FN float gm_codes_make(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_ME
     gm_int8_transform(v, 32, 8);
     GM_UNROLL
     for (gm_u32 i = 0; i < 32; i++)
-        top = gm_int8_top(top, v[i]);
+        top = gm_int8_max_magnitude(top, v[i]);
     tops[GM_LOCAL_ID] = top;
     GM_BARRIER();
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++)
         top = tops[4 * line + i] > top ? tops[4 * line + i] : top;
-    const float factor = gm_int8_factor(top);
+    const float factor = gm_int8_quantize_factor(top);
     GM_UNROLL
     for (gm_u32 i = 0; i < 8; i++)
-        words[i] = gm_int8_word(v + 4 * i, factor);
+        words[i] = gm_int8_quantize_four(v + 4 * i, factor);
     return gm_int8_scale(top);
 }
 

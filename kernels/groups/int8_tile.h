@@ -30,7 +30,7 @@ GM_FN struct gm_i8_line gm_i8_line(GM_GLOBAL const gm_u32 *x, gm_u32 count, gm_u
     return out;
 }
 
-GM_FN void gm_i8_four(gm_u32 *x, gm_u4 v)
+GM_FN void gm_i8_vector_unpack(gm_u32 *x, gm_u4 v)
 {
     x[0] = v.x, x[1] = v.y, x[2] = v.z, x[3] = v.w;
 }
@@ -40,7 +40,7 @@ GM_FN void gm_i8_fetch(gm_u32 next[GM_I8_ROWS], const struct gm_i8_line *line, g
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < (dots ? 4 : 1); i++)
-        gm_i8_four(next + 4 * i, ((GM_GLOBAL const gm_u4 *)(line->codes + word))[i]);
+        gm_i8_vector_unpack(next + 4 * i, ((GM_GLOBAL const gm_u4 *)(line->codes + word))[i]);
     next[16] = line->scales[(gm_u64)(word / GM_INT8_WORDS) * line->count];
 }
 
@@ -54,13 +54,13 @@ GM_FN void gm_i8_store(GM_LOCAL_MEM gm_u32 *step, const gm_u32 next[GM_I8_ROWS],
 
 /* Loads this thread's operands for index k of a step: four columns from `col` on, and four rows
    each from `row` and from `row` + 16 on. */
-GM_FN void gm_i8_row(gm_u32 a[8], gm_u32 b[4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 k,
-                     gm_u32 row, gm_u32 col)
+GM_FN void gm_i8_operands_load(gm_u32 a[8], gm_u32 b[4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 k,
+                               gm_u32 row, gm_u32 col)
 {
     GM_LOCAL_MEM const gm_u32 *at = step + k * GM_I8_ITEMS;
-    gm_i8_four(a, *(GM_LOCAL_MEM const gm_u4 *)(at + row));
-    gm_i8_four(a + 4, *(GM_LOCAL_MEM const gm_u4 *)(at + row + 16));
-    gm_i8_four(b, *(GM_LOCAL_MEM const gm_u4 *)(at + GM_I8_SIDE + col));
+    gm_i8_vector_unpack(a, *(GM_LOCAL_MEM const gm_u4 *)(at + row));
+    gm_i8_vector_unpack(a + 4, *(GM_LOCAL_MEM const gm_u4 *)(at + row + 16));
+    gm_i8_vector_unpack(b, *(GM_LOCAL_MEM const gm_u4 *)(at + GM_I8_SIDE + col));
 }
 
 /* Accumulates one step's products. `sums` holds integers with `dots`, and otherwise the bits of
@@ -71,7 +71,7 @@ GM_FN void gm_i8_compute(gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step, gm_
     GM_UNROLL
     for (gm_u32 k = 0; k < 16; k++) {
         gm_u32 a[8], b[4];
-        gm_i8_row(a, b, step, k, row, col);
+        gm_i8_operands_load(a, b, step, k, row, col);
         GM_UNROLL
         for (gm_u32 e = 0; e < 32; e++) {
             const gm_u32 i = e / 4, j = e % 4;
@@ -86,7 +86,7 @@ GM_FN void gm_i8_block_end(float chain[8][4], gm_u32 sums[8][4], GM_LOCAL_MEM co
                            gm_u32 row, gm_u32 col, const gm_u32 dots)
 {
     gm_u32 a[8], b[4];
-    gm_i8_row(a, b, step, 16, row, col);
+    gm_i8_operands_load(a, b, step, 16, row, col);
     GM_UNROLL
     for (gm_u32 e = 0; e < 32; e++) {
         const gm_u32 i = e / 4, j = e % 4;
@@ -119,8 +119,8 @@ GM_FN void gm_i8_segment_end(float chain[8][4], GM_LOCAL_MEM gm_u32 *steps,
 
 /* Computes one output tile. `first` and `columns` must be multiples of the tile size, unless the
    columns reach the end of y. */
-GM_FN void gm_i8_tile(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 group,
-                      const gm_u32 dots)
+GM_FN void gm_i8_tile_compute(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 group,
+                              const gm_u32 dots)
 {
     const struct gm_tile_place place = gm_tile_place(group, m, columns, GM_I8_SIDE, GM_I8_SIDE);
     const struct gm_tile_out out = {y, bias, m, n, n % 4 == 0, has_bias};
@@ -154,7 +154,7 @@ GM_FN void gm_i8_tile(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 
    tile. */
 #define GM_I8_MATMUL(dots)                                                                         \
     GM_LOCAL GM_ALIGNED16 gm_u32 steps[GM_I8_LOCAL];                                               \
-    gm_i8_tile(a, b, bias, y, m, n, words, has_bias, columns, first, steps, (gm_u32)GM_GROUP(0),   \
-               (dots))
+    gm_i8_tile_compute(a, b, bias, y, m, n, words, has_bias, columns, first, steps,                \
+                       (gm_u32)GM_GROUP(0), (dots))
 
 #endif

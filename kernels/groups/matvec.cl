@@ -134,7 +134,8 @@ GM_FN void gm_matvec_stage_any(const struct gm_matvec_window *win, gm_u32 format
 
 /* Adds one tile's products to the accumulator `chain`. Padding adds 0 * 0, which can change only
    the sign of a zero, and the final sum discards that. */
-GM_FN float gm_matvec_chain(GM_LOCAL_MEM const float *x, GM_LOCAL_MEM const float *w, float chain)
+GM_FN float gm_matvec_accumulate(GM_LOCAL_MEM const float *x, GM_LOCAL_MEM const float *w,
+                                 float chain)
 {
     GM_UNROLL
     for (gm_u32 t = 0; t < GM_MATVEC_TERMS / 4; t++) {
@@ -180,7 +181,7 @@ GM_GROUP_KERNEL(128) void gm_k_matvec(GM_GLOBAL const float *x, GM_GLOBAL const 
         terms[id] = term;
         GM_BARRIER();
         if (id < GM_MATVEC_OUTPUTS)
-            chain = gm_matvec_chain(terms, tile + id * GM_MATVEC_STRIDE, chain);
+            chain = gm_matvec_accumulate(terms, tile + id * GM_MATVEC_STRIDE, chain);
     }
     if (id < GM_MATVEC_OUTPUTS && output + id < n)
         part[GM_GROUP(1) * n + output + id] = chain;

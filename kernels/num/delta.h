@@ -28,15 +28,15 @@ struct gm_delta_span {
 };
 
 /* Returns the number of chunks in one sequence. Chunk numbers continue across sequences. */
-GM_FN gm_u64 gm_delta_chunks(struct gm_delta z)
+GM_FN gm_u64 gm_delta_chunk_count(struct gm_delta z)
 {
     return (z.t_count + GM_DELTA_CHUNK - 1) / GM_DELTA_CHUNK;
 }
 
 GM_FN struct gm_delta_span gm_delta_span_of(struct gm_delta z, gm_u64 chunk, gm_u64 head)
 {
-    gm_u64 t = chunk % gm_delta_chunks(z) * GM_DELTA_CHUNK;
-    gm_u64 first = chunk / gm_delta_chunks(z) * z.t_count + t;
+    gm_u64 t = chunk % gm_delta_chunk_count(z) * GM_DELTA_CHUNK;
+    gm_u64 first = chunk / gm_delta_chunk_count(z) * z.t_count + t;
     gm_u64 count = z.t_count - t < GM_DELTA_CHUNK ? z.t_count - t : GM_DELTA_CHUNK;
     struct gm_delta_span span = {first, first + count, head};
     return span;
@@ -45,9 +45,9 @@ GM_FN struct gm_delta_span gm_delta_span_of(struct gm_delta z, gm_u64 chunk, gm_
 /* Returns the chunk's number when its sequence is counted backwards. The backward pass stores its
    checkpoints in the order in which it computes them, so that in a dispute the first tile where two
    results differ has operands that agree. */
-GM_FN gm_u64 gm_delta_mirror(struct gm_delta z, gm_u64 chunk)
+GM_FN gm_u64 gm_delta_chunk_reversed(struct gm_delta z, gm_u64 chunk)
 {
-    gm_u64 chunks = gm_delta_chunks(z);
+    gm_u64 chunks = gm_delta_chunk_count(z);
     return chunk / chunks * chunks + (chunks - 1 - chunk % chunks);
 }
 

@@ -59,7 +59,7 @@ GM_FN float gm_int4_value(gm_u32 code, float scale)
 }
 
 /* Returns how many of the `most` indices from `first` on are below n. */
-GM_FN gm_u32 gm_int4_present(gm_u64 n, gm_u64 first, gm_u32 most)
+GM_FN gm_u32 gm_int4_count_in_range(gm_u64 n, gm_u64 first, gm_u32 most)
 {
     return first >= n ? 0u : n - first < most ? (gm_u32)(n - first) : most;
 }
@@ -67,7 +67,7 @@ GM_FN gm_u32 gm_int4_present(gm_u64 n, gm_u64 first, gm_u32 most)
 /* Returns the scale of the block that starts at element `first` of x, which has n elements. */
 GM_FN gm_u32 gm_int4_scale_at(GM_GLOBAL const float *x, gm_u64 n, gm_u64 first)
 {
-    return first < n ? gm_int4_block_scale(x + first, gm_int4_present(n, first, 64)) : 0u;
+    return first < n ? gm_int4_block_scale(x + first, gm_int4_count_in_range(n, first, 64)) : 0u;
 }
 
 /* Returns word i of the packed form of the n elements of x. */
@@ -79,7 +79,7 @@ GM_FN gm_u32 gm_int4_word_at(GM_GLOBAL const float *x, gm_u64 n, gm_u64 i)
     if (place == 0)
         return scale | gm_int4_scale_at(x, n, group + 64) << 16;
     gm_u64 first = group + 8 * (place - 1);
-    gm_u32 count = scale == 0 ? 0u : gm_int4_present(n, first, 8);
+    gm_u32 count = scale == 0 ? 0u : gm_int4_count_in_range(n, first, 8);
     gm_u32 word = 0;
     for (gm_u32 j = 0; j < count; j++)
         word |= gm_int4_code(x[first + j], scale) << (4 * j);

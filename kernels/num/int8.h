@@ -19,7 +19,7 @@
 #define GM_INT8_ROUNDER_BITS 0x4b400000u
 
 /* Applies the fixed sign flip that element i of a block gets before the Hadamard transform. */
-GM_FN float gm_int8_signed(float x, gm_u32 i)
+GM_FN float gm_int8_sign_flip(float x, gm_u32 i)
 {
     gm_u32 parity = i & (i >> 1);
     parity ^= parity >> 4;
@@ -50,7 +50,7 @@ GM_FN void gm_int8_transform(float *v, const gm_u32 count, const gm_u32 first)
 
 /* Updates a block's running maximum magnitude, which is kept as f32 bits and starts at 0. NaN sorts
    above infinity. */
-GM_FN gm_i32 gm_int8_top(gm_i32 top, float v)
+GM_FN gm_i32 gm_int8_max_magnitude(gm_i32 top, float v)
 {
     const gm_i32 size = (gm_i32)gm_f32_bits(gm_f32_abs(v));
     return size > top ? size : top;
@@ -69,7 +69,7 @@ GM_FN float gm_int8_scale(gm_i32 top)
     return gm_f32_select(gm_f32_is_finite(m), scale, gm_bits_f32(GM_F32_NAN_BITS));
 }
 
-GM_FN float gm_int8_factor(gm_i32 top)
+GM_FN float gm_int8_quantize_factor(gm_i32 top)
 {
     return gm_f32_select(gm_int8_is_tiny(top), 0.0f, GM_DIV(127.0f, gm_bits_f32((gm_u32)top)));
 }
@@ -81,7 +81,7 @@ GM_FN gm_u32 gm_int8_code(float v, float factor)
     return gm_f32_bits(v * factor + GM_INT8_ROUNDER);
 }
 
-GM_FN gm_u32 gm_int8_word(const float *v, float factor)
+GM_FN gm_u32 gm_int8_quantize_four(const float *v, float factor)
 {
     return (gm_int8_code(v[0], factor) & 255u) | (gm_int8_code(v[1], factor) & 255u) << 8 |
            (gm_int8_code(v[2], factor) & 255u) << 16 | gm_int8_code(v[3], factor) << 24;
@@ -95,12 +95,12 @@ GM_FN gm_i32 gm_int8_at(gm_u32 word, gm_u32 place)
 
 /* Applies the sign flips and the Hadamard transform to a block in place, and returns the bits of
    its largest magnitude. */
-GM_FN gm_i32 gm_int8_spread(float v[GM_INT8_BLOCK])
+GM_FN gm_i32 gm_int8_block_transform(float v[GM_INT8_BLOCK])
 {
     gm_i32 top = 0;
     for (gm_u32 first = 0; first < GM_INT8_BLOCK; first += 8) {
         for (gm_u32 i = first; i < first + 8; i++)
-            v[i] = gm_int8_signed(v[i], i);
+            v[i] = gm_int8_sign_flip(v[i], i);
         gm_int8_transform(v + first, 8, 1);
     }
     for (gm_u32 first = 0; first < 8; first++) {
@@ -112,17 +112,17 @@ GM_FN gm_i32 gm_int8_spread(float v[GM_INT8_BLOCK])
             v[first + 8 * i] = column[i];
     }
     for (gm_u32 i = 0; i < GM_INT8_BLOCK; i++)
-        top = gm_int8_top(top, v[i]);
+        top = gm_int8_max_magnitude(top, v[i]);
     return top;
 }
 
 /* Quantizes a block into `words` and returns its scale. v is overwritten. */
 GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
 {
-    const gm_i32 top = gm_int8_spread(v);
-    const float factor = gm_int8_factor(top);
+    const gm_i32 top = gm_int8_block_transform(v);
+    const float factor = gm_int8_quantize_factor(top);
     for (gm_u32 i = 0; i < GM_INT8_WORDS; i++)
-        words[i] = gm_int8_word(v + 4 * i, factor);
+        words[i] = gm_int8_quantize_four(v + 4 * i, factor);
     return gm_int8_scale(top);
 }
 

@@ -30,7 +30,7 @@ GM_FN void gm_products_begin(struct gm_products *p, const gm_u32 tc)
         p->a[i] = p->b[i] = 0.0f;
 }
 
-GM_FN void gm_products_block(struct gm_products *p, const gm_u32 tc)
+GM_FN void gm_products_block_flush(struct gm_products *p, const gm_u32 tc)
 {
     p->dot.chain = gm_tc_add(p->a, p->b, tc, p->dot.chain);
     for (gm_u32 i = 0; i < GM_TC_TERMS; i++)
@@ -44,7 +44,7 @@ GM_FN void gm_products_term(struct gm_products *p, gm_u64 k, float a, float b, c
         return;
     }
     if (k / GM_TC_TERMS != p->block) {
-        gm_products_block(p, tc);
+        gm_products_block_flush(p, tc);
         p->block = k / GM_TC_TERMS;
         gm_dot_reach(&p->dot, k);
     }
@@ -55,7 +55,7 @@ GM_FN void gm_products_term(struct gm_products *p, gm_u64 k, float a, float b, c
 GM_FN float gm_products_end(struct gm_products *p, const gm_u32 tc)
 {
     if (tc != 0)
-        gm_products_block(p, tc);
+        gm_products_block_flush(p, tc);
     return gm_dot_end(&p->dot);
 }
 

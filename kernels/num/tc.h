@@ -63,7 +63,7 @@ GM_FN gm_u32 gm_tc_significand(gm_u32 bits)
 
 /* Returns a step's result when an operand or the sum is infinite or NaN. All finite terms are then
    ignored. */
-GM_FN float gm_tc_special(const float *a, const float *b, gm_u32 count, float sum)
+GM_FN float gm_tc_nonfinite_sum(const float *a, const float *b, gm_u32 count, float sum)
 {
     float total = gm_f32_is_finite(sum) ? 0.0f : sum;
     for (gm_u32 i = 0; i < count; i++) {
@@ -110,7 +110,7 @@ GM_FN float gm_tc_step(const float *a, const float *b, const gm_u32 count, const
         top = counts && x + y > top ? x + y : top;
     }
     if (special)
-        return gm_tc_special(a, b, count, sum);
+        return gm_tc_nonfinite_sum(a, b, count, sum);
     gm_u32 products = 0; /* a signed sum whose magnitude stays below 2^31 */
     for (gm_u32 i = 0; i < count; i++) {
         gm_u32 x = gm_f32_bits(a[i]), y = gm_f32_bits(b[i]);

@@ -30,14 +30,15 @@ GM_FN void gm_vi8_read(struct gm_vi8_lines *to, GM_GLOBAL const gm_u32 *x, gm_u3
 }
 
 /* Adds adjacent lanes. Each half of the result has two sums from a, followed by two from b. */
-GM_FN float8 gm_vi8_pairs(float8 a, float8 b)
+GM_FN float8 gm_vi8_add_pairs(float8 a, float8 b)
 {
     return (float8)(a.s02, b.s02, a.s46, b.s46) + (float8)(a.s13, b.s13, a.s57, b.s57);
 }
 
 /* Accumulates one block's products for two rows by four columns of the output. */
-GM_FN void gm_vi8_terms(float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4], const struct gm_vi8_lines *a,
-                        gm_u32 row, const struct gm_vi8_lines *b, gm_u32 col)
+GM_FN void gm_vi8_accumulate(float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4],
+                             const struct gm_vi8_lines *a, gm_u32 row, const struct gm_vi8_lines *b,
+                             gm_u32 col)
 {
     float8 sums[2][4] = {{0.0f}};
     GM_UNROLL
@@ -49,8 +50,8 @@ GM_FN void gm_vi8_terms(float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4], const struct
     }
     GM_UNROLL
     for (gm_u32 i = 0; i < 2; i++) {
-        const float8 halves = gm_vi8_pairs(gm_vi8_pairs(sums[i][0], sums[i][1]),
-                                           gm_vi8_pairs(sums[i][2], sums[i][3]));
+        const float8 halves = gm_vi8_add_pairs(gm_vi8_add_pairs(sums[i][0], sums[i][1]),
+                                               gm_vi8_add_pairs(sums[i][2], sums[i][3]));
         const float4 scales = a->scales[row + i] * vload4(0, b->scales + col);
         chain[row + i][col / 4] = fma(halves.lo + halves.hi, scales, chain[row + i][col / 4]);
     }
@@ -70,7 +71,7 @@ GM_GROUP_KERNEL(1) void gm_k_vector_int8_matmul(GM_INT8_MATMUL_PARAMS GM_GROUP_P
             gm_vi8_read(&left, a, m, words, row, block);
             gm_vi8_read(&right, b, columns, words, col, block);
             for (gm_u32 e = 0; e < GM_VI8_SIDE * GM_VI8_SIDE / 8; e++)
-                gm_vi8_terms(chain, &left, e % 16 * 2, &right, e / 16 * 4);
+                gm_vi8_accumulate(chain, &left, e % 16 * 2, &right, e / 16 * 4);
         }
         for (gm_u32 i = 0; i < min(m - row, GM_VI8_SIDE); i++) {
             GM_GLOBAL float *to = y + (gm_u64)(row + i) * n + first + col;

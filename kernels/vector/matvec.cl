@@ -34,9 +34,9 @@ GM_FN void gm_vector_transpose8(float8 *v)
 
 /* Returns the partial sums of 8 outputs over one segment of k. Outputs past the end repeat the last
    one. */
-GM_FN float8 gm_vector_matvec_chains(GM_GLOBAL const float *x, GM_GLOBAL const gm_u4 *w, gm_u64 n,
-                              gm_u64 k_count, gm_u32 along_k, gm_u32 format,
-                              GM_LOCAL_MEM const float *nf4)
+GM_FN float8 gm_vector_matvec_sums(GM_GLOBAL const float *x, GM_GLOBAL const gm_u4 *w, gm_u64 n,
+                                   gm_u64 k_count, gm_u32 along_k, gm_u32 format,
+                                   GM_LOCAL_MEM const float *nf4)
 {
     const gm_u64 output = GM_GROUP(0) * 8, first = GM_GROUP(1) * GM_DOT_SEGMENT;
     const gm_u64 end = min(first + GM_DOT_SEGMENT, k_count);
@@ -66,15 +66,15 @@ GM_GROUP_KERNEL(1) void gm_k_vector_matvec(GM_GLOBAL const float *x, GM_GLOBAL c
         nf4[code] = gm_bits_f32(gm_nf4_table[code]);
     float8 all;
     if (format == GM_WEIGHTS_BF16)
-        all = gm_vector_matvec_chains(x, w, n, k_count, along_k, GM_WEIGHTS_BF16, nf4);
+        all = gm_vector_matvec_sums(x, w, n, k_count, along_k, GM_WEIGHTS_BF16, nf4);
     else if (format == GM_WEIGHTS_F16)
-        all = gm_vector_matvec_chains(x, w, n, k_count, along_k, GM_WEIGHTS_F16, nf4);
+        all = gm_vector_matvec_sums(x, w, n, k_count, along_k, GM_WEIGHTS_F16, nf4);
     else if (format == GM_WEIGHTS_NF4)
-        all = gm_vector_matvec_chains(x, w, n, k_count, along_k, GM_WEIGHTS_NF4, nf4);
+        all = gm_vector_matvec_sums(x, w, n, k_count, along_k, GM_WEIGHTS_NF4, nf4);
     else if (format == GM_WEIGHTS_Q8)
-        all = gm_vector_matvec_chains(x, w, n, k_count, along_k, GM_WEIGHTS_Q8, nf4);
+        all = gm_vector_matvec_sums(x, w, n, k_count, along_k, GM_WEIGHTS_Q8, nf4);
     else
-        all = gm_vector_matvec_chains(x, w, n, k_count, along_k, GM_WEIGHTS_F32, nf4);
+        all = gm_vector_matvec_sums(x, w, n, k_count, along_k, GM_WEIGHTS_F32, nf4);
     float chains[8];
     vstore8(all, 0, chains);
     const gm_u64 output = GM_GROUP(0) * 8;

@@ -23,5 +23,6 @@ const struct gm_option gm_price_options[] = {GM_PRICE_OPTIONS, {NULL, NULL, NULL
 
 gradmill_status gradmill_price(gradmill_context *context, gradmill_options options)
 {
-    return gm_call_run(context, "price", gm_price_options, options, gm_provider_price_run, NULL);
+    return gm_call_run(context, "price", gm_price_options, options, gm_provider_earnings_estimate,
+                       NULL);
 }

@@ -18,7 +18,7 @@ gradmill_status gradmill_broker_jobs(gradmill_context *context, gradmill_broker 
 gradmill_status gradmill_job_status(gradmill_context *context, gradmill_broker *broker,
                                     const char *job)
 {
-    if (broker == NULL && gm_pool_folder_is(job))
+    if (broker == NULL && gm_pool_folder_has_run(job))
         return gm_pool_folder_status(context, job);
     return gm_job_status_call(context, broker, job);
 }
@@ -32,7 +32,7 @@ gradmill_status gradmill_job_watch(gradmill_context *context, gradmill_broker *b
 gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *broker,
                                     const char *job)
 {
-    if (broker == NULL && gm_pool_folder_is(job))
+    if (broker == NULL && gm_pool_folder_has_run(job))
         return gm_pool_folder_cancel(context, job);
     return gm_buyer_run(context, broker, "cancel", NULL, NULL, job, gm_buyer_job_cancel);
 }
@@ -69,7 +69,7 @@ gradmill_status gradmill_job_recheck(gradmill_context *context, gradmill_broker 
 gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *broker,
                                    const char *job, gradmill_options options)
 {
-    if (broker == NULL && gm_pool_folder_is(job))
+    if (broker == NULL && gm_pool_folder_has_run(job))
         return gm_pool_folder_fetch(context, job, options);
     return gm_job_fetch_call(context, broker, job, options);
 }

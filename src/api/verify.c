@@ -17,7 +17,7 @@ gradmill_status gradmill_verify(gradmill_context *context, const char *path,
 gradmill_status gradmill_job_verify(gradmill_context *context, gradmill_broker *broker,
                                     const char *job, gradmill_options options)
 {
-    if (broker == NULL && gm_pool_folder_is(job))
+    if (broker == NULL && gm_pool_folder_has_run(job))
         return gm_pool_folder_verify(context, job, options);
     return gm_job_verify_call(context, broker, job, options);
 }

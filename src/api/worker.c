@@ -30,17 +30,17 @@ gradmill_status gradmill_worker_run(gradmill_context *context, gradmill_worker *
 
 gradmill_status gradmill_worker_status(gradmill_context *context, gradmill_worker *worker)
 {
-    return gm_call_run(context, "worker", NULL, NULL, gm_provider_status_tell, worker);
+    return gm_call_run(context, "worker", NULL, NULL, gm_provider_status_get, worker);
 }
 
 void gradmill_worker_pause(gradmill_worker *worker)
 {
     if (worker != NULL)
-        gm_lending_tell(&worker->lending, GM_LIMITS_GIVE_BACK, 0);
+        gm_lending_event_send(&worker->lending, GM_LIMITS_GIVE_BACK, 0);
 }
 
 void gradmill_worker_resume(gradmill_worker *worker)
 {
     if (worker != NULL)
-        gm_lending_tell(&worker->lending, GM_LIMITS_CONTINUE, 0);
+        gm_lending_event_send(&worker->lending, GM_LIMITS_CONTINUE, 0);
 }

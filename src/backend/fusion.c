@@ -21,7 +21,7 @@ bool gm_fusion_overlap(const struct gm_plan *plan, gm_value a, gm_value b)
 }
 
 /* Whether two values are either disjoint or occupy exactly the same bytes. */
-static bool are_aligned(const struct gm_plan *plan, gm_value a, gm_value b)
+static bool are_disjoint_or_coincident(const struct gm_plan *plan, gm_value a, gm_value b)
 {
     return !gm_fusion_overlap(plan, a, b) ||
            (plan->values[a].offset_bytes == plan->values[b].offset_bytes &&
@@ -46,7 +46,7 @@ gm_value gm_fusion_addend(const struct gm_node *product)
 
 /* Whether node n is a matmul that can be fused with the addition after it. reads[v] counts the uses
    of value v as an operand. */
-static bool is_product_sum(const struct gm_plan *plan, const uint32_t *reads, uint32_t n)
+static bool is_matmul_then_add(const struct gm_plan *plan, const uint32_t *reads, uint32_t n)
 {
     enum { BATCHED = 2 };
     const struct gm_node *node = &plan->program->nodes[n], *add = node + 1;
@@ -61,7 +61,7 @@ static bool is_product_sum(const struct gm_plan *plan, const uint32_t *reads, ui
     for (uint32_t i = 0; i < node->input_count; i++)
         if (gm_fusion_overlap(plan, node->inputs[i], add->output_first))
             return false;
-    return are_aligned(plan, gm_fusion_addend(node), add->output_first);
+    return are_disjoint_or_coincident(plan, gm_fusion_addend(node), add->output_first);
 }
 
 /* ---- fusing elementwise operations around an activation ---- */
@@ -74,21 +74,21 @@ static bool is_activation(enum gm_op op)
 
 /* Whether `node` can be fused after `earlier` without overwriting data that is still needed: other
    elements of the earlier node's operands and output, or an output that is hashed or tapped. */
-static bool spares(const struct gm_plan *plan, const struct gm_node *node,
-                   const struct gm_node *earlier)
+static bool keeps_earlier_intact(const struct gm_plan *plan, const struct gm_node *node,
+                                 const struct gm_node *earlier)
 {
     const gm_value written = node->output_first;
     for (uint32_t i = 0; i < earlier->input_count; i++)
-        if (!are_aligned(plan, written, earlier->inputs[i]))
+        if (!are_disjoint_or_coincident(plan, written, earlier->inputs[i]))
             return false;
     return gm_fusion_is_observed(plan, earlier, 0)
                ? !gm_fusion_overlap(plan, written, earlier->output_first)
-               : are_aligned(plan, written, earlier->output_first);
+               : are_disjoint_or_coincident(plan, written, earlier->output_first);
 }
 
 /* Whether `node` may be appended to the fused group of nodes [first, node). */
-static bool joins(const struct gm_plan *plan, const struct gm_node *first,
-                  const struct gm_node *node)
+static bool can_join_group(const struct gm_plan *plan, const struct gm_node *first,
+                           const struct gm_node *node)
 {
     const gm_value written = node->output_first;
     if (!is_activation(node->op) && node->op != GM_OP_ADD && node->op != GM_OP_MUL)
@@ -97,19 +97,19 @@ static bool joins(const struct gm_plan *plan, const struct gm_node *first,
         size_bytes(plan, written) != size_bytes(plan, first->output_first))
         return false;
     for (const struct gm_node *member = first; member < node; member++)
-        if (!spares(plan, node, member))
+        if (!keeps_earlier_intact(plan, node, member))
             return false;
     return true;
 }
 
 static struct gm_fusion fusion_at(const struct gm_plan *plan, const uint32_t *reads, uint32_t n)
 {
-    if (is_product_sum(plan, reads, n))
+    if (is_matmul_then_add(plan, reads, n))
         return (struct gm_fusion){GM_FUSION_PRODUCT_SUM, 2, 0};
     const struct gm_node *first = &plan->program->nodes[n];
     uint32_t count = 0;
     while (count < GM_FUSION_NODES_MAX && n + count < plan->program->node_count &&
-           joins(plan, first, first + count))
+           can_join_group(plan, first, first + count))
         count++;
     for (uint32_t lead = 0; lead < count && count > 1; lead++)
         if (is_activation(first[lead].op))

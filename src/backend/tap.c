@@ -50,7 +50,7 @@ enum gm_status gm_tap_feed(const struct gm_tap *tap, const struct gm_program *pr
 
 /* Passes a value that was just written to the tap, if the tap wants it. `value` is its number in
    the plan's program, not in the task's original one. */
-static enum gm_status value_written(struct gm_tapping *tapping, gm_value value)
+static enum gm_status written_value_feed(struct gm_tapping *tapping, gm_value value)
 {
     const struct gm_tap *tap = tapping->tap;
     const struct gm_exec_state state = gm_exec_state(tapping->exec);
@@ -77,7 +77,7 @@ static void operation_done(void *ctx, const struct gm_program *program, uint32_t
     if (tapping->outer != NULL)
         tapping->outer->operation(tapping->outer->ctx, program, node, start_ns, end_ns);
     for (uint32_t j = 0; j < gm_op_find(done->op)->output_count && tapping->status == GM_OK; j++)
-        tapping->status = value_written(tapping, done->output_first + j);
+        tapping->status = written_value_feed(tapping, done->output_first + j);
 }
 
 void gm_tapping_begin(struct gm_tapping *tapping, const struct gm_tap *tap,

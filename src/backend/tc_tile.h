@@ -98,7 +98,7 @@ GM_TC_INLINE int gm_tc_any(gm_tc_i32 mask)
 }
 
 /* Broadcasts *x to all lanes. */
-GM_TC_INLINE gm_tc_f32 gm_tc_all(const float *x)
+GM_TC_INLINE gm_tc_f32 gm_tc_broadcast(const float *x)
 {
 #if defined(__AVX512F__)
     return (gm_tc_f32)_mm512_set1_ps(*x);
@@ -128,7 +128,8 @@ struct gm_tc_row {
    infinity is ignored if its other factor is absent, but not if that factor is zero. */
 enum { GM_TC_SPECIAL = 8192, GM_TC_ZERO = -1024, GM_TC_ABSENT = -16384 };
 
-GM_TC_INLINE gm_tc_i32 gm_tc_read(const float *from, uint32_t tc, bool masked, float *value)
+GM_TC_INLINE gm_tc_i32 gm_tc_operands_decode(const float *from, uint32_t tc, bool masked,
+                                             float *value)
 {
     gm_tc_u32 bits;
     memcpy(&bits, from, sizeof bits);
@@ -152,8 +153,8 @@ GM_TC_INLINE void gm_tc_line_read(const float *from, uint32_t tc, bool masked,
                                   struct gm_tc_line *line)
 {
     for (int v = 0; v < GM_TC_COLUMNS; v += GM_TC_LANES) {
-        gm_tc_few few =
-            __builtin_convertvector(gm_tc_read(from + v, tc, masked, line->value + v), gm_tc_few);
+        gm_tc_few few = __builtin_convertvector(
+            gm_tc_operands_decode(from + v, tc, masked, line->value + v), gm_tc_few);
         memcpy(line->exponent + v, &few, sizeof few);
     }
 }
@@ -161,16 +162,16 @@ GM_TC_INLINE void gm_tc_line_read(const float *from, uint32_t tc, bool masked,
 GM_TC_INLINE void gm_tc_row_read(const float *from, uint32_t tc, bool masked, struct gm_tc_row *row)
 {
     for (int v = 0; v < GM_TC_COLUMNS; v += GM_TC_LANES) {
-        gm_tc_u32 exponent = (gm_tc_u32)gm_tc_read(from + v, tc, masked, row->value + v);
+        gm_tc_u32 exponent = (gm_tc_u32)gm_tc_operands_decode(from + v, tc, masked, row->value + v);
         exponent = exponent << 16 | (exponent & 0xffff);
         memcpy(row->exponent + v, &exponent, sizeof exponent);
     }
 }
 
 /* Adds terms [k, k + count) of one output element to `sum`, with the scalar code. */
-static __attribute__((noinline, unused)) float gm_tc_element(const struct gm_tc_tile *t, size_t row,
-                                                             size_t column, size_t k, size_t count,
-                                                             float sum)
+static __attribute__((noinline, unused)) float gm_tc_scalar_step(const struct gm_tc_tile *t,
+                                                                 size_t row, size_t column,
+                                                                 size_t k, size_t count, float sum)
 {
     float a[GM_TC_TERMS] = {0}, b[GM_TC_TERMS] = {0};
     for (size_t i = 0; i < count && k + i < t->k_count; i++) {
@@ -202,8 +203,8 @@ GM_TC_INLINE gm_tc_i32 gm_tc_nonzero(const struct gm_tc_row *a, const struct gm_
 
 /* Finds, for each of 16 columns, the largest exponent among its products [first, first + count)
    with one row. */
-GM_TC_INLINE void gm_tc_tops(const struct gm_tc_row *a, const struct gm_tc_line *b, int first,
-                             const int count, int16_t tops[GM_TC_COLUMNS])
+GM_TC_INLINE void gm_tc_max_exponents(const struct gm_tc_row *a, const struct gm_tc_line *b,
+                                      int first, const int count, int16_t tops[GM_TC_COLUMNS])
 {
     gm_tc_i16 top[GM_TC_SHORT_VECTORS];
     for (int v = 0; v < GM_TC_SHORT_VECTORS; v++)
@@ -266,7 +267,7 @@ GM_TC_INLINE gm_tc_i32 gm_tc_lanes_end(const struct gm_tc_lanes *l, float *chain
 }
 
 /* Recomputes the lanes flagged in `odd`, which the vector code cannot handle, one at a time. */
-static __attribute__((noinline, unused)) void gm_tc_row_odd(
+static __attribute__((noinline, unused)) void gm_tc_row_fallback(
     const struct gm_tc_tile *t, size_t row, size_t k, const struct gm_tc_row *a,
     const struct gm_tc_line *b, int first, int count, const struct gm_tc_lanes *lanes,
     const gm_tc_i32 *odd, float chain[GM_TC_COLUMNS])
@@ -280,9 +281,9 @@ static __attribute__((noinline, unused)) void gm_tc_row_odd(
             if (zero[lane])
                 chain[v * GM_TC_LANES + lane] = 0.0f;
             if (these[lane])
-                chain[v * GM_TC_LANES + lane] =
-                    gm_tc_element(t, row, (size_t)v * GM_TC_LANES + (size_t)lane, k + (size_t)first,
-                                  (size_t)count, gm_bits_f32((uint32_t)l->before[lane]));
+                chain[v * GM_TC_LANES + lane] = gm_tc_scalar_step(
+                    t, row, (size_t)v * GM_TC_LANES + (size_t)lane, k + (size_t)first,
+                    (size_t)count, gm_bits_f32((uint32_t)l->before[lane]));
         }
     }
 }
@@ -296,13 +297,13 @@ GM_TC_INLINE void gm_tc_row_step(const struct gm_tc_tile *t, size_t row, size_t 
     int16_t tops[GM_TC_COLUMNS];
     struct gm_tc_lanes lanes[GM_TC_VECTORS];
     gm_tc_i32 odd[GM_TC_VECTORS], any = {0};
-    gm_tc_tops(a, b, first, count, tops);
+    gm_tc_max_exponents(a, b, first, count, tops);
     GM_TC_UNROLL
     for (int v = 0; v < GM_TC_VECTORS; v++)
         gm_tc_lanes_begin(&lanes[v], tops + v * GM_TC_LANES, chain + v * GM_TC_LANES, fraction);
     GM_TC_UNROLL
     for (int i = first; i < first + count; i++) {
-        gm_tc_f32 left = gm_tc_all(&a->value[i]);
+        gm_tc_f32 left = gm_tc_broadcast(&a->value[i]);
         GM_TC_UNROLL
         for (int v = 0; v < GM_TC_VECTORS; v++) {
             gm_tc_f32 right;
@@ -317,7 +318,7 @@ GM_TC_INLINE void gm_tc_row_step(const struct gm_tc_tile *t, size_t row, size_t 
         any |= odd[v];
     }
     if (gm_tc_any(any))
-        gm_tc_row_odd(t, row, k, a, b, first, count, lanes, odd, chain);
+        gm_tc_row_fallback(t, row, k, a, b, first, count, lanes, odd, chain);
 }
 
 /* Decodes terms [k, k + 16) of each row of A. Terms past the end are marked as absent. */
@@ -339,7 +340,7 @@ GM_TC_INLINE void gm_tc_rows_read(const struct gm_tc_tile *t, size_t k, struct g
 }
 
 /* Decodes terms [k, k + 16) of 16 columns of B. Terms past the end are zeroed. */
-GM_TC_INLINE void gm_tc_lines_read(const struct gm_tc_tile *t, size_t k, struct gm_tc_line *lines)
+GM_TC_INLINE void gm_tc_columns_read(const struct gm_tc_tile *t, size_t k, struct gm_tc_line *lines)
 {
     const size_t count = t->k_count - k < GM_TC_TERMS ? t->k_count - k : GM_TC_TERMS;
     for (size_t i = 0; i < count; i++)
@@ -373,7 +374,7 @@ static __attribute__((noinline, unused)) void gm_tc_tile_run(const struct gm_tc_
         for (size_t p = 0; p < t->panels; p++) {
             struct gm_tc_tile panel = *t;
             panel.b += p * GM_TC_COLUMNS;
-            gm_tc_lines_read(&panel, k, b);
+            gm_tc_columns_read(&panel, k, b);
             gm_tc_panel_run(&panel, k, a, b, chain + p * t->rows);
         }
     }

@@ -47,8 +47,8 @@ static bool conflicts(const struct gm_plan *plan, const struct gm_transfer_step 
     return found && !gm_transfer_serves(plan, index);
 }
 
-static struct gm_transfer_step transfer_of(const struct gm_plan *plan, uint32_t node,
-                                           uint32_t earliest)
+static struct gm_transfer_step transfer_schedule(const struct gm_plan *plan, uint32_t node,
+                                                 uint32_t earliest)
 {
     const struct gm_program *program = plan->program;
     const struct gm_node *copy = &program->nodes[node];
@@ -79,7 +79,7 @@ enum gm_status gm_transfers_find(const struct gm_plan *plan, struct gm_transfer_
     for (uint32_t n = 0, earliest = 0; n < plan->program->node_count; n++) {
         if (!gm_transfer_serves(plan, n))
             continue;
-        transfers[*count] = transfer_of(plan, n, earliest);
+        transfers[*count] = transfer_schedule(plan, n, earliest);
         earliest = transfers[(*count)++].start;
     }
     /* Transfers finish in order, so waiting for one also waits for all earlier ones. */
@@ -90,9 +90,10 @@ enum gm_status gm_transfers_find(const struct gm_plan *plan, struct gm_transfer_
     return GM_OK;
 }
 
-struct gm_transfer_progress gm_transfers_before(const struct gm_transfer_step *transfers,
-                                                uint32_t count, struct gm_transfer_progress now,
-                                                uint32_t node)
+struct gm_transfer_progress gm_transfers_needed_before(const struct gm_transfer_step *transfers,
+                                                       uint32_t count,
+                                                       struct gm_transfer_progress now,
+                                                       uint32_t node)
 {
     while (now.started < count && transfers[now.started].start <= node)
         now.started++;

@@ -33,8 +33,9 @@ struct gm_transfer_progress {
 
 /* Returns how many transfers must have been started and waited for before operation `node` is
    enqueued. Pass the node count for the end of the run. */
-struct gm_transfer_progress gm_transfers_before(const struct gm_transfer_step *transfers,
-                                                uint32_t count, struct gm_transfer_progress now,
-                                                uint32_t node);
+struct gm_transfer_progress gm_transfers_needed_before(const struct gm_transfer_step *transfers,
+                                                       uint32_t count,
+                                                       struct gm_transfer_progress now,
+                                                       uint32_t node);
 
 #endif

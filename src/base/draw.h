@@ -15,7 +15,7 @@ static inline uint64_t gm_draw_next(uint64_t *state)
 }
 
 /* Returns a uniform random number in [0, 1). */
-static inline double gm_draw_share(uint64_t *state)
+static inline double gm_draw_uniform(uint64_t *state)
 {
     return (double)(gm_draw_next(state) >> 11) / 9007199254740992.0;
 }

@@ -1,6 +1,6 @@
 /* The retry policy (docs/reference/network.md#passing-troubles), in pure functions. They say
    whether to try again, and when. The wait doubles with each failure in a row, up to a limit that
-   depends on what has failed. Requests to a bucket have their own policy, gm_bucket_again. */
+   depends on what has failed. Requests to a bucket have their own policy, gm_bucket_retry_wait. */
 #ifndef GM_BASE_RETRY_H
 #define GM_BASE_RETRY_H
 

@@ -38,7 +38,7 @@ size_t gm_utf8_write(uint8_t out[static 4], uint32_t code)
     return size;
 }
 
-size_t gm_utf8_prefix(struct gm_bytes text)
+size_t gm_utf8_valid_prefix_bytes(struct gm_bytes text)
 {
     size_t at = 0, size = 1;
     uint32_t code;
@@ -53,5 +53,5 @@ size_t gm_utf8_prefix(struct gm_bytes text)
 
 bool gm_utf8_valid(struct gm_bytes text)
 {
-    return text.size_bytes == 0 || gm_utf8_prefix(text) == text.size_bytes;
+    return text.size_bytes == 0 || gm_utf8_valid_prefix_bytes(text) == text.size_bytes;
 }

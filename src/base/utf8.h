@@ -11,7 +11,7 @@ size_t gm_utf8_read(struct gm_bytes text, uint32_t *code);
 size_t gm_utf8_write(uint8_t out[static 4], uint32_t code);
 /* Returns the length of the longest prefix that is valid UTF-8. A character that is cut off at the
    end does not count. */
-size_t gm_utf8_prefix(struct gm_bytes text);
+size_t gm_utf8_valid_prefix_bytes(struct gm_bytes text);
 bool gm_utf8_valid(struct gm_bytes text);
 
 #endif

@@ -41,8 +41,8 @@ const char *gm_warning_text(const char *line)
     return strncmp(line, GM_WARNING, strlen(GM_WARNING)) == 0 ? line + strlen(GM_WARNING) : NULL;
 }
 
-void gm_warnings_tell(const struct gm_warnings *warnings, void (*say)(void *ctx, const char *line),
-                      void *ctx)
+void gm_warnings_for_each(const struct gm_warnings *warnings,
+                          void (*say)(void *ctx, const char *line), void *ctx)
 {
     for (const char *at = warnings->text; *at != '\0'; at = strchr(at, '\n') + 1) {
         char line[LINE_SIZE];

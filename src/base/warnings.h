@@ -20,7 +20,7 @@ void gm_warn(struct gm_warnings *warnings, const char *format, ...) GM_PRINTF(2,
 const char *gm_warning_text(const char *line);
 
 /* Calls `say` with each line. */
-void gm_warnings_tell(const struct gm_warnings *warnings, void (*say)(void *ctx, const char *line),
-                      void *ctx);
+void gm_warnings_for_each(const struct gm_warnings *warnings,
+                          void (*say)(void *ctx, const char *line), void *ctx);
 
 #endif

@@ -24,7 +24,7 @@ enum gm_status gm_billing_stake_change(struct gm_buyer *buyer, struct gm_error *
     struct gm_message request = {.type = GM_MESSAGE_BOND, .bond.out = gm_args_has(args, "--back")};
     struct gm_order order = {.name = gm_args_given(args, "--id"), .here = true};
     GM_TRY(gm_text_credits("AMOUNT", buyer->value, &request.bond.nano, err));
-    GM_TRY(gm_order_book(&buyer->market, &order, &request, request.bond.request, err));
+    GM_TRY(gm_order_begin_and_send(&buyer->market, &order, &request, request.bond.request, err));
     return gm_call_result(buyer->call,
                           json_pack("{s:o, s:o}", "credits", gm_credits_json(request.bond.nano),
                                     "currency", gm_text_json(gm_market_currency(&buyer->market))),
@@ -46,7 +46,7 @@ enum gm_status gm_billing_credits_move(struct gm_buyer *buyer, struct gm_error *
     memcpy(credit->key, key.bytes, GM_KEY_BYTES);
     credit->out = strcmp(args->text->name, "debit") == 0;
     credit->note = gm_message_text(note == NULL ? "" : note);
-    GM_TRY(gm_order_book(&buyer->market, &order, &request, credit->request, err));
+    GM_TRY(gm_order_begin_and_send(&buyer->market, &order, &request, credit->request, err));
     return gm_call_result(buyer->call,
                           json_pack("{s:o, s:o, s:o}", "key", gm_json_hex(key.bytes, GM_KEY_BYTES),
                                     "credits", gm_credits_json(credit->nano), "currency",
@@ -59,7 +59,7 @@ enum gm_status gm_billing_credits_move(struct gm_buyer *buyer, struct gm_error *
 /* Whether the payout address is one of the contracts in the broker's terms. Chains with the same
    address size count as one, since a contract's address on one EVM chain is nobody's wallet on
    another either. */
-static bool terms_name(const struct gm_terms *terms, const struct gm_payout_token *payout)
+static bool is_broker_contract(const struct gm_terms *terms, const struct gm_payout_token *payout)
 {
     const size_t size_bytes = gm_chain_address_bytes(payout->chain);
     for (size_t i = 0; i < terms->contract_count; i++) {
@@ -79,8 +79,8 @@ static enum gm_status contracts_refuse(struct gm_buyer *buyer, const struct gm_p
     const enum gm_status status = gm_market_terms_get(&buyer->market, &terms, err);
     if (status != GM_OK)
         return status == GM_UNSUPPORTED ? GM_OK : status;
-    if ((terms.has_held && terms_name(&terms.held.terms, payout)) ||
-        (terms.has_next && terms_name(&terms.next.terms, payout)))
+    if ((terms.has_held && is_broker_contract(&terms.held.terms, payout)) ||
+        (terms.has_next && is_broker_contract(&terms.next.terms, payout)))
         return gm_error_set(err, GM_INVALID,
                             "%s: this is the broker's own contract or mint, where the pay would be "
                             "lost: name your wallet",
@@ -126,8 +126,8 @@ struct settling {
 
 /* Fetches the broker's list of payouts page by page. The first reply means that everything has been
    settled. Later replies continue the list, or restart it if the day has changed. */
-static enum gm_status settled_get(struct gm_market *market, struct gm_payout_list *payouts,
-                                  struct gm_error *err)
+static enum gm_status payout_list_fetch(struct gm_market *market, struct gm_payout_list *payouts,
+                                        struct gm_error *err)
 {
     for (bool more = true; more;) {
         struct gm_message request = {.type = GM_MESSAGE_SETTLE};
@@ -171,9 +171,10 @@ enum gm_status gm_billing_payouts_settle(struct gm_buyer *buyer, struct gm_error
     struct settling settling = {.out = gm_args_value(&buyer->call->args, "--out"),
                                 .trees = json_array()};
     GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", "settled", settling.trees), err));
-    enum gm_status status = settled_get(&buyer->market, &settling.payouts, err);
+    enum gm_status status = payout_list_fetch(&buyer->market, &settling.payouts, err);
     if (status == GM_OK)
-        status = gm_payout_list_trees(&settling.payouts, GM_PAYOUT_ALL, tree_write, &settling, err);
+        status = gm_payout_list_trees_visit(&settling.payouts, GM_PAYOUT_ALL, tree_write, &settling,
+                                            err);
     gm_payout_list_fini(&settling.payouts);
     return status;
 }

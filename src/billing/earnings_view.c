@@ -53,8 +53,8 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
         earned->unix_s != 0 ? json_integer((json_int_t)earned->unix_s) : json_null(), "currency",
         gm_json_text(earned->currency, strlen(earned->currency)), "fee_ppm",
         (json_int_t)earned->fee_ppm, "last_hour",
-        amount_json(detailed, gm_earned_in(earned, MINUTES)), "last_day",
-        amount_json(detailed, gm_earned_in(earned, HOURS)), "total",
+        amount_json(detailed, gm_earned_series_nano(earned, MINUTES)), "last_day",
+        amount_json(detailed, gm_earned_series_nano(earned, HOURS)), "total",
         amount_json(true, earned->total_nano), "fee", amount_json(detailed, earned->fee_nano),
         "escrow", amount_json(true, earned->held_nano), "net",
         amount_json(detailed, gm_earned_net(earned)), "minutes", series_json(earned, MINUTES),
@@ -66,7 +66,8 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
 }
 
 /* Formats the amount in the field `name` with its currency, or returns NULL if there is none. */
-static const char *money(char out[static GM_MONEY_CHARS], const json_t *earnings, const char *name)
+static const char *amount_field_format(char out[static GM_MONEY_CHARS], const json_t *earnings,
+                                       const char *name)
 {
     const char *text = json_string_value(json_object_get(earnings, name));
     uint64_t nano;
@@ -81,7 +82,7 @@ void gm_earnings_held_row(const json_t *earnings,
     char text[TEXT_SIZE], held[GM_MONEY_CHARS], when[GM_TEXT_TIME_CHARS];
     const uint64_t count = (uint64_t)json_integer_value(json_object_get(earnings, "disputes"));
     const json_t *deadline = json_object_get(earnings, "dispute_deadline");
-    if (count == 0 || money(held, earnings, "disputed") == NULL)
+    if (count == 0 || amount_field_format(held, earnings, "disputed") == NULL)
         return;
     (void)snprintf(text, sizeof text, "%s in %llu dispute%s", held, (unsigned long long)count,
                    gm_text_s(count));
@@ -98,12 +99,13 @@ void gm_earnings_rows(const json_t *earnings,
     char text[TEXT_SIZE], total[GM_MONEY_CHARS], a[GM_MONEY_CHARS], b[GM_MONEY_CHARS];
     const char *note = json_string_value(json_object_get(earnings, "note"));
     const double percent = (double)json_integer_value(json_object_get(earnings, "fee_ppm")) / 1e4;
-    const bool known = money(total, earnings, "total") != NULL;
+    const bool known = amount_field_format(total, earnings, "total") != NULL;
     if (json_is_true(json_object_get(earnings, "free")))
         return;
     if (known) {
         const int length = snprintf(text, sizeof text, "%s in all", total);
-        if (money(a, earnings, "last_hour") != NULL && money(b, earnings, "last_day") != NULL)
+        if (amount_field_format(a, earnings, "last_hour") != NULL &&
+            amount_field_format(b, earnings, "last_day") != NULL)
             (void)snprintf(text + length, sizeof text - (size_t)length,
                            ", %s in the last hour, %s in the last 24 hours", a, b);
         row(ctx, "earned", text);
@@ -113,13 +115,14 @@ void gm_earnings_rows(const json_t *earnings,
     gm_earnings_held_row(earnings, row, ctx);
     if (!known || strncmp(total, "0 ", 2) == 0)
         return;
-    if (money(a, earnings, "net") != NULL && money(b, earnings, "fee") != NULL)
+    if (amount_field_format(a, earnings, "net") != NULL &&
+        amount_field_format(b, earnings, "fee") != NULL)
         (void)snprintf(text, sizeof text, "%g%% of that, which leaves you %s; taken so far: %s",
                        percent, a, b);
     else
         (void)snprintf(text, sizeof text, "%g%% of that", percent);
     row(ctx, "fee", text);
-    if (money(a, earnings, "escrow") != NULL) {
+    if (amount_field_format(a, earnings, "escrow") != NULL) {
         (void)snprintf(text, sizeof text, "%s, released less the fee after about 7 days at most",
                        a);
         row(ctx, "escrow", text);

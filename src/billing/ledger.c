@@ -23,7 +23,8 @@ struct account {
 
 /* Returns a ledger entry's net effect on the account. Pay in escrow counts as belonging to the key.
    For the broker's own key, the account is the operator's. */
-static int64_t change_of(const struct account *account, const struct gm_posting_token *posting)
+static int64_t net_change_nano(const struct account *account,
+                               const struct gm_posting_token *posting)
 {
     const struct gm_account own[] = {
         gm_account_make(GM_ACCOUNT_FREE, account->key.bytes),
@@ -45,7 +46,7 @@ static int64_t change_of(const struct account *account, const struct gm_posting_
 
 /* Saves a signed ledger entry as a file of its own, since the transparency log refers to each entry
    separately. */
-static enum gm_status posting_keep(const struct account *account, uint64_t number,
+static enum gm_status posting_save(const struct account *account, uint64_t number,
                                    struct gm_bytes token, struct gm_error *err)
 {
     char name[40];
@@ -60,8 +61,8 @@ static enum gm_status posting_keep(const struct account *account, uint64_t numbe
     return status;
 }
 
-static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes token,
-                                   struct gm_error *err)
+static enum gm_status posting_report(void *ctx, const char *file, struct gm_bytes token,
+                                     struct gm_error *err)
 {
     static const uint8_t none[GM_TOKEN_ID_BYTES];
     const struct account *account = ctx;
@@ -71,8 +72,8 @@ static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes 
     if (atomic_load(account->call->cancelled))
         return GM_CANCELLED;
     GM_TRY(gm_posting_token_open(&posting, token, err));
-    GM_TRY(posting_keep(account, posting.number, token, err));
-    const int64_t change = change_of(account, &posting);
+    GM_TRY(posting_save(account, posting.number, token, err));
+    const int64_t change = net_change_nano(account, &posting);
     const size_t job_bytes = memcmp(posting.job, none, sizeof none) != 0 ? GM_ID_BYTES : 0;
     (void)gm_text_from_credits(amount, change < 0 ? (uint64_t)-change : (uint64_t)change);
     json_t *entry = json_pack(
@@ -86,8 +87,8 @@ static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes 
 
 /* Sends an event for each of the account's ledger entries, which the broker returns page by
    page. */
-static enum gm_status entries_tell(struct account *account, struct gm_market *market,
-                                   struct gm_error *err)
+static enum gm_status entries_report(struct account *account, struct gm_market *market,
+                                     struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK};
     memcpy(request.account_ask.key, account->key.bytes, GM_KEY_BYTES);
@@ -96,7 +97,7 @@ static enum gm_status entries_tell(struct account *account, struct gm_market *ma
         GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
         const struct gm_msg_account *said = &reply.message.account;
         enum gm_status status =
-            gm_token_sequence_read("the account", said->postings, posting_take, account, err);
+            gm_token_sequence_read("the account", said->postings, posting_report, account, err);
         const uint64_t next = said->next;
         gm_reply_fini(&reply);
         GM_TRY(status);
@@ -108,8 +109,8 @@ static enum gm_status entries_tell(struct account *account, struct gm_market *ma
 
 /* Reports the balance, summed over all partitions. If several of them add a remark about the
    account, only the last is kept. */
-static enum gm_status balance_tell(const struct account *account, struct gm_market *market,
-                                   struct gm_error *err)
+static enum gm_status balance_report(const struct account *account, struct gm_market *market,
+                                     struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK, .account_ask.first = UINT64_MAX};
     struct gm_market_tour tour = {0};
@@ -151,8 +152,8 @@ enum gm_status gm_billing_ledger_read(struct gm_buyer *buyer, struct gm_error *e
     account.is_operator = gm_key_public_equal(&account.key, &market->broker);
     if (account.keep != NULL)
         GM_TRY(gm_dir_make(account.keep, 0755, err));
-    GM_TRY(balance_tell(&account, market, err));
+    GM_TRY(balance_report(&account, market, err));
     while (gm_market_tour_next(market, &tour))
-        GM_TRY(entries_tell(&account, market, err));
+        GM_TRY(entries_report(&account, market, err));
     return gm_market_tour_end(&tour, err);
 }

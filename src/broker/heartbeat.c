@@ -16,8 +16,8 @@
 
 enum { FAILED_REST_MS = 30000 };
 
-static struct gm_broker_lease *lease_of(struct gm_broker *broker,
-                                        const uint8_t bytes[static GM_ID_BYTES])
+static struct gm_broker_lease *senders_lease_find(struct gm_broker *broker,
+                                                  const uint8_t bytes[static GM_ID_BYTES])
 {
     struct gm_broker_id id = gm_broker_id_of(bytes);
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
@@ -31,11 +31,11 @@ enum gm_status gm_broker_heartbeat(struct gm_broker *broker,
                                    struct gm_broker_peer *peer)
 {
     struct gm_message reply = {.type = GM_MESSAGE_HEARTBEAT_OK};
-    struct gm_broker_lease *lease = lease_of(broker, heartbeat->lease);
+    struct gm_broker_lease *lease = senders_lease_find(broker, heartbeat->lease);
     uint64_t now = broker->event->now.mono_ms;
     if (lease != NULL && gm_broker_lease_open(lease)) {
         if (!gm_broker_was_absent(broker, (int64_t)lease->heard_mono_ms))
-            GM_TRY(gm_alarm_beat(broker, lease, now - lease->heard_mono_ms));
+            GM_TRY(gm_alarm_heartbeat_check(broker, lease, now - lease->heard_mono_ms));
         peer->slots[lease->slot].heard_mono_ms = now;
         /* Even a late heartbeat counts, since the task has not been given to another worker yet. */
         lease->heard_mono_ms = now;
@@ -52,8 +52,8 @@ static bool release_failed(uint64_t reason)
 
 /* After a worker's device has failed to run a job, that job is not offered to the device for a
    while, so that others go first. The failure's text is kept with the job. */
-static void job_rest(const struct gm_broker *broker, const struct gm_msg_release *release,
-                     struct gm_broker_job *job, struct gm_broker_slot *slot)
+static void job_backoff_start(const struct gm_broker *broker, const struct gm_msg_release *release,
+                              struct gm_broker_job *job, struct gm_broker_slot *slot)
 {
     gm_broker_slot_rest(slot, &job->id, broker->event->now.mono_ms + FAILED_REST_MS);
     size_t size = release->text.size_bytes;
@@ -68,7 +68,7 @@ static void job_rest(const struct gm_broker *broker, const struct gm_msg_release
 enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_release *release,
                                  struct gm_broker_peer *peer)
 {
-    struct gm_broker_lease *lease = lease_of(broker, release->lease);
+    struct gm_broker_lease *lease = senders_lease_find(broker, release->lease);
     if (lease == NULL || !gm_broker_lease_open(lease))
         return gm_broker_ok(broker);
     if (lease->role == GM_BROKER_PROOF) {
@@ -79,7 +79,7 @@ enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_r
     const char *why =
         release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
     if (release_failed(release->reason) && job != NULL)
-        job_rest(broker, release, job, &peer->slots[lease->slot]);
+        job_backoff_start(broker, release, job, &peer->slots[lease->slot]);
     if (release_failed(release->reason) && job != NULL && release->declined == 0)
         GM_TRY(gm_broker_failure_note(broker, lease,
                                       release->reason == GM_RELEASE_FAULT ? GM_BROKER_BLAME_DEVICE
@@ -88,7 +88,7 @@ enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_r
     if (gm_broker_is_declined(broker, lease, release))
         GM_TRY(gm_broker_decline(broker, lease));
     else if (lease->segment != NULL)
-        GM_TRY(gm_broker_segment_lose(broker, lease->segment, why));
+        GM_TRY(gm_broker_segment_void_blamed(broker, lease->segment, why));
     else if (gm_broker_challenge_is_open(lease))
         GM_TRY(gm_broker_silence(broker, lease, why));
     else

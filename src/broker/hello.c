@@ -24,8 +24,8 @@ static void text_copy(char *out, size_t size, struct gm_bytes text)
 
 /* Records the private datasets that a worker offers for federated learning. At most one of a key's
    workers has any, so a HELLO without them clears the record only if it is from the same slot. */
-static enum gm_status sites_note(struct gm_broker_peer *peer, const struct gm_msg_hello *hello,
-                                 uint32_t slot)
+static enum gm_status private_datasets_note(struct gm_broker_peer *peer,
+                                            const struct gm_msg_hello *hello, uint32_t slot)
 {
     if (hello->sites.size_bytes == 0 && slot != peer->sites_slot)
         return GM_OK;
@@ -50,7 +50,7 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
     struct gm_broker_slot *slot = &peer->slots[number];
     struct gm_broker_cached cached[GM_BROKER_CACHED_JOBS];
     memcpy(cached, slot->cached, sizeof cached);
-    GM_TRY(sites_note(peer, hello, number));
+    GM_TRY(private_datasets_note(peer, hello, number));
     *slot = (struct gm_broker_slot){
         .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the network link has not changed */
         .uplink_mono_ms = slot->uplink_mono_ms,
@@ -94,8 +94,8 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
 
 /* Records which base models the worker has cached. The list is left alone while the key has an open
    lease, since the worker may still be downloading a model that it was given. */
-static void models_note(const struct gm_broker *broker, const struct gm_msg_lease_ask *ask,
-                        struct gm_broker_peer *peer)
+static void cached_models_note(const struct gm_broker *broker, const struct gm_msg_lease_ask *ask,
+                               struct gm_broker_peer *peer)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
     for (size_t i = 0; i < own.count; i++) {
@@ -115,7 +115,7 @@ enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_
         return gm_broker_none_send(broker, broker->event->handle, 0, "", 0, true);
     memcpy(slot->instance, ask->instance, GM_ID_BYTES);
     if (ask->disk_bytes != 0)
-        models_note(broker, ask, peer);
+        cached_models_note(broker, ask, peer);
     peer->farewell[0] = '\0';
     slot->disk_bytes = ask->disk_bytes;
     slot->has_hub = ask->has_hub != 0;

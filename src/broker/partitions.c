@@ -34,7 +34,7 @@ static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key
     };
     (void)snprintf(posting.note, sizeof posting.note, "%s the broker at desk %u",
                    out ? "to" : "from", (unsigned)partition);
-    return nano == 0 ? GM_OK : gm_broker_post(broker, &posting);
+    return nano == 0 ? GM_OK : gm_broker_ledger_post(broker, &posting);
 }
 
 static enum gm_status transfer_send(struct gm_broker *broker, const struct gm_key_public *key,
@@ -46,8 +46,8 @@ static enum gm_status transfer_send(struct gm_broker *broker, const struct gm_ke
     return gm_broker_mail_send(broker, partition, &give);
 }
 
-static enum gm_status wanted_give(struct gm_broker *broker, const struct gm_broker_mail *want,
-                                  uint32_t partition)
+static enum gm_status credit_request_serve(struct gm_broker *broker,
+                                           const struct gm_broker_mail *want, uint32_t partition)
 {
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &want->key));
     const uint64_t nano = gm_u64_min(there, want->nano);
@@ -57,8 +57,8 @@ static enum gm_status wanted_give(struct gm_broker *broker, const struct gm_brok
 
 /* Counts one partition's answer to a request for a key's credits. The outcome is cached only if the
    answers fell short; otherwise the partitions may still have more for the key's next request. */
-static void answer_count(const struct gm_broker *broker, struct gm_broker_gathering *gathering,
-                         uint64_t nano)
+static void credit_answer_count(const struct gm_broker *broker,
+                                struct gm_broker_gathering *gathering, uint64_t nano)
 {
     gathering->lacking_nano -= nano < gathering->lacking_nano ? nano : gathering->lacking_nano;
     if (--gathering->open == 0)
@@ -76,12 +76,12 @@ static enum gm_status transfer_credit(struct gm_broker *broker, const struct gm_
     return credits_post(broker, &given->key, nano, false, partition);
 }
 
-static enum gm_status given_take(struct gm_broker *broker, const struct gm_broker_mail *given,
-                                 uint32_t partition)
+static enum gm_status transfer_receive(struct gm_broker *broker, const struct gm_broker_mail *given,
+                                       uint32_t partition)
 {
-    struct gm_broker_gathering *gathering = gm_broker_gathering_find(broker, &given->key);
+    struct gm_broker_gathering *gathering = gm_broker_credit_request_find(broker, &given->key);
     if (gathering != NULL && gathering->open > 0 && given->repeated_nano == 0)
-        answer_count(broker, gathering, given->nano);
+        credit_answer_count(broker, gathering, given->nano);
     if (!gm_broker_mail_has_id(given))
         return transfer_credit(broker, given, partition);
     struct gm_entry_key key = {.kind = GM_ENTRY_REQUEST, .size_bytes = GM_ID_BYTES + 1};
@@ -97,7 +97,7 @@ static enum gm_status given_take(struct gm_broker *broker, const struct gm_broke
 
 /* ---- bans ---- */
 
-static enum gm_status banned_take(struct gm_broker *broker, const struct gm_broker_mail *mail)
+static enum gm_status ban_message_apply(struct gm_broker *broker, const struct gm_broker_mail *mail)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &mail->key);
     char why[GM_WIRE_TEXT_MAX];
@@ -108,7 +108,8 @@ static enum gm_status banned_take(struct gm_broker *broker, const struct gm_brok
 
 /* ---- members ---- */
 
-static enum gm_status member_take(struct gm_broker *broker, const struct gm_broker_mail *mail)
+static enum gm_status member_message_apply(struct gm_broker *broker,
+                                           const struct gm_broker_mail *mail)
 {
     struct gm_entry entry = {.key.kind = GM_ENTRY_ACCESS, .value = mail->why};
     if (mail->nano == GM_ENTRY_MEMBER) {
@@ -146,13 +147,13 @@ enum gm_status gm_broker_mail_take(struct gm_broker *broker)
     GM_TRY(gm_broker_ledger_revise(broker));
     switch (mail.kind) {
     case GM_MAIL_WANT:
-        return wanted_give(broker, &mail, event->partition);
+        return credit_request_serve(broker, &mail, event->partition);
     case GM_MAIL_GIVE:
-        return given_take(broker, &mail, event->partition);
+        return transfer_receive(broker, &mail, event->partition);
     case GM_MAIL_BAN:
-        return banned_take(broker, &mail);
+        return ban_message_apply(broker, &mail);
     case GM_MAIL_MEMBER:
-        return member_take(broker, &mail);
+        return member_message_apply(broker, &mail);
     }
     return GM_INTERNAL;
 }
@@ -161,7 +162,8 @@ enum gm_status gm_broker_mail_take(struct gm_broker *broker)
    lagging database forgets messages that were sent or received, and without this no later ban or
    transfer would arrive. The messages that the receiver forgot are deleted by now, so empty
    transfers fill their numbers. */
-static enum gm_status numbers_agree(struct gm_broker *broker, uint32_t number, uint64_t seen)
+static enum gm_status sequence_numbers_resync(struct gm_broker *broker, uint32_t number,
+                                              uint64_t seen)
 {
     struct gm_broker_partition *partition = &broker->partitions.at[number - 1];
     const uint64_t sent = partition->sent, gone = partition->gone;
@@ -195,7 +197,7 @@ enum gm_status gm_broker_notices_take(struct gm_broker *broker)
             partition->dirty = true;
         }
         if (gm_broker_partition_served(broker, i + 1))
-            GM_TRY(numbers_agree(broker, i + 1, seen));
+            GM_TRY(sequence_numbers_resync(broker, i + 1, seen));
     }
     return GM_OK;
 }

@@ -29,7 +29,7 @@
 
 enum { GATHER_AGAIN_MS = 30000 };
 
-static uint64_t excess(uint64_t a, uint64_t b)
+static uint64_t saturating_sub(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
 }
@@ -88,7 +88,7 @@ static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *
     return gm_broker_budget_post(broker, GM_POSTING_REFUND, on, &debt->job, GM_BROKER_NOTE_LOST);
 }
 
-static enum gm_status debts_gather(struct gm_broker *broker, uint64_t nano)
+static enum gm_status debt_credits_request(struct gm_broker *broker, uint64_t nano)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     bool coming = false;
@@ -123,12 +123,12 @@ enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
                                   "a restore lost: credit the broker's own key",
                                   GM_MONEY(owed, broker->config.currency)));
     broker->ledger.debts_logged_nano = owed;
-    return debts_gather(broker, owed);
+    return debt_credits_request(broker, owed);
 }
 
 /* Sets who gets the job's escrowed pay back if its workers turn out to have lied. */
-static void lots_assign(struct gm_broker *broker, const struct gm_broker_id *job,
-                        const struct gm_key_public *owner)
+static void escrow_owner_set(struct gm_broker *broker, const struct gm_broker_id *job,
+                             const struct gm_key_public *owner)
 {
     for (size_t i = 0; i < broker->ledger.lot_count; i++) {
         struct gm_broker_lot *lot = broker->ledger.lots[i];
@@ -142,7 +142,7 @@ static void lots_assign(struct gm_broker *broker, const struct gm_broker_id *job
 /* ---- jobs that the backup has ---- */
 
 /* Keeps a restored lease from earning pay that its worker may already have received. */
-static enum gm_status lease_unprice(struct gm_broker *broker, struct gm_broker_lease *lease)
+static enum gm_status lease_pay_cancel(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     if (gm_broker_lease_open(lease))
         return gm_broker_lease_end(broker, lease, "the broker was restored from a backup");
@@ -171,7 +171,7 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
                                        uint64_t nano)
 {
     const struct gm_account account = account_of(&job->id);
-    GM_TRY(budget_renew(broker, job, excess(nano, gm_broker_balance(broker, account))));
+    GM_TRY(budget_renew(broker, job, saturating_sub(nano, gm_broker_balance(broker, account))));
     const struct gm_posting_move move = {account, operator_account(),
                                          gm_u64_min(nano, gm_broker_balance(broker, account))};
     return gm_broker_budget_post(broker, GM_POSTING_TRUSTED_PAY, move, &job->id,
@@ -181,19 +181,19 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
 /* Takes the price off restored leases until the job's budget covers the rest. Leases were granted
    against the budget of the backup's time, so those that it no longer covers were settled or given
    up since. */
-static enum gm_status leases_cover(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status leases_fit_budget(struct gm_broker *broker, struct gm_broker_job *job)
 {
     for (size_t i = 0; i < broker->lease_count && gm_broker_budget_lack_nano(broker, job) > 0;
          i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if (lease->price != 0 && gm_broker_id_equal(&lease->job, &job->id))
-            GM_TRY(lease_unprice(broker, lease));
+            GM_TRY(lease_pay_cancel(broker, lease));
     }
     return GM_OK;
 }
 
-static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                const struct gm_broker_history *history)
+static enum gm_status lost_work_record(struct gm_broker *broker, struct gm_broker_job *job,
+                                       const struct gm_broker_history *history)
 {
     job->budget.priced = true;
     job->budget.given_nano += history->given;
@@ -215,27 +215,27 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
 /* Works out what the operator and the job's owner owe each other after a restore. The job agreed
    with the ledger at the backup, so the postings since then give the new balance. Forfeited pay for
    lost work belongs to the operator, whoever received it. */
-static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job *job,
-                                  const struct gm_broker_history *history)
+static enum gm_status job_accounts_rebalance(struct gm_broker *broker, struct gm_broker_job *job,
+                                             const struct gm_broker_history *history)
 {
     uint64_t lost = 0;
-    GM_TRY(loss_note(broker, job, history));
+    GM_TRY(lost_work_record(broker, job, history));
     if (history->kept != 0)
         GM_TRY(gm_broker_budget_spend(broker, job, history->kept));
     for (size_t i = 0; i < history->forfeit_count; i++) {
         uint64_t nano = 0;
-        GM_TRY(gm_broker_forfeit_lost(broker, job, &history->forfeits[i], &nano));
+        GM_TRY(gm_broker_forfeit_lost_work_sum(broker, job, &history->forfeits[i], &nano));
         lost += nano;
     }
     const uint64_t due =
         job->restore.owed_nano + history->paid + history->taken_back + history->to_operator;
     const uint64_t received = history->refunded + lost;
-    job->restore.owed_nano = excess(due, received);
-    lots_assign(broker, &job->id, &job->owner);
+    job->restore.owed_nano = saturating_sub(due, received);
+    escrow_owner_set(broker, &job->id, &job->owner);
     gm_broker_budget_repaid(job, history->forfeited - lost + history->amends);
     if (job->state == GM_JOB_RUNNING && !history->cancelled)
-        GM_TRY(budget_renew(broker, job, excess(history->to_owner, history->again)));
-    GM_TRY(refund_take_back(broker, job, excess(received, due)));
+        GM_TRY(budget_renew(broker, job, saturating_sub(history->to_owner, history->again)));
+    GM_TRY(refund_take_back(broker, job, saturating_sub(received, due)));
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
@@ -312,7 +312,7 @@ static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_j
                        gm_broker_unit(job)->word, gm_broker_job_progress(job));
     if (gm_broker_id_equal(&history->job, &job->id)) {
         *before = gm_broker_balance(broker, account_of(&job->id)) + history->out - history->in;
-        GM_TRY(job_balance(broker, job, history));
+        GM_TRY(job_accounts_rebalance(broker, job, history));
     }
     GM_TRY(debt_set(broker, &job->id, &job->owner, job->restore.owed_nano));
     if (job->state == GM_JOB_RUNNING)
@@ -336,7 +336,7 @@ static enum gm_status jobs_reconcile(struct gm_broker *broker,
         struct gm_broker_job *job = broker->jobs[i];
         if (job->state == GM_JOB_RUNNING &&
             gm_broker_balance(broker, account_of(&job->id)) < before[i])
-            GM_TRY(leases_cover(broker, job));
+            GM_TRY(leases_fit_budget(broker, job));
     }
     return GM_OK;
 }
@@ -351,7 +351,7 @@ struct orphan {
     struct gm_broker_histories histories;
 };
 
-static enum gm_status owner_take(void *ctx, const struct gm_posting_token *posting)
+static enum gm_status orphan_owner_visit(void *ctx, const struct gm_posting_token *posting)
 {
     struct orphan *orphan = ctx;
     const struct gm_account *giver = &posting->moves[0].from;
@@ -383,9 +383,9 @@ static enum gm_status orphan_settle(struct gm_broker *broker, const struct orpha
                                          gm_broker_balance(broker, account_of(job))};
     char hex[2 * GM_ID_BYTES + 1];
     GM_TRY(debt_set(broker, job, &orphan->owner,
-                    excess(history->paid + history->taken_back + history->to_operator,
-                           history->refunded + history->forfeited)));
-    lots_assign(broker, job, &broker->config.key->public_key);
+                    saturating_sub(history->paid + history->taken_back + history->to_operator,
+                                   history->refunded + history->forfeited)));
+    escrow_owner_set(broker, job, &broker->config.key->public_key);
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, rest, job,
                                  "the job was lost in a restore"));
     gm_hex_encode(hex, job->bytes, GM_ID_BYTES);
@@ -402,7 +402,7 @@ static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_br
 {
     struct orphan orphan = {.job = *job, .owner = broker->config.key->public_key};
     GM_TRY(gm_broker_postings_read(broker, (struct gm_bytes){job->bytes, GM_ID_BYTES}, 0,
-                                   owner_take, &orphan));
+                                   orphan_owner_visit, &orphan));
     if (!orphan.budgeted)
         return GM_OK;
     if (recent != NULL && orphan.first >= broker->restored.next)
@@ -492,17 +492,17 @@ struct recent {
     struct gm_broker_histories histories;
 };
 
-static enum gm_status recent_add(void *ctx, const struct gm_posting_token *posting)
+static enum gm_status recent_posting_add(void *ctx, const struct gm_posting_token *posting)
 {
     struct recent *recent = ctx;
     const struct gm_broker_id id = gm_broker_id_of(posting->lease);
     struct gm_broker_lease *lease = gm_broker_lease_find(recent->broker, &id);
     if (posting->kind == GM_POSTING_PAY && lease != NULL)
-        GM_TRY(lease_unprice(recent->broker, lease));
+        GM_TRY(lease_pay_cancel(recent->broker, lease));
     if (posting->kind == GM_POSTING_PAY)
         GM_TRY(gm_broker_dispute_records_unprice(recent->broker, id));
     return gm_broker_histories_add(&recent->histories, posting,
-                                   gm_broker_pay_is_kept(recent->broker, posting));
+                                   gm_broker_pay_survived_restore(recent->broker, posting));
 }
 
 static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *recent)
@@ -514,10 +514,10 @@ static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *rec
        broker has not seen. */
     for (size_t i = 0; i < broker->lease_count; i++) {
         if (broker->leases[i]->segment != NULL && gm_broker_lease_open(broker->leases[i]))
-            GM_TRY(lease_unprice(broker, broker->leases[i]));
+            GM_TRY(lease_pay_cancel(broker, broker->leases[i]));
     }
-    GM_TRY(gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, broker->restored.next, recent_add,
-                                   recent));
+    GM_TRY(gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, broker->restored.next,
+                                   recent_posting_add, recent));
     GM_TRY(orphans_refund(broker, &recent->histories));
     GM_TRY(jobs_reconcile(broker, &recent->histories));
     broker->restored.pending = false;

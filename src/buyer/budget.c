@@ -9,8 +9,8 @@
 
 enum { PPM_PER_CENT = 10000 };
 
-enum gm_status gm_budget_price(const struct gm_args *args, uint64_t usual, uint64_t *out,
-                               struct gm_error *err)
+enum gm_status gm_budget_max_price_read(const struct gm_args *args, uint64_t usual, uint64_t *out,
+                                        struct gm_error *err)
 {
     const char *price = gm_args_value(args, "--max-price");
     *out = price == NULL ? usual : GM_PRICE_LASTS;
@@ -19,8 +19,8 @@ enum gm_status gm_budget_price(const struct gm_args *args, uint64_t usual, uint6
                : gm_text_credits("--max-price", price, out, err);
 }
 
-enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64_t *out_ppm,
-                              struct gm_error *err)
+enum gm_status gm_budget_redo_share_read(const struct gm_args *args, uint64_t usual,
+                                         uint64_t *out_ppm, struct gm_error *err)
 {
     const char *share = gm_args_value(args, "--redo");
     char number[4] = "";
@@ -39,7 +39,7 @@ enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64
 
 /* Adds a comma-separated list of workers. An empty name is an error, so that an unset shell
    variable cannot lift the restriction. */
-static enum gm_status words_add(struct gm_buf *list, const char *text, struct gm_error *err)
+static enum gm_status worker_names_add(struct gm_buf *list, const char *text, struct gm_error *err)
 {
     for (;;) {
         char word[GM_PATH_MAX];
@@ -48,7 +48,7 @@ static enum gm_status words_add(struct gm_buf *list, const char *text, struct gm
         if (size == 0)
             return gm_error_set(err, GM_USAGE, "a name is missing");
         (void)snprintf(word, sizeof word, "%.*s", (int)size, text);
-        GM_TRY(gm_member_word_add(list, word, err));
+        GM_TRY(gm_member_list_append(list, word, err));
         if (text[size] == '\0')
             return GM_OK;
         text += size + 1;
@@ -70,11 +70,11 @@ static enum gm_status workers_read(const struct gm_args *args,
     gm_buf_init(&list, GM_ADMITTED_BYTES_MAX);
     for (size_t i = 0; i < args->repeat_count && status == GM_OK; i++) {
         if (strcmp(args->repeats[i].name, "--workers") == 0)
-            status = words_add(&list, args->repeats[i].value, err);
+            status = worker_names_add(&list, args->repeats[i].value, err);
     }
     /* The option was not on the command line, so `value` is from the environment. */
     if (status == GM_OK && list.size_bytes == 0)
-        status = words_add(&list, value, err);
+        status = worker_names_add(&list, value, err);
     if (status == GM_OK && (list.size_bytes != 3 || memcmp(list.data, "any", 3) != 0))
         memcpy(room, list.data, out->size_bytes = list.size_bytes);
     gm_buf_fini(&list);
@@ -95,8 +95,8 @@ static enum gm_status payees_read(const struct gm_args *args,
     return GM_OK;
 }
 
-static enum gm_status second_read(const struct gm_args *args, struct gm_key_public *room,
-                                  struct gm_bytes *out, struct gm_error *err)
+static enum gm_status second_key_read(const struct gm_args *args, struct gm_key_public *room,
+                                      struct gm_bytes *out, struct gm_error *err)
 {
     const char *key = gm_args_given(args, "--second");
     if (key != NULL && gm_key_public_load(room, key, NULL) != GM_OK)
@@ -124,10 +124,10 @@ enum gm_status gm_budget_read(const struct gm_args *args, struct gm_budget_optio
     *budget = (struct gm_market_budget){.id = gm_args_given(args, "--id")};
     if (amount != NULL)
         GM_TRY(gm_text_credits("--budget", amount, &budget->nano, err));
-    GM_TRY(gm_budget_price(args, 0, &budget->price_max, err));
-    GM_TRY(gm_budget_redo(args, GM_REDO_PPM, &budget->redo_ppm, err));
+    GM_TRY(gm_budget_max_price_read(args, 0, &budget->price_max, err));
+    GM_TRY(gm_budget_redo_share_read(args, GM_REDO_PPM, &budget->redo_ppm, err));
     GM_TRY(payees_read(args, out->payees, &budget->payees, err));
     GM_TRY(workers_read(args, out->workers, &budget->workers, err));
-    GM_TRY(second_read(args, &out->second, &budget->second, err));
+    GM_TRY(second_key_read(args, &out->second, &budget->second, err));
     return priority_read(args, &budget->priority, err);
 }

@@ -30,10 +30,10 @@
 /* clang-format on */
 
 /* These parse --max-price and --redo, and give `usual` if the option is absent. */
-enum gm_status gm_budget_price(const struct gm_args *args, uint64_t usual, uint64_t *out,
-                               struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64_t *out_ppm,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_budget_max_price_read(const struct gm_args *args, uint64_t usual, uint64_t *out,
+                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_budget_redo_share_read(const struct gm_args *args, uint64_t usual,
+                                         uint64_t *out_ppm, struct gm_error *err) GM_MUST_USE;
 
 /* A budget together with the lists that it points to. The struct must therefore not be copied. */
 struct gm_budget_options {

@@ -19,12 +19,12 @@ struct gradmill_broker {
     bool queues, is_private, hurries;
 };
 
-void gm_buyer_privatize(gradmill_broker *broker)
+void gm_buyer_pool_wording_enable(gradmill_broker *broker)
 {
     broker->is_private = true;
 }
 
-void gm_buyer_hurry(gradmill_broker *broker)
+void gm_buyer_fail_fast_enable(gradmill_broker *broker)
 {
     broker->hurries = true;
 }
@@ -41,7 +41,7 @@ const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker
 
 /* ---- warnings and progress events ---- */
 
-static void tell(void *ctx, const char *line)
+static void message_log(void *ctx, const char *line)
 {
     const struct gm_buyer *buyer = ctx;
     const char *warning = gm_warning_text(line);
@@ -49,14 +49,14 @@ static void tell(void *ctx, const char *line)
                 warning != NULL ? warning : line);
 }
 
-void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
+void gm_buyer_suspect_weights_warn(struct gm_buyer *buyer, const struct gm_job_view *view)
 {
     struct gm_error doubt;
     if (gm_job_view_clean(view, &doubt) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
 }
 
-void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation)
+void gm_buyer_bad_loss_warn(struct gm_buyer *buyer, float loss_validation)
 {
     if (gm_best_loss_diverged(gm_f32_bits(loss_validation)))
         gm_call_log(buyer->call, GM_LOG_WARN,
@@ -64,7 +64,7 @@ void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation)
                     "lower learning rate may help");
 }
 
-void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
+void gm_buyer_pending_pay_warn(struct gm_buyer *buyer, const struct gm_job_view *view)
 {
     if (view->disputes > 0 && view->state != GM_JOB_RUNNING && view->left_nano != 0)
         gm_call_log(buyer->call, GM_LOG_WARN,
@@ -77,7 +77,7 @@ void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *v
             "still delivered and paid for; fetch again when its status shows no credits left");
 }
 
-static void transfer_tell(struct gm_buyer *buyer)
+static void transfer_event_emit(struct gm_buyer *buyer)
 {
     buyer->transfer.told_ns = gm_clock_monotonic_ns();
     gm_call_event(buyer->call,
@@ -88,7 +88,7 @@ static void transfer_tell(struct gm_buyer *buyer)
 
 /* Counts transferred bytes for progress events. The count is capped at the total, which it could
    exceed because small blobs are sent with their lengths. */
-static void transfer_moved(void *ctx, uint64_t size_bytes)
+static void transfer_progress_add(void *ctx, uint64_t size_bytes)
 {
     struct gm_buyer *buyer = ctx;
     (void)pthread_mutex_lock(&buyer->transfer.mutex);
@@ -96,7 +96,7 @@ static void transfer_moved(void *ctx, uint64_t size_bytes)
     buyer->transfer.bytes += size_bytes < left_bytes ? size_bytes : left_bytes;
     if (left_bytes > 0 && (size_bytes >= left_bytes ||
                            gm_clock_monotonic_ns() - buyer->transfer.told_ns >= TRANSFER_EVERY_NS))
-        transfer_tell(buyer);
+        transfer_event_emit(buyer);
     (void)pthread_mutex_unlock(&buyer->transfer.mutex);
 }
 
@@ -107,7 +107,7 @@ static void transfer_expect(void *ctx, uint64_t total_bytes)
         return;
     buyer->transfer.bytes = 0;
     buyer->transfer.total_bytes = total_bytes;
-    transfer_tell(buyer);
+    transfer_event_emit(buyer);
 }
 
 /* ---- running a library call ---- */
@@ -128,9 +128,9 @@ static void client_stop(void *client)
    can look like another error, such as a job that is not found. */
 static enum gm_status work_run(struct gm_buyer *buyer, gm_buyer_fn *work, struct gm_error *err)
 {
-    GM_TRY(gm_call_wake_begin(buyer->call, client_stop, buyer->market.client, err));
+    GM_TRY(gm_call_cancel_hook_add(buyer->call, client_stop, buyer->market.client, err));
     const enum gm_status status = work(buyer, err);
-    gm_call_wake_end(buyer->call);
+    gm_call_cancel_hook_remove(buyer->call);
     if (status == GM_OK || !atomic_load(buyer->call->cancelled))
         return status;
     if (err->reason == GM_REASON_OUTCOME_UNKNOWN)
@@ -138,19 +138,20 @@ static enum gm_status work_run(struct gm_buyer *buyer, gm_buyer_fn *work, struct
     return gm_error_set(err, GM_CANCELLED, "stopped");
 }
 
-enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
-                              gm_buyer_fn *work, struct gm_error *err)
+enum gm_status gm_buyer_connected_run(struct gm_buyer *buyer,
+                                      const struct gm_market_settings *settings, gm_buyer_fn *work,
+                                      struct gm_error *err)
 {
     struct gm_market *market = &buyer->market;
     *market = gm_market_of(settings);
     market->queues = buyer->queues;
     market->is_private = buyer->is_private;
-    market->tell = tell;
+    market->tell = message_log;
     market->expect = transfer_expect;
     market->tell_ctx = market->expect_ctx = buyer;
     GM_TRY(gm_market_dial(market, err));
     market->transfer.stop = buyer->call->cancelled;
-    market->transfer.moved = transfer_moved;
+    market->transfer.moved = transfer_progress_add;
     market->transfer.moved_ctx = buyer;
     (void)pthread_mutex_init(&buyer->transfer.mutex, NULL);
     const enum gm_status status = work_run(buyer, work, err);
@@ -179,7 +180,7 @@ static enum gm_status request_serve(struct gm_call *call, void *ctx, struct gm_e
     buyer.hurries = request->broker->hurries;
     buyer.reached = atomic_load(&request->broker->reached);
     const enum gm_status status =
-        gm_buyer_serve(&buyer, &request->broker->settings, request->work, err);
+        gm_buyer_connected_run(&buyer, &request->broker->settings, request->work, err);
     if (buyer.reached)
         atomic_store(&request->broker->reached, true);
     return status;

@@ -31,14 +31,15 @@ const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker
    fail with "too_many_jobs", so that programs can keep their own queue. */
 void gm_buyer_queue(gradmill_broker *broker);
 /* Makes this handle's messages speak of the user's own hosts rather than of a market. */
-void gm_buyer_privatize(gradmill_broker *broker);
+void gm_buyer_pool_wording_enable(gradmill_broker *broker);
 /* Makes this handle's calls fail at a full disk instead of waiting, for a command that has been
    asked to stop. */
-void gm_buyer_hurry(gradmill_broker *broker);
+void gm_buyer_fail_fast_enable(gradmill_broker *broker);
 /* Connects to the broker, runs `work` and disconnects. The caller sets buyer->call, and whatever
    else `work` reads. */
-enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
-                              gm_buyer_fn *work, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_buyer_connected_run(struct gm_buyer *buyer,
+                                      const struct gm_market_settings *settings, gm_buyer_fn *work,
+                                      struct gm_error *err) GM_MUST_USE;
 /* Runs a library call as gm_call_run does, with an open connection to the broker. */
 gradmill_status gm_buyer_run(gradmill_context *context, gradmill_broker *broker, const char *verb,
                              const struct gm_option *table, gradmill_options options,
@@ -68,10 +69,10 @@ enum gm_status gm_buyer_join(struct gm_call *call, const struct gm_market_settin
 enum gm_status gm_buyer_account_get(struct gm_buyer *buyer, json_t **out,
                                     struct gm_error *err) GM_MUST_USE;
 /* Emits a warning if the job's weights may depend on a wrong result. */
-void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view);
+void gm_buyer_suspect_weights_warn(struct gm_buyer *buyer, const struct gm_job_view *view);
 /* Emits a warning if an evaluation has given NaN or infinity. */
-void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation);
+void gm_buyer_bad_loss_warn(struct gm_buyer *buyer, float loss_validation);
 /* Emits a warning if the job was cancelled but still pays for tasks in progress. */
-void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view);
+void gm_buyer_pending_pay_warn(struct gm_buyer *buyer, const struct gm_job_view *view);
 
 #endif

@@ -41,7 +41,7 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-static void GM_PRINTF(2, 3) tell(struct feeding *f, const char *format, ...)
+static void GM_PRINTF(2, 3) progress_print(struct feeding *f, const char *format, ...)
 {
     const struct gm_market *market = &f->buyer->market;
     char line[2 * GM_WIRE_TEXT_MAX];
@@ -54,7 +54,7 @@ static void GM_PRINTF(2, 3) tell(struct feeding *f, const char *format, ...)
         market->tell(market->tell_ctx, line);
 }
 
-static bool trains(const struct feeding *f)
+static bool is_training_job(const struct feeding *f)
 {
     return f->feeder.composed->recipe.fed == GM_FED_ROWS_AND_PROMPTS;
 }
@@ -77,9 +77,9 @@ static enum gm_status job_await(struct feeding *f, struct gm_error *err)
     memcpy(f->told, view.text, sizeof f->told);
     if (gm_job_view_has(&view, GM_REASON_WAITS))
         gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", view.text);
-    else if (!trains(f))
-        tell(f, "step %llu of %llu", (unsigned long long)view.step,
-             (unsigned long long)view.step_count);
+    else if (!is_training_job(f))
+        progress_print(f, "step %llu of %llu", (unsigned long long)view.step,
+                       (unsigned long long)view.step_count);
     return GM_OK;
 }
 
@@ -99,14 +99,14 @@ static enum gm_status folder_open(struct feeding *f, const char *given_id, struc
 {
     if (f->submission.folder == NULL)
         return gm_error_set(err, GM_USAGE, "this job needs --out, a folder for its answers");
-    if (trains(f))
+    if (is_training_job(f))
         GM_TRY(gm_reward_source_open(&f->rewards, f->buyer->call, f->feeder.composed,
                                      f->submission.folder, err));
     const bool has_results =
         gm_reward_record_exists(f->submission.folder) || folder_has(f, answers_name) ||
         (gm_composed_schedule(f->feeder.composed).eval_every != 0 && folder_has(f, "best"));
     GM_TRY(gm_submission_open(&f->submission, given_id, has_results, err));
-    if (!trains(f))
+    if (!is_training_job(f))
         return GM_OK;
     if (f->rewards.continues && gm_call_has_reward(f->buyer->call))
         gm_call_log(f->buyer->call, GM_LOG_WARN,
@@ -118,7 +118,7 @@ static enum gm_status folder_open(struct feeding *f, const char *given_id, struc
 
 /* ---- GRPO ---- */
 
-static void step_tell(struct feeding *f, uint32_t step, const struct gm_rollouts *rollouts)
+static void step_report(struct feeding *f, uint32_t step, const struct gm_rollouts *rollouts)
 {
     const struct gm_rollout_metrics figures = gm_rollouts_metrics(rollouts);
     const uint64_t steps = f->feeder.composed->job->train.steps;
@@ -127,12 +127,13 @@ static void step_tell(struct feeding *f, uint32_t step, const struct gm_rollouts
                   (json_int_t)steps, "loss", "reward_std", gm_value_number(figures.reward_std));
     gm_call_event(f->buyer->call, gm_reward_point_add(event, &f->rewards.history, step, false));
     if (now_ms() - f->told_ms >= TELL_MS || step == steps)
-        tell(f, "step %u of %llu: reward %.4g, answers of %.1f tokens", step,
-             (unsigned long long)steps, (double)figures.reward, (double)figures.answer_tokens);
+        progress_print(f, "step %u of %llu: reward %.4g, answers of %.1f tokens", step,
+                       (unsigned long long)steps, (double)figures.reward,
+                       (double)figures.answer_tokens);
 }
 
 /* Returns whether the step before `step` was the last batch of an evaluation. */
-static bool is_evaluated(const struct feeding *f, uint32_t step)
+static bool evaluation_just_ended(const struct feeding *f, uint32_t step)
 {
     const uint32_t batches = gm_composed_schedule(f->feeder.composed).eval_batches;
     return step > 0 && batches > 0 &&
@@ -141,7 +142,7 @@ static bool is_evaluated(const struct feeding *f, uint32_t step)
 
 /* Returns whether the job ends after `updates` updates, which takes a complete evaluation at that
    point. */
-static bool is_last(const struct feeding *f, uint32_t updates)
+static bool is_final_evaluation(const struct feeding *f, uint32_t updates)
 {
     const struct gm_reward_point *point =
         gm_reward_history_find(&f->rewards.history, updates, true);
@@ -168,7 +169,7 @@ static enum gm_status state_await(struct feeding *f, uint32_t step, const struct
         if (status != GM_NOT_FOUND || feeds.over)
             return status;
         if (first)
-            tell(f, "waiting for the worker to upload these weights");
+            progress_print(f, "waiting for the worker to upload these weights");
         GM_TRY(gm_feeder_halt(&f->feeder, step, answers, false, err));
         GM_TRY(job_await(f, err));
     }
@@ -180,11 +181,11 @@ static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
     const struct gm_reward_history *history = &f->rewards.history;
     const uint32_t updates = gm_feeder_batch(f->feeder.composed, step).updates;
     const uint32_t best = gm_run_best_reward(history).step;
-    const bool saves = best > 0 && best == updates, last = is_last(f, updates);
-    tell(f, "step %u: validation reward %.4g", updates,
-         (double)gm_reward_history_at(history, updates, true));
+    const bool saves = best > 0 && best == updates, last = is_final_evaluation(f, updates);
+    progress_print(f, "step %u: validation reward %.4g", updates,
+                   (double)gm_reward_history_mean_at(history, updates, true));
     if (updates > 0 && !saves)
-        gm_feed_best_withdraw(&f->submission, history);
+        gm_feed_best_stale_remove(&f->submission, history);
     if (saves)
         GM_TRY(state_await(f, step, &answers->name, err));
     if (saves)
@@ -208,11 +209,11 @@ static enum gm_status answers_reward(struct feeding *f, uint32_t step,
     if (status != GM_OK)
         return gm_error_at(err, status, "step %u", gm_rollout_batch_step(batch));
     GM_TRY(gm_json_lines_sync(&f->rewards.own, err));
-    if (is_evaluated(f, step))
+    if (evaluation_just_ended(f, step))
         return evaluation_end(f, step, answers, err);
     GM_TRY(gm_feeder_append(&f->feeder, step, answers, err));
     if (batch.validation == 0)
-        step_tell(f, gm_rollout_batch_step(batch), &answers->rollouts);
+        step_report(f, gm_rollout_batch_step(batch), &answers->rollouts);
     return GM_OK;
 }
 
@@ -254,7 +255,7 @@ static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *fe
     const uint32_t step = (uint32_t)feeds->count;
     struct gm_fed_answers answers;
     f->stopped = false;
-    if (!trains(f) || step == 0)
+    if (!is_training_job(f) || step == 0)
         return gm_feeder_append(&f->feeder, step, NULL, err);
     GM_TRY(evaluation_recover(f, step - 1, err));
     enum gm_status status =
@@ -267,7 +268,7 @@ static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *fe
 
 /* Gives way to another process that has fed this step. This process's rewards for it are retracted,
    since they may differ, and the log must hold only those that the broker has used. */
-static enum gm_status feeder_yield(struct feeding *f, struct gm_error *err)
+static enum gm_status other_feeder_defer(struct feeding *f, struct gm_error *err)
 {
     GM_TRY(gm_reward_source_retract(
         &f->rewards, gm_feeder_batch(f->feeder.composed, (uint32_t)f->count - 1), err));
@@ -283,8 +284,8 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
     struct gm_msg_feeds feeds, failed = {.count = UINT64_MAX};
     for (;;) {
         GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
-        if (trains(f) && f->count != 0 && feeds.count > f->count)
-            return feeder_yield(f, err);
+        if (is_training_job(f) && f->count != 0 && feeds.count > f->count)
+            return other_feeder_defer(f, err);
         if (feeds.over)
             return GM_OK;
         if (feeds.count < f->count)
@@ -293,7 +294,7 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
                         "false answers",
                         (unsigned long long)feeds.count);
         f->count = feeds.count;
-        if (!feeds.wanted || (trains(f) && feeds.count > 0 && !has_answers(&feeds))) {
+        if (!feeds.wanted || (is_training_job(f) && feeds.count > 0 && !has_answers(&feeds))) {
             GM_TRY(job_await(f, err));
             continue;
         }
@@ -309,8 +310,9 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
 
 /* ---- generation ---- */
 
-static json_t *line_make(const struct gm_composed *composed, const struct gm_rollout *rollout,
-                         const float *losses, float *logprobs)
+static json_t *answer_json_make(const struct gm_composed *composed,
+                                const struct gm_rollout *rollout, const float *losses,
+                                float *logprobs)
 {
     const struct gm_job *job = composed->job;
     const struct gm_answer_origin origin = {&composed->prompts->read, &composed->prompts->speech,
@@ -338,8 +340,8 @@ static enum gm_status step_write(const struct feeding *f, const struct gm_fed_an
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; status == GM_OK && i < answers->rollouts.count; i++) {
         json_t *line = logprobs == NULL ? NULL
-                                        : line_make(composed, &answers->rollouts.list[i],
-                                                    answers->losses[i], logprobs);
+                                        : answer_json_make(composed, &answers->rollouts.list[i],
+                                                           answers->losses[i], logprobs);
         status = line != NULL ? gm_json_lines_append(out, line, GM_F32_DIGITS, err)
                               : gm_error_no_memory(err);
         json_decref(line);
@@ -382,7 +384,7 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
     if (status == GM_OK)
         status = steps_write(f, view->step, &out, err);
     if (status == GM_OK)
-        tell(f, "%s has %llu answers", path, (unsigned long long)out.count);
+        progress_print(f, "%s has %llu answers", path, (unsigned long long)out.count);
     if (status == GM_OK && view->single_steps != 0)
         gm_call_log(f->buyer->call, GM_LOG_WARN,
                     "only one untrusted key computed %llu of %llu steps, so their tokens were not "
@@ -395,20 +397,20 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
 
 /* ---- running the whole job ---- */
 
-static void outcome_tell(struct feeding *f, uint32_t updates)
+static void outcome_report(struct feeding *f, uint32_t updates)
 {
     const struct gm_reward_history *history = &f->rewards.history;
     const struct gm_run_facts run = {
         .rewarded = true, .step = updates, .best = gm_run_best_reward(history), .rewards = history};
     char decline[GM_RUN_DECLINE_CHARS];
     /* This is only a note, since the `fetch` that follows prints the warning. */
-    if (gm_run_decline(&run, decline))
-        tell(f, "%s", decline);
+    if (gm_run_got_worse(&run, decline))
+        progress_print(f, "%s", decline);
     if (updates < f->feeder.composed->job->train.steps)
-        tell(f, "stopped early, after step %u", updates);
+        progress_print(f, "stopped early, after step %u", updates);
     if (run.best.step != 0 && gm_feed_best_is_saved(f->submission.folder, history))
-        tell(f, "%s/best has step %u, with a validation reward of %.4g", f->submission.folder,
-             run.best.step, (double)-run.best.loss);
+        progress_print(f, "%s/best has step %u, with a validation reward of %.4g",
+                       f->submission.folder, run.best.step, (double)-run.best.loss);
     else if (run.best.step != 0)
         gm_call_log(f->buyer->call, GM_LOG_WARN,
                     "step %u was the best, but %s/best does not have it; `train` with the job's "
@@ -425,14 +427,14 @@ static enum gm_status rewards_finish(struct feeding *f, const struct gm_job_view
     const struct gm_rollout_batch next = gm_feeder_batch(f->feeder.composed, step);
     struct gm_msg_feeds feeds;
     f->over = true;
-    if (view->state == GM_JOB_DONE && is_evaluated(f, step) && !f->stopped) {
+    if (view->state == GM_JOB_DONE && evaluation_just_ended(f, step) && !f->stopped) {
         GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
         GM_TRY(feed_next(f, &feeds, err));
     }
     GM_TRY(gm_reward_source_seek(&f->rewards, next, err));
     if (view->state != GM_JOB_DONE)
         return GM_OK;
-    outcome_tell(f, next.updates);
+    outcome_report(f, next.updates);
     return gm_reward_source_end(&f->rewards, next.updates, err);
 }
 
@@ -440,8 +442,8 @@ static enum gm_status job_finish(struct feeding *f, struct gm_error *err)
 {
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
-    GM_TRY(trains(f) ? rewards_finish(f, &view, err) : answers_write(f, &view, err));
-    gm_buyer_doubt_tell(f->buyer, &view);
+    GM_TRY(is_training_job(f) ? rewards_finish(f, &view, err) : answers_write(f, &view, err));
+    gm_buyer_suspect_weights_warn(f->buyer, &view);
     if (view.state == GM_JOB_CANCELLED)
         return gm_error_set(err, GM_CANCELLED,
                             "the job was cancelled after step %llu; a new --id starts it anew",
@@ -457,10 +459,11 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
     GM_TRY(gm_submission_send(&f->submission, budget, sent, err));
     memcpy(f->feeder.job, sent->id, GM_ID_BYTES);
     gm_hex_encode(hex, sent->id, GM_ID_BYTES);
-    tell(f,
-         "job %s runs for as long as it is fed from here; after Ctrl-C it waits, and the same "
-         "%s goes on with it",
-         hex, f->buyer->is_private ? "command" : "submit");
+    progress_print(
+        f,
+        "job %s runs for as long as it is fed from here; after Ctrl-C it waits, and the same "
+        "%s goes on with it",
+        hex, f->buyer->is_private ? "command" : "submit");
     if (sent->warning[0] != '\0')
         gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", sent->warning);
     sent->warning[0] = sent->waits[0] = '\0';
@@ -480,9 +483,9 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
     return status;
 }
 
-enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *composed,
-                             const char *folder, struct gm_market_budget budget,
-                             struct gm_market_sent *sent, struct gm_error *err)
+enum gm_status gm_buyer_fed_job_run(struct gm_buyer *buyer, const struct gm_composed *composed,
+                                    const char *folder, struct gm_market_budget budget,
+                                    struct gm_market_sent *sent, struct gm_error *err)
 {
     struct feeding f = {.buyer = buyer,
                         .feeder = {.market = &buyer->market, .composed = composed},

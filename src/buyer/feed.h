@@ -8,8 +8,8 @@
 
 #include "buyer/buyer.h"
 
-enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *composed,
-                             const char *folder, struct gm_market_budget budget,
-                             struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_buyer_fed_job_run(struct gm_buyer *buyer, const struct gm_composed *composed,
+                                    const char *folder, struct gm_market_budget budget,
+                                    struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
 
 #endif

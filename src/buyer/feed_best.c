@@ -49,8 +49,8 @@ bool gm_feed_best_is_saved(const char *folder, const struct gm_reward_history *r
     return saved.step != 0 && saved.step == best.step && saved.loss == best.loss;
 }
 
-void gm_feed_best_withdraw(const struct gm_submission *submission,
-                           const struct gm_reward_history *rewards)
+void gm_feed_best_stale_remove(const struct gm_submission *submission,
+                               const struct gm_reward_history *rewards)
 {
     char path[GM_PATH_MAX];
     if (gm_reward_best_read(submission->folder).step == 0 ||

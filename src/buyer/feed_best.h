@@ -15,7 +15,7 @@ enum gm_status gm_feed_best_save(const struct gm_submission *submission, uint32_
 bool gm_feed_best_is_saved(const char *folder, const struct gm_reward_history *rewards);
 /* Removes best/ if its weights are not those of the best recorded step, since they may be
    forged. */
-void gm_feed_best_withdraw(const struct gm_submission *submission,
-                           const struct gm_reward_history *rewards);
+void gm_feed_best_stale_remove(const struct gm_submission *submission,
+                               const struct gm_reward_history *rewards);
 
 #endif

@@ -30,7 +30,7 @@
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
-uint32_t gm_buyer_updates(const struct gm_recipe *recipe, uint32_t steps)
+uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps)
 {
     if (!recipe->fed || steps == 0)
         return steps;
@@ -40,7 +40,7 @@ uint32_t gm_buyer_updates(const struct gm_recipe *recipe, uint32_t steps)
 
 static uint32_t updates_of(const struct gm_fetched *fetched, uint32_t steps)
 {
-    return gm_buyer_updates(&fetched->recipe, steps);
+    return gm_buyer_update_count(&fetched->recipe, steps);
 }
 
 /* The training loss of the step that led to the weights of `step`. */
@@ -49,7 +49,7 @@ static float loss_of(const struct gm_fetched *fetched, uint32_t step)
     return step > 0 ? gm_job_point_loss(gm_buf_view(&fetched->curve), step - 1) : NAN;
 }
 
-static float validation_of(const struct gm_fetched *fetched, uint32_t step)
+static float validation_loss_of(const struct gm_fetched *fetched, uint32_t step)
 {
     return gm_best_loss(gm_buf_view(&fetched->curve), step);
 }
@@ -83,7 +83,7 @@ static void log_write(const struct gm_fetched *fetched, const struct gm_reward_h
                                                 .grad_norm = NAN,
                                                 .tokens_per_s = NAN,
                                                 .reward_std = NAN};
-        gm_loss_log_evaluation(&log, step, validation_of(fetched, step), NULL);
+        gm_loss_log_evaluation(&log, step, validation_loss_of(fetched, step), NULL);
         gm_loss_log_step(&log, updates, figures);
         gm_loss_log_validation_reward(&log, updates);
     }
@@ -93,7 +93,7 @@ static void log_write(const struct gm_fetched *fetched, const struct gm_reward_h
 /* Detects that loss.svg was not written because the disk is full, since the log writer reports no
    failures. A log that fills the disk makes the next file fail too, but a failed plot frees its
    space again. The plot is smaller than the log plus FRAME_BYTES. */
-static enum gm_status drawing_check(const char *dir, struct gm_error *err)
+static enum gm_status loss_plot_space_check(const char *dir, struct gm_error *err)
 {
     enum { FRAME_BYTES = 8192 };
     char drawing[GM_PATH_MAX] = "", log[GM_PATH_MAX] = "";
@@ -118,8 +118,8 @@ struct claim {
 
 /* Returns the hashes of the state after `step` as JSON, or NULL if the broker no longer has it.
    `counted` is the step number to write in provenance.json. */
-static json_t *state_ask(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                         uint32_t step, uint32_t counted)
+static json_t *state_hashes_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                uint32_t step, uint32_t counted)
 {
     struct gm_state_view view;
     if (gm_state_view_get(market, id, step, &view, NULL) != GM_OK)
@@ -131,8 +131,8 @@ static json_t *state_ask(struct gm_market *market, const uint8_t id[static GM_ID
 
 /* Returns the hashes of the checkpoints that the broker keeps. The list is empty if the last one
    has changed during the download, because a job that was rolled back gets other checkpoints. */
-static json_t *states_ask(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                          const struct gm_fetched *fetched, const struct claim *claim)
+static json_t *checkpoint_hashes_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                     const struct gm_fetched *fetched, const struct claim *claim)
 {
     const uint32_t every = fetched->recipe.fed ? 0 : fetched->recipe.checkpoint_every;
     const uint32_t step = updates_of(fetched, fetched->step);
@@ -140,8 +140,8 @@ static json_t *states_ask(struct gm_market *market, const uint8_t id[static GM_I
         return NULL;
     json_t *states = json_array();
     for (uint32_t i = 1; every != 0 && i < GM_PROVENANCE_STATES_MAX && i <= (step - 1) / every; i++)
-        (void)json_array_append_new(states, state_ask(market, id, i * every, i * every));
-    json_t *last = state_ask(market, id, fetched->step, step);
+        (void)json_array_append_new(states, state_hashes_get(market, id, i * every, i * every));
+    json_t *last = state_hashes_get(market, id, fetched->step, step);
     const bool same =
         json_equal(json_object_get(last, "root"), json_object_get(claim->state, "root"));
     if (json_array_append_new(states, last) != 0 || !same)
@@ -151,8 +151,9 @@ static json_t *states_ask(struct gm_market *market, const uint8_t id[static GM_I
 
 /* Gathers the provenance before the download. A missing state is no error here, since the download
    explains that better. */
-static enum gm_status claim_begin(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
-                                  uint64_t step, struct claim *claim, struct gm_error *err)
+static enum gm_status provenance_gather(struct gm_buyer *buyer,
+                                        const uint8_t id[static GM_ID_BYTES], uint64_t step,
+                                        struct claim *claim, struct gm_error *err)
 {
     struct gm_state_view view;
     *claim = (struct claim){.step = UINT64_MAX};
@@ -167,7 +168,7 @@ static enum gm_status claim_begin(struct gm_buyer *buyer, const uint8_t id[stati
                : GM_OK;
 }
 
-static void claim_fini(struct claim *claim)
+static void provenance_fini(struct claim *claim)
 {
     json_decref(claim->origin);
     json_decref(claim->state);
@@ -198,8 +199,8 @@ static json_t *report_json(const struct gm_job_view *view)
 
 /* Collects the facts for the result's files. A GRPO job's losses are left out, since they say
    nothing about the model's quality. */
-static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
-                                    const struct gm_reward_history *rewards)
+static struct gm_run_facts run_facts_collect(const struct gm_fetched *fetched,
+                                             const struct gm_reward_history *rewards)
 {
     const bool rewarded = fetched->recipe.fed;
     return (struct gm_run_facts){
@@ -216,8 +217,8 @@ static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
         .federated = fetched->recipe.site_count > 0 ? &fetched->recipe : NULL,
         .loss_first = rewarded ? NAN : loss_of(fetched, 1),
         .loss_last = rewarded ? NAN : loss_of(fetched, fetched->step),
-        .loss_validation = validation_of(fetched, fetched->step),
-        .loss_start = validation_of(fetched, 0),
+        .loss_validation = validation_loss_of(fetched, fetched->step),
+        .loss_start = validation_loss_of(fetched, 0),
         .best = rewarded
                     ? gm_run_best_reward(rewards)
                     : gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX)};
@@ -232,8 +233,8 @@ static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetc
 {
     facts->origin = claim->origin != NULL ? json_incref(claim->origin)
                                           : origin_find(buyer, &fetched->job_hash, folder);
-    gm_origin_mark_own(&fetched->job_hash, view->job, &buyer->market.broker);
-    facts->states = states_ask(&buyer->market, view->job, fetched, claim);
+    gm_origin_broker_record(&fetched->job_hash, view->job, &buyer->market.broker);
+    facts->states = checkpoint_hashes_get(&buyer->market, view->job, fetched, claim);
     facts->broker = report_json(view);
     if (gm_submission_is_of(folder, &fetched->job_hash, view->job))
         facts->rewards_folder = folder;
@@ -265,18 +266,18 @@ enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
     struct gm_fetched fetched;
     struct gm_job_view view;
     struct claim claim;
-    GM_TRY(claim_begin(buyer, id, step, &claim, err));
+    GM_TRY(provenance_gather(buyer, id, step, &claim, err));
     char *folder = gm_path_folder(dir);
     enum gm_status status = gm_market_fetch(&buyer->market, id, step, dir, &fetched, err);
     if (status == GM_OK)
         status = gm_job_view_get(&buyer->market, id, &view, err);
     if (status == GM_OK) {
-        struct gm_run_facts facts = facts_of(&fetched, rewards);
+        struct gm_run_facts facts = run_facts_collect(&fetched, rewards);
         status = result_finish(buyer, &fetched, &view, &claim, &facts,
                                folder != NULL ? folder : dir, dir, NULL, err);
     }
     gm_mem_free(folder);
-    claim_fini(&claim);
+    provenance_fini(&claim);
     gm_fetched_fini(&fetched);
     return status;
 }
@@ -311,13 +312,13 @@ static enum gm_status folder_finish(struct gm_buyer *buyer, const struct gm_fetc
 {
     struct gm_call *call = buyer->call;
     rewards_read(call, fetched, dir, view->job, rewards);
-    struct gm_run_facts facts = facts_of(fetched, rewards);
+    struct gm_run_facts facts = run_facts_collect(fetched, rewards);
     facts.merge = gm_args_has(&call->args, "--merge");
     facts.half = gm_args_has(&call->args, "--half");
     log_write(fetched, rewards, dir);
     GM_TRY(result_finish(buyer, fetched, view, claim, &facts, rewards_folder(call, dir), dir, notes,
                          err));
-    GM_TRY(drawing_check(dir, err));
+    GM_TRY(loss_plot_space_check(dir, err));
     gm_call_warn(call, &notes->warnings);
     if (gm_result_files_lack_tower(dir))
         gm_call_log(
@@ -338,7 +339,8 @@ static enum gm_status failure_explain(const struct gm_job_view *view, enum gm_st
                : status;
 }
 
-static void lag_tell(struct gm_call *call, const struct gm_job_view *before, uint64_t step)
+static void older_weights_warn(struct gm_call *call, const struct gm_job_view *before,
+                               uint64_t step)
 {
     if (step < before->step && before->doubtful_steps == 0)
         gm_call_log(call, GM_LOG_WARN,
@@ -349,15 +351,16 @@ static void lag_tell(struct gm_call *call, const struct gm_job_view *before, uin
 }
 
 /* Downloads a full checkpoint, with all that another broker needs to resume the job. */
-static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
-                               const char *dir, struct gm_error *err)
+static enum gm_status full_checkpoint_fetch(struct gm_buyer *buyer,
+                                            const uint8_t id[static GM_ID_BYTES], const char *dir,
+                                            struct gm_error *err)
 {
     struct gm_market *market = &buyer->market;
     uint64_t step;
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
     GM_TRY(failure_explain(&view, gm_market_take(market, id, dir, &step, err), err));
-    lag_tell(buyer->call, &view, step);
+    older_weights_warn(buyer->call, &view, step);
     GM_TRY(gm_job_view_get(market, id, &view, err));
     const bool before_doubt = view.doubtful_steps > 0 && step <= view.clean_step;
     if (before_doubt)
@@ -367,7 +370,8 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
                     gm_job_view_unit(&view), (unsigned long long)view.step, gm_job_view_unit(&view),
                     (unsigned long long)step);
     else
-        gm_buyer_doubt_tell(buyer, &view); /* The weights became suspect during the download. */
+        gm_buyer_suspect_weights_warn(buyer,
+                                      &view); /* The weights became suspect during the download. */
     return gm_call_result(
         buyer->call,
         gm_job_rounds_add(
@@ -412,9 +416,9 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
         gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
     const bool worse = best.step != 0 && best.step != fetched->step;
     const bool asked = gm_args_has(&buyer->call->args, "--best");
-    gm_buyer_doubt_tell(buyer, view);
-    gm_buyer_unsettled_tell(buyer, view);
-    gm_buyer_loss_tell(buyer, validation_of(fetched, fetched->step));
+    gm_buyer_suspect_weights_warn(buyer, view);
+    gm_buyer_pending_pay_warn(buyer, view);
+    gm_buyer_bad_loss_warn(buyer, validation_loss_of(fetched, fetched->step));
     if (worse && asked)
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "%s %u was better, but the broker did not have its weights%s",
@@ -422,12 +426,12 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
                     gm_recipe_saves(&fetched->recipe)
                         ? ""
                         : "; set train.save_every or train.early_stopping to have them kept");
-    char *file = gm_result_files_weights(dir);
+    char *file = gm_result_weights_path(dir);
     json_t *result = json_pack(
         "{s:I, s:o, s:o, s:I, s:o, s:o, s:o}", "step", (json_int_t)fetched->step, "params",
         gm_json_hex(fetched->params.bytes, GM_HASH_SIZE), "model",
         gm_text_json(file != NULL ? file : dir), "doubtful_steps", (json_int_t)view->doubtful_steps,
-        "loss_validation", gm_loss_json(validation_of(fetched, fetched->step)), "best_step",
+        "loss_validation", gm_loss_json(validation_loss_of(fetched, fetched->step)), "best_step",
         best.step != 0 ? json_integer(best.step) : json_null(), "best_loss_validation",
         gm_loss_json(best.loss));
     gm_mem_free(file);
@@ -435,7 +439,7 @@ static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetc
         result, "better_kept",
         json_boolean(worse && !asked && best_is_kept(&buyer->market, view->job, best.step)));
     (void)json_object_set_new(result, "loss_validation_first",
-                              gm_loss_json(validation_of(fetched, 0)));
+                              gm_loss_json(validation_loss_of(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
     held_out_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
@@ -501,13 +505,13 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         return gm_error_set(err, GM_NOT_FOUND,
                             "a broker does not know GRPO's rewards; with validation data, the best "
                             "weights are in best/, in the folder of the job's submit");
-    enum gm_status status = claim_begin(buyer, id, step, &claim, err);
+    enum gm_status status = provenance_gather(buyer, id, step, &claim, err);
     if (status == GM_OK)
         status = gm_market_fetch(market, id, step, dir, &fetched, err);
     if (status == GM_OK)
-        status = gm_submission_displace(buyer->call, dir, id, err);
+        status = gm_submission_other_move_aside(buyer->call, dir, id, err);
     if (status == GM_OK && step == UINT64_MAX)
-        lag_tell(buyer->call, &before, fetched.step);
+        older_weights_warn(buyer->call, &before, fetched.step);
     if (status == GM_OK)
         status = gm_job_view_get(market, id, &after, err);
     const struct gm_job_view *worse = gm_job_view_clean(&before, NULL) != GM_OK ? &before : &after;
@@ -518,7 +522,7 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     if (status == GM_OK &&
         (*out = result_make(buyer, &fetched, dir, worse, &rewards, notes.update_kept)) == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    claim_fini(&claim);
+    provenance_fini(&claim);
     gm_reward_history_fini(&rewards);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
@@ -578,7 +582,7 @@ static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
     json_t *result = NULL;
     uint32_t retries = 0;
     do
-        status = state ? job_take(buyer, id, dir, err)
+        status = state ? full_checkpoint_fetch(buyer, id, dir, err)
                        : weights_fetch(buyer, id, step, dir, &result, err);
     while (gm_market_redo_await(&buyer->market, status, &retries, err));
     return result != NULL ? gm_call_result(buyer->call, result, err) : status;

@@ -7,7 +7,7 @@
 
 /* Converts a broker's step count to weight updates, which the output files count as `train` does.
    They differ because some steps of a GRPO job only sample. */
-uint32_t gm_buyer_updates(const struct gm_recipe *recipe, uint32_t steps);
+uint32_t gm_buyer_update_count(const struct gm_recipe *recipe, uint32_t steps);
 
 /* Writes the weights after the broker's `step` as a model, without logs or warnings. `dir` is
    inside the job's --out folder. */

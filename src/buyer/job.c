@@ -60,7 +60,7 @@ struct watch {
     float loss_validation; /* The job's validation loss when its loss curve was last read. */
 };
 
-static void evaluation_tell(struct watch *watch, uint64_t step, float loss)
+static void evaluation_event_emit(struct watch *watch, uint64_t step, float loss)
 {
     struct gm_buf *told = &watch->evaluated;
     while (told->size_bytes <= step && told->status == GM_OK)
@@ -73,7 +73,7 @@ static void evaluation_tell(struct watch *watch, uint64_t step, float loss)
                             "loss_validation", gm_loss_json(loss)));
 }
 
-static void step_tell(struct watch *watch, float loss)
+static void step_event_emit(struct watch *watch, float loss)
 {
     watch->step++;
     gm_call_event(watch->buyer->call,
@@ -85,22 +85,22 @@ static void step_tell(struct watch *watch, float loss)
 
 /* Emits events for new points of the loss curve. Point N has the evaluation after N steps, and the
    loss of step N + 1. */
-static void points_tell(struct watch *watch, uint64_t first, struct gm_bytes points)
+static void curve_points_emit(struct watch *watch, uint64_t first, struct gm_bytes points)
 {
     for (uint32_t i = 0; i < points.size_bytes / GM_POINT_BYTES; i++) {
         if (first + i > watch->view.step || atomic_load(watch->buyer->call->cancelled))
             return;
         if (gm_best_loss_bits(points, i) != GM_LOSS_UNKNOWN)
-            evaluation_tell(watch, first + i, gm_best_loss(points, i));
+            evaluation_event_emit(watch, first + i, gm_best_loss(points, i));
         if (first + i == watch->step && watch->step < watch->view.step)
-            step_tell(watch, gm_job_point_loss(points, i));
+            step_event_emit(watch, gm_job_point_loss(points, i));
     }
 }
 
 /* Reads and reports only the new part of the loss curve, since a long job's curve has megabytes.
    Evaluations run alongside training, so one that finished out of order is found by a full read at
    the end. */
-static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_error *err)
+static enum gm_status loss_curve_report(struct watch *watch, bool ended, struct gm_error *err)
 {
     const float before = watch->loss_validation, now = watch->view.loss_validation;
     const bool evaluated = !isnan(now) && now != before;
@@ -115,7 +115,7 @@ static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_erro
     const enum gm_status status =
         gm_job_points_get(&watch->buyer->market, watch->view.job, first, &points, err);
     if (status == GM_OK)
-        points_tell(watch, first, gm_buf_view(&points));
+        curve_points_emit(watch, first, gm_buf_view(&points));
     gm_buf_fini(&points);
     if (atomic_load(watch->buyer->call->cancelled))
         return gm_error_set(err, GM_CANCELLED, "stopped");
@@ -125,7 +125,7 @@ static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_erro
     return status == GM_REFUSED ? GM_OK : status;
 }
 
-static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
+static enum gm_status status_event_emit(struct watch *watch, struct gm_error *err)
 {
     struct gm_call *call = watch->buyer->call;
     json_t *status = gm_job_view_json(&watch->view);
@@ -141,8 +141,8 @@ static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
 
 /* Warns that the job was rolled back. It supplies a reason if there is none, since a broker does
    not know what it lost in a failover, and older brokers never give one. */
-static void setback_tell(struct gm_call *call, const struct gm_job_view *before,
-                         struct gm_job_view *now)
+static void rollback_warn(struct gm_call *call, const struct gm_job_view *before,
+                          struct gm_job_view *now)
 {
     const bool fell = now->step < before->step;
     if (fell && now->setback[0] == '\0')
@@ -161,15 +161,15 @@ static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
     for (;; gm_clock_wait_ms(POLL_MS)) {
         const struct gm_job_view before = *view;
         GM_TRY(gm_job_view_get(&watch->buyer->market, id, view, err));
-        setback_tell(watch->buyer->call, &before, view);
+        rollback_warn(watch->buyer->call, &before, view);
         const bool ended = gm_job_view_rests(view);
-        GM_TRY(curve_tell(watch, ended, err));
-        GM_TRY(status_tell(watch, err));
+        GM_TRY(loss_curve_report(watch, ended, err));
+        GM_TRY(status_event_emit(watch, err));
         if (ended)
             break;
     }
-    gm_buyer_doubt_tell(watch->buyer, view);
-    gm_buyer_loss_tell(watch->buyer, view->loss_validation);
+    gm_buyer_suspect_weights_warn(watch->buyer, view);
+    gm_buyer_bad_loss_warn(watch->buyer, view->loss_validation);
     return gm_job_view_outcome(view, err);
 }
 
@@ -200,7 +200,7 @@ struct sweep {
     bool begun;
 };
 
-static enum gm_status sweep_add(void *ctx, const struct gm_job_view *job, struct gm_error *err)
+static enum gm_status watchlist_add(void *ctx, const struct gm_job_view *job, struct gm_error *err)
 {
     const struct sweep *sweep = ctx;
     char hex[GM_JOB_HEX_SIZE];
@@ -215,21 +215,21 @@ static enum gm_status sweep_add(void *ctx, const struct gm_job_view *job, struct
 
 /* Adds newly seen jobs. The broker's list has only the newest jobs, so the running ones are also
    requested separately. */
-static enum gm_status sweep_list(struct gm_market *market, struct sweep *sweep,
-                                 struct gm_error *err)
+static enum gm_status watchlist_refresh(struct gm_market *market, struct sweep *sweep,
+                                        struct gm_error *err)
 {
     for (uint32_t retries = 0;; retries++) {
         enum gm_status status = gm_market_jobs(market, &(struct gm_jobs_filter){.running = true},
-                                               sweep_add, sweep, err);
+                                               watchlist_add, sweep, err);
         if (status == GM_OK)
-            status = gm_market_jobs(market, &(struct gm_jobs_filter){0}, sweep_add, sweep, err);
+            status = gm_market_jobs(market, &(struct gm_jobs_filter){0}, watchlist_add, sweep, err);
         if (status != GM_PEER || !atomic_load(&market->reached))
             return status;
         GM_TRY(gm_market_partition_await(market, retries, err));
     }
 }
 
-static bool sweep_is_over(const struct sweep *sweep)
+static bool watchlist_is_done(const struct sweep *sweep)
 {
     const char *id;
     json_t *pending;
@@ -243,25 +243,26 @@ static bool sweep_is_over(const struct sweep *sweep)
 
 /* Refreshes the list of jobs. The broker does not know of a submit that is waiting at the limit on
    running jobs, so after the last job has ended this allows time for a few of its retries. */
-static enum gm_status sweep_update(struct gm_market *market, struct sweep *sweep,
-                                   struct gm_error *err)
+static enum gm_status watchlist_update(struct gm_market *market, struct sweep *sweep,
+                                       struct gm_error *err)
 {
     enum { ATTEMPTS = 3 };
-    GM_TRY(sweep_list(market, sweep, err));
-    for (int i = 0; i < ATTEMPTS && sweep->begun && sweep_is_over(sweep); i++) {
+    GM_TRY(watchlist_refresh(market, sweep, err));
+    for (int i = 0; i < ATTEMPTS && sweep->begun && watchlist_is_done(sweep); i++) {
         if (!gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_REQUEST, UINT32_MAX)))
             return gm_error_set(err, GM_CANCELLED, "stopped");
-        GM_TRY(sweep_list(market, sweep, err));
+        GM_TRY(watchlist_refresh(market, sweep, err));
     }
     return GM_OK;
 }
 
-static enum gm_status sweep_watch(struct gm_buyer *buyer, struct sweep *sweep, struct gm_error *err)
+static enum gm_status watchlist_watch(struct gm_buyer *buyer, struct sweep *sweep,
+                                      struct gm_error *err)
 {
     struct gm_error first = {.status = GM_OK};
     json_t *pending;
     for (bool watched = true; watched; sweep->begun = true) {
-        GM_TRY(sweep_update(&buyer->market, sweep, err));
+        GM_TRY(watchlist_update(&buyer->market, sweep, err));
         watched = false;
         json_object_foreach(sweep->pending, buyer->operand, pending)
         {
@@ -283,7 +284,7 @@ static enum gm_status jobs_watch(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct sweep sweep = {.pending = json_object()};
     gm_buyer_endure(buyer);
-    const enum gm_status status = sweep_watch(buyer, &sweep, err);
+    const enum gm_status status = watchlist_watch(buyer, &sweep, err);
     json_decref(sweep.pending);
     return status;
 }
@@ -297,7 +298,7 @@ gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker
 
 /* Waits briefly for a cancelled job's refund and its last weights. The job is cancelled in any
    case, so a failure only leaves the view as it was. */
-static void closing_wait(struct gm_market *market, struct gm_job_view *view, unsigned *waited_ms)
+static void refund_wait(struct gm_market *market, struct gm_job_view *view, unsigned *waited_ms)
 {
     for (;; *waited_ms += POLL_MS) {
         struct gm_job_view now;
@@ -315,11 +316,12 @@ static void closing_wait(struct gm_market *market, struct gm_job_view *view, uns
 
 /* Waits for a cancelled job to settle, and warns about what is unfinished. Several jobs share
    `waited_ms`, so that the wait does not grow with their number. */
-static void cancel_follow(struct gm_buyer *buyer, struct gm_job_view *view, unsigned *waited_ms)
+static void cancel_outcome_await(struct gm_buyer *buyer, struct gm_job_view *view,
+                                 unsigned *waited_ms)
 {
     const struct gm_job_view before = *view;
-    closing_wait(&buyer->market, view, waited_ms);
-    setback_tell(buyer->call, &before, view);
+    refund_wait(&buyer->market, view, waited_ms);
+    rollback_warn(buyer->call, &before, view);
     if (view->stored_steps < view->step)
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "the weights of step %llu are still on a worker: keep it running until it has "
@@ -353,8 +355,8 @@ enum gm_status gm_buyer_job_cancel(struct gm_buyer *buyer, struct gm_error *err)
     const char *was = gm_job_state_name(view.state);
     if (view.state == GM_JOB_RUNNING)
         view.state = GM_JOB_CANCELLED;
-    cancel_follow(buyer, &view, &(unsigned){0});
-    gm_buyer_unsettled_tell(buyer, &view);
+    cancel_outcome_await(buyer, &view, &(unsigned){0});
+    gm_buyer_pending_pay_warn(buyer, &view);
     json_t *result = gm_job_view_json(&view);
     (void)json_object_set_new(result, "was", json_string(was));
     return gm_call_result(buyer->call, result, err);
@@ -406,7 +408,7 @@ enum gm_status gm_buyer_all_cancel(struct gm_buyer *buyer, struct gm_error *err)
     const enum gm_status status = matches_cancel(buyer, &all, err);
     struct gm_job_view *views = (void *)all.begun.data;
     for (size_t i = 0; status == GM_OK && i < all.begun.size_bytes / sizeof *views; i++)
-        cancel_follow(buyer, &views[i], &waited_ms);
+        cancel_outcome_await(buyer, &views[i], &waited_ms);
     gm_buf_fini(&all.begun);
     GM_TRY(status);
     if (all.funded)

@@ -11,7 +11,7 @@ struct joining {
     struct gm_joined *out;
 };
 
-static enum gm_status line_redeem(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status invitation_redeem(struct gm_buyer *buyer, struct gm_error *err)
 {
     const struct joining *joining = buyer->ctx;
     return gm_market_join(&buyer->market, joining->line, buyer->operand, joining->out, err);
@@ -22,7 +22,7 @@ enum gm_status gm_buyer_join(struct gm_call *call, const struct gm_market_settin
 {
     struct joining joining = {&settings->line, out};
     struct gm_buyer buyer = {.call = call, .operand = name, .ctx = &joining};
-    return gm_buyer_serve(&buyer, settings, line_redeem, err);
+    return gm_buyer_connected_run(&buyer, settings, invitation_redeem, err);
 }
 
 static enum gm_status setting_copy(char out[static GM_CONFIG_TEXT_SIZE], const char *text,

@@ -14,7 +14,7 @@ static enum gm_status recipe_get(struct gm_market *market, const struct gm_hash 
     return status;
 }
 
-static enum gm_status kept_find(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status kept_weights_report(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct gm_market *market = &buyer->market;
     struct gm_state_view latest, best = {.step = 0};
@@ -32,15 +32,15 @@ static enum gm_status kept_find(struct gm_buyer *buyer, struct gm_error *err)
     GM_TRY(recipe_get(market, &latest.recipe, &recipe, err));
     json_t *kept =
         json_pack("{s:I, s:I, s:I, s:I, s:b, s:b}", "step", (json_int_t)latest.step, "updates",
-                  (json_int_t)gm_buyer_updates(&recipe, (uint32_t)latest.step), "best_step",
+                  (json_int_t)gm_buyer_update_count(&recipe, (uint32_t)latest.step), "best_step",
                   (json_int_t)best.step, "save_every", (json_int_t)recipe.save_every, "fed",
                   recipe.fed, "doubtful", view.doubtful_steps > 0);
     gm_recipe_fini(&recipe);
     return gm_call_result(buyer->call, kept, err);
 }
 
-gradmill_status gm_job_kept_call(gradmill_context *context, gradmill_broker *broker,
-                                 const char *job)
+gradmill_status gm_job_checkpoints_call(gradmill_context *context, gradmill_broker *broker,
+                                        const char *job)
 {
-    return gm_buyer_run(context, broker, "fetch", NULL, NULL, job, kept_find);
+    return gm_buyer_run(context, broker, "fetch", NULL, NULL, job, kept_weights_report);
 }

@@ -10,7 +10,7 @@
 #include "client/account/members.h"
 #include "client/account/shares.h"
 
-static json_int_t whole(uint64_t number)
+static json_int_t json_int_clamp(uint64_t number)
 {
     return number > INT64_MAX ? INT64_MAX : (json_int_t)number;
 }
@@ -23,13 +23,15 @@ static enum gm_status share_list(void *list, const struct gm_msg_share *share, u
         json_pack("{s:o, s:o, s:i, s:I, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:b}",
                   "key", gm_json_hex(share->key, GM_KEY_BYTES), "name",
                   gm_json_text((const char *)share->name.data, share->name.size_bytes), "partition",
-                  (int)partition, "weight", whole(share->weight), "weight_share",
+                  (int)partition, "weight", json_int_clamp(share->weight), "weight_share",
                   (double)share->weight_ppm / 1e6, "usage_flops", (double)share->usage_mflops * 1e6,
                   "usage_share", (double)share->usage_ppm / 1e6, "factor",
-                  (double)share->factor_ppm / 1e6, "half_life_ms", whole(share->half_life_ms),
-                  "jobs", whole(share->jobs), "jobs_max", whole(share->jobs_max), "staged_bytes",
-                  whole(share->staged_bytes), "staged_bytes_max", whole(share->staged_bytes_max),
-                  "requests_per_s", whole(share->requests_per_s), "unfunded", share->unfunded != 0),
+                  (double)share->factor_ppm / 1e6, "half_life_ms",
+                  json_int_clamp(share->half_life_ms), "jobs", json_int_clamp(share->jobs),
+                  "jobs_max", json_int_clamp(share->jobs_max), "staged_bytes",
+                  json_int_clamp(share->staged_bytes), "staged_bytes_max",
+                  json_int_clamp(share->staged_bytes_max), "requests_per_s",
+                  json_int_clamp(share->requests_per_s), "unfunded", share->unfunded != 0),
         err);
 }
 
@@ -140,9 +142,9 @@ gradmill_status gm_broker_workers_call(gradmill_context *context, gradmill_broke
 /* ---- explanations ---- */
 
 /* Parses what is to be explained: a job, a lease's id, or a key as 64 hex digits or a file. */
-static enum gm_status what_read(struct gm_market *market, const char *text,
-                                uint8_t out[static GM_KEY_BYTES], struct gm_bytes *what,
-                                struct gm_error *err)
+static enum gm_status subject_parse(struct gm_market *market, const char *text,
+                                    uint8_t out[static GM_KEY_BYTES], struct gm_bytes *what,
+                                    struct gm_error *err)
 {
     struct gm_key_public key;
     *what = (struct gm_bytes){out, GM_ID_BYTES};
@@ -167,7 +169,7 @@ enum gm_status gm_buyer_explanation_get(struct gm_buyer *buyer, struct gm_error 
     struct gm_message request = {.type = GM_MESSAGE_EXPLAIN_ASK};
     struct gm_reply reply;
     uint8_t what[GM_KEY_BYTES];
-    GM_TRY(what_read(&buyer->market, buyer->value, what, &request.explain_ask.what, err));
+    GM_TRY(subject_parse(&buyer->market, buyer->value, what, &request.explain_ask.what, err));
     const enum gm_status status =
         gm_market_ask(&buyer->market, &request, GM_MESSAGE_EXPLAIN, &reply, err);
     if (status != GM_OK)

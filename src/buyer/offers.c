@@ -20,7 +20,7 @@ struct told {
     struct gm_bytes card, policy;
 };
 
-static struct told told_next(struct gm_bytes *rest)
+static struct told dataset_line_next(struct gm_bytes *rest)
 {
     const uint8_t *end = memchr(rest->data, '\n', rest->size_bytes);
     const size_t length = end == NULL ? rest->size_bytes : (size_t)(end - rest->data);
@@ -53,7 +53,7 @@ static json_t *sites_json(struct gm_bytes sites)
 {
     json_t *list = json_array();
     while (sites.size_bytes > 0) {
-        const struct told told = told_next(&sites);
+        const struct told told = dataset_line_next(&sites);
         json_t *site = site_json(&told);
         if (site != NULL) /* A line without a valid dataset card is skipped. */
             (void)json_array_append_new(list, site);

@@ -68,8 +68,8 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
         NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
-    if (gm_market_quote_twins_note(quoted) != NULL)
-        NOTE(notes, "%s", gm_market_quote_twins_note(quoted));
+    if (gm_market_quote_replicate_note(quoted) != NULL)
+        NOTE(notes, "%s", gm_market_quote_replicate_note(quoted));
     if (quoted->small_disk_count > 0)
         NOTE(notes,
              "%llu device%s left out for lack of disk (--disk): the job's data needs %s, and "
@@ -171,12 +171,14 @@ static const char *mode_name(const struct gm_estimate *quote)
 
 /* Returns the estimate with or without a second worker repeating every step, whichever the job
    itself has chosen. */
-static const struct gm_estimate *choice_of(const struct gm_market_quote *quoted, bool twins)
+static const struct gm_estimate *estimate_for_replication(const struct gm_market_quote *quoted,
+                                                          bool twins)
 {
     return twins == quoted->replicated ? &quoted->quote : &quoted->other;
 }
 
-static void choices_write(FILE *out, const struct gm_market_quote *quoted, const char *currency)
+static void replication_costs_write(FILE *out, const struct gm_market_quote *quoted,
+                                    const char *currency)
 {
     static const char *const labels[] = {"one key ", "two keys"};
     static const char *const texts[] = {
@@ -184,10 +186,11 @@ static void choices_write(FILE *out, const struct gm_market_quote *quoted, const
         "with \"verify\": {\"replicate\": 1}, nobody can forge a step without the second key"};
     for (int twins = 0; quoted->checkable && twins <= 1; twins++) {
         const bool priced = quoted->terms.price != 0;
-        (void)fprintf(out, "%s %s%s%s%s\n", labels[twins],
-                      priced ? GM_MONEY_ROUNDED(choice_of(quoted, twins)->cost_nano, currency) : "",
-                      priced ? ": " : "", texts[twins],
-                      twins == quoted->replicated ? " (this job)" : "");
+        (void)fprintf(
+            out, "%s %s%s%s%s\n", labels[twins],
+            priced ? GM_MONEY_ROUNDED(estimate_for_replication(quoted, twins)->cost_nano, currency)
+                   : "",
+            priced ? ": " : "", texts[twins], twins == quoted->replicated ? " (this job)" : "");
     }
 }
 
@@ -198,7 +201,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
     const char *about = is_upper_bound(quote) ? "at most about" : "about";
     char text[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE], unreached[GM_ASSURANCE_CHARS] = "";
     if (quoted->terms.price == 0)
-        (void)fprintf(out, "cost     %s\n", gm_market_free_text(&quoted->terms));
+        (void)fprintf(out, "cost     %s\n", gm_market_no_price_text(&quoted->terms));
     else if (quote->cost_low_nano > 0)
         (void)fprintf(out,
                       "cost     from %s, if every answer ends at once, to about %s, if all reach "
@@ -223,7 +226,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
         (void)fprintf(out, "time     unknown\n");
     if (quote->rounds.replicas != 0)
         rounds_write(out, quoted);
-    choices_write(out, quoted, currency);
+    replication_costs_write(out, quoted, currency);
     gm_unreached_append(&quoted->unreached, unreached);
     gm_assurance_print(out, "audits   ", unreached);
     (void)fputs(gm_advice_text(&quoted->advice, advice), out);
@@ -282,9 +285,11 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         "devices", (json_int_t)quote->device_count, "credits_help", quoted->terms.help, "notes",
         list, "text", gm_text_json(text), "diloco", rounds_json(quoted), "advice",
         gm_advice_json(&quoted->advice), "cost_one_key",
-        quoted->checkable ? amount_json(choice_of(quoted, false)->cost_nano) : json_null(),
+        quoted->checkable ? amount_json(estimate_for_replication(quoted, false)->cost_nano)
+                          : json_null(),
         "cost_two_keys",
-        quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null(),
+        quoted->checkable ? amount_json(estimate_for_replication(quoted, true)->cost_nano)
+                          : json_null(),
         "group_devices", (json_int_t)(quote->group.used > 1 ? quote->group.used : 1), "cost_low",
         quote->cost_low_nano > 0 ? amount_json(quote->cost_low_nano) : json_null());
 }

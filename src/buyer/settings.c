@@ -5,9 +5,9 @@
 
 /* Gets a setting from its option, or else from the config file. That file is read only when needed,
    so that a broken one does not stop commands which have all their options. */
-static enum gm_status setting(const struct gm_args *args, const char *name,
-                              struct gm_config *config, const char *remembered, const char **out,
-                              struct gm_error *err)
+static enum gm_status setting_get(const struct gm_args *args, const char *name,
+                                  struct gm_config *config, const char *remembered,
+                                  const char **out, struct gm_error *err)
 {
     *out = gm_args_value(args, name);
     if (*out != NULL)
@@ -25,16 +25,16 @@ bool gm_market_named(const struct gm_args *args)
 {
     struct gm_config config = {.broker = ""};
     const char *address;
-    return setting(args, "--broker", &config, config.broker, &address, NULL) == GM_OK;
+    return setting_get(args, "--broker", &config, config.broker, &address, NULL) == GM_OK;
 }
 
 enum gm_status gm_market_settings_check(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_config config = {.broker = ""};
     const char *value;
-    GM_TRY(setting(args, "--broker", &config, config.broker, &value, err));
-    GM_TRY(setting(args, "--broker-key", &config, config.broker_key, &value, err));
-    return setting(args, "--key", &config, config.key, &value, err);
+    GM_TRY(setting_get(args, "--broker", &config, config.broker, &value, err));
+    GM_TRY(setting_get(args, "--broker-key", &config, config.broker_key, &value, err));
+    return setting_get(args, "--key", &config, config.key, &value, err);
 }
 
 /* The proxy in the config file is used only for the broker in that file, since it may not lead to
@@ -58,8 +58,8 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_market_
 {
     struct gm_config config = {.broker = ""};
     const char *address, *broker;
-    GM_TRY(setting(args, "--broker", &config, config.broker, &address, err));
-    GM_TRY(setting(args, "--broker-key", &config, config.broker_key, &broker, err));
+    GM_TRY(setting_get(args, "--broker", &config, config.broker, &address, err));
+    GM_TRY(setting_get(args, "--broker-key", &config, config.broker_key, &broker, err));
     if (snprintf(out->line.address, sizeof out->line.address, "%s", address) >= GM_ADDRESSES_CHARS)
         return gm_error_set(err, GM_USAGE, "--broker is too long");
     GM_TRY(proxy_choose(args, &config, address == config.broker, out, err));
@@ -88,7 +88,7 @@ enum gm_status gm_market_settings_read(const struct gm_args *args, const char *l
     struct gm_config config = {.broker = ""};
     const char *key;
     GM_TRY(gm_market_broker_read(args, line, out, err));
-    const enum gm_status status = setting(args, "--key", &config, config.key, &key, err);
+    const enum gm_status status = setting_get(args, "--key", &config, config.key, &key, err);
     if (status == GM_OK)
         return gm_key_load(&out->key, key, err);
     if (status != GM_USAGE || line == NULL)

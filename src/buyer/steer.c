@@ -25,9 +25,9 @@ enum gm_status gm_buyer_budget_add(struct gm_buyer *buyer, struct gm_error *err)
     struct gm_job_view view;
     GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY_RUNNING, request.budget.job, err));
     GM_TRY(gm_text_credits("AMOUNT", buyer->value, &request.budget.nano, err));
-    GM_TRY(gm_budget_price(args, GM_AS_IT_IS, &request.budget.price_max, err));
-    GM_TRY(gm_budget_redo(args, GM_AS_IT_IS, &request.budget.redo_ppm, err));
-    GM_TRY(gm_order_book(market, &order, &request, request.budget.request, err));
+    GM_TRY(gm_budget_max_price_read(args, GM_AS_IT_IS, &request.budget.price_max, err));
+    GM_TRY(gm_budget_redo_share_read(args, GM_AS_IT_IS, &request.budget.redo_ppm, err));
+    GM_TRY(gm_order_begin_and_send(market, &order, &request, request.budget.request, err));
     const enum gm_status status = gm_job_view_get(market, request.budget.job, &view, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "the budget is booked, but the job cannot be shown");

@@ -41,7 +41,7 @@ static enum gm_status settings_write(const struct gm_submission *submission, str
 {
     if (submission->composed->job == NULL)
         return GM_OK;
-    char *text = gm_model_card_job(submission->composed->job);
+    char *text = gm_model_card_job_format(submission->composed->job);
     const enum gm_status status =
         text != NULL ? text_write(submission, settings_name, text, err) : gm_error_no_memory(err);
     gm_mem_free(text);
@@ -159,9 +159,9 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     if (status == GM_OK) {
         memcpy(submission->job, sent->id, GM_ID_BYTES);
         GM_TRY(submission_write(submission, err));
-        gm_origin_keep(submission->buyer->call, submission->composed, submission->folder,
+        gm_origin_save(submission->buyer->call, submission->composed, submission->folder,
                        submission->buyer->is_private);
-        gm_origin_mark_own(&submission->composed->recipe_name, sent->id, &market->broker);
+        gm_origin_broker_record(&submission->composed->recipe_name, sent->id, &market->broker);
         return settings_write(submission, err);
     }
     if (submission->is_new && status != GM_CANCELLED && err->reason != GM_REASON_OUTCOME_UNKNOWN)
@@ -193,8 +193,9 @@ static enum gm_status file_retire(const char *folder, const char *name, struct g
     return gm_error_reword(err, gm_result_file_move(path, aside, err), path, "cannot rename");
 }
 
-enum gm_status gm_submission_displace(struct gm_call *call, const char *folder,
-                                      const uint8_t job[static GM_ID_BYTES], struct gm_error *err)
+enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *folder,
+                                              const uint8_t job[static GM_ID_BYTES],
+                                              struct gm_error *err)
 {
     uint8_t named[GM_ID_BYTES];
     char hex[GM_JOB_HEX_SIZE];

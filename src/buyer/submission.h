@@ -29,9 +29,9 @@ enum gm_status gm_submission_open(struct gm_submission *submission, const char *
    id. */
 bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe, const uint8_t *job);
 /* Renames another job's submission files to *.old, since the folder now has this job's weights. */
-enum gm_status gm_submission_displace(struct gm_call *call, const char *folder,
-                                      const uint8_t job[static GM_ID_BYTES],
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_submission_other_move_aside(struct gm_call *call, const char *folder,
+                                              const uint8_t job[static GM_ID_BYTES],
+                                              struct gm_error *err) GM_MUST_USE;
 /* Submits the job, or attaches to it if it was submitted before. */
 enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_market_budget budget,
                                   struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;

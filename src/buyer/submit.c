@@ -16,7 +16,7 @@
 
 const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NULL, NULL}};
 
-static json_t *natives_json(const struct gm_market_natives *natives)
+static json_t *tensor_profile_counts_json(const struct gm_market_natives *natives)
 {
     json_t *counts = json_object();
     for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_TENSOR_END; p++)
@@ -33,13 +33,13 @@ static json_t *sent_json(const struct gm_market_sent *sent)
                   gm_profile_is_exact(sent->profile), "warning", gm_text_json(sent->warning),
                   "waiting", gm_text_json(sent->waits), "needs_credits", sent->needs_credits);
     if (sent->natives.device_count > 0)
-        (void)json_object_update_new(object, natives_json(&sent->natives));
+        (void)json_object_update_new(object, tensor_profile_counts_json(&sent->natives));
     return object;
 }
 
 /* Reports that the job was refused for lack of credits. The balance is left out if it cannot be
    fetched, so that the refusal stays the error. */
-static enum gm_status lack_report(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status credits_needed_report(struct gm_buyer *buyer, struct gm_error *err)
 {
     json_t *result = NULL;
     if (gm_buyer_account_get(buyer, &result, NULL) != GM_OK)
@@ -74,7 +74,7 @@ struct submission {
    train it again, and `train` may have used the folder since. */
 static enum gm_status folder_check(struct gm_call *call, const char *folder, struct gm_error *err)
 {
-    char *weights = gm_result_files_weights(folder);
+    char *weights = gm_result_weights_path(folder);
     const bool found = weights == NULL || gm_path_exists(weights);
     gm_mem_free(weights);
     if (found)
@@ -95,8 +95,8 @@ static enum gm_status job_send(void *ctx, const struct gm_composed *composed, ui
                                      .first_step = first_step};
     if (recorded.folder == NULL) {
         GM_TRY(gm_market_send(&s->buyer->market, composed, first_step, s->budget, s->sent, err));
-        gm_origin_keep(s->buyer->call, composed, NULL, false);
-        gm_origin_mark_own(&composed->recipe_name, s->sent->id, &s->buyer->market.broker);
+        gm_origin_save(s->buyer->call, composed, NULL, false);
+        gm_origin_broker_record(&composed->recipe_name, s->sent->id, &s->buyer->market.broker);
         return GM_OK;
     }
     GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
@@ -115,7 +115,7 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
                  !gm_submission_is_of(folder, &composed->recipe_name, NULL) &&
                  gm_pretrained_has(folder, GM_SUBMISSION_FILE);
     if (composed->recipe.fed)
-        return gm_buyer_feed(s->buyer, composed, folder, *s->budget, s->sent, err);
+        return gm_buyer_fed_job_run(s->buyer, composed, folder, *s->budget, s->sent, err);
     return job_send(s, composed, 0, err);
 }
 
@@ -162,7 +162,7 @@ enum gm_status gm_buyer_job_submit(struct gm_buyer *buyer, struct gm_error *err)
     while (gm_args_has(args, "--out") &&
            gm_market_redo_await(&buyer->market, status, &retries, err));
     if (status == GM_REFUSED && sent.needs_credits)
-        return lack_report(buyer, err);
+        return credits_needed_report(buyer, err);
     GM_TRY(status);
     json_t *result = sent_json(&sent);
     if (submission.awaited)

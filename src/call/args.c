@@ -25,7 +25,7 @@ static size_t option_index(const struct gm_verb_text *text, const char *name, si
     return option != NULL ? (size_t)(option - text->options) : SIZE_MAX;
 }
 
-static size_t option_known(const struct gm_args *args, const char *name)
+static size_t option_index_checked(const struct gm_args *args, const char *name)
 {
     size_t index = option_index(args->text, name, strlen(name));
     assert(index != SIZE_MAX);
@@ -39,8 +39,8 @@ static enum gm_status unknown_option(const struct gm_verb_text *text, const char
                         text->name);
 }
 
-static enum gm_status value_take(struct gm_args *args, size_t index, const char *value,
-                                 struct gm_error *err)
+static enum gm_status option_value_set(struct gm_args *args, size_t index, const char *value,
+                                       struct gm_error *err)
 {
     if (args->repeat_count == GM_ARGS_VALUES_MAX)
         return gm_error_set(err, GM_USAGE, "more than %d options", GM_ARGS_VALUES_MAX);
@@ -85,7 +85,7 @@ static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, 
     if (option->value == NULL) {
         if (equals != NULL)
             return gm_error_set(err, GM_USAGE, "%.*s takes no value", (int)length, argument);
-        return value_take(args, index, "", err);
+        return option_value_set(args, index, "", err);
     }
     if (equals == NULL && *at + 1 >= argc)
         return gm_error_set(err, GM_USAGE, "%s needs a value: %s", argument, option->value);
@@ -93,12 +93,12 @@ static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, 
     /* The value's placeholder in the help text, such as FILE, tells whether it can be a path. */
     if (gm_text_word_find("DIR FILE KEY MODEL ROLE=PATH", option->value) != NULL)
         GM_TRY(path_import(value, err));
-    return value_take(args, index, value, err);
+    return option_value_set(args, index, value, err);
 }
 
-static void defaults_take(struct gm_args *args)
+static void defaults_apply(struct gm_args *args)
 {
-    gm_environment_take(args);
+    gm_environment_options_apply(args);
     for (size_t i = 0; args->text->options[i].name != NULL; i++) {
         if (args->values[i] == NULL)
             args->values[i] = args->text->options[i].standard;
@@ -144,7 +144,7 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
             out->operands[out->operand_count++] = argument;
         }
     }
-    defaults_take(out);
+    defaults_apply(out);
     return operands_check(out, err);
 }
 
@@ -162,15 +162,16 @@ enum gm_status gm_args_from_list(const struct gm_verb_text *text, const char *co
         if (has_value != (option->value != NULL))
             return gm_error_set(err, GM_USAGE, "the option \"%s\" %s", option->name + 2,
                                 has_value ? "takes no value" : "needs a value");
-        GM_TRY(value_take(out, (size_t)(option - text->options), *list + length + has_value, err));
+        GM_TRY(option_value_set(out, (size_t)(option - text->options), *list + length + has_value,
+                                err));
     }
-    defaults_take(out);
+    defaults_apply(out);
     return GM_OK;
 }
 
 const char *gm_args_value(const struct gm_args *args, const char *name)
 {
-    return args->values[option_known(args, name)];
+    return args->values[option_index_checked(args, name)];
 }
 
 const char *gm_args_next(const struct gm_args *args, const char *name, size_t *at)
@@ -202,7 +203,7 @@ enum gm_status gm_args_default(struct gm_args *args, const char *name, const cha
 {
     return gm_args_given(args, name) != NULL
                ? GM_OK
-               : value_take(args, option_known(args, name), value, err);
+               : option_value_set(args, option_index_checked(args, name), value, err);
 }
 
 bool gm_args_has(const struct gm_args *args, const char *name)
@@ -212,7 +213,8 @@ bool gm_args_has(const struct gm_args *args, const char *name)
 
 bool gm_args_chosen(const struct gm_args *args, const char *name)
 {
-    return args->from_environment[option_known(args, name)] || gm_args_given(args, name) != NULL;
+    return args->from_environment[option_index_checked(args, name)] ||
+           gm_args_given(args, name) != NULL;
 }
 
 enum gm_status gm_args_u64(const struct gm_args *args, const char *name, uint64_t min, uint64_t max,

@@ -202,13 +202,13 @@ void gm_call_event(struct gm_call *call, json_t *event)
     gm_record_fini(&record);
 }
 
-static void event_pass(void *call, const gradmill_record *event)
+static void event_forward(void *call, const gradmill_record *event)
 {
     gm_call_event(call, json_incref(event->object));
 }
 
-static gradmill_status reward_pass(void *user, const gradmill_record *batch, double *rewards,
-                                   size_t count)
+static gradmill_status reward_forward(void *user, const gradmill_record *batch, double *rewards,
+                                      size_t count)
 {
     const gradmill_context *outer = ((const struct gm_call *)user)->context;
     return outer->reward(outer->user, batch, rewards, count);
@@ -216,8 +216,8 @@ static gradmill_status reward_pass(void *user, const gradmill_record *batch, dou
 
 gradmill_context *gm_call_context_new(struct gm_call *call)
 {
-    gradmill_context *inner = gradmill_context_new(event_pass, call);
-    gradmill_context_set_reward(inner, gm_call_has_reward(call) ? reward_pass : NULL);
+    gradmill_context *inner = gradmill_context_new(event_forward, call);
+    gradmill_context_set_reward(inner, gm_call_has_reward(call) ? reward_forward : NULL);
     gradmill_context_set_reward_names(inner, call->context->reward_names);
     return inner;
 }
@@ -314,7 +314,7 @@ static void warning_log(void *call, const char *line)
 
 void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings)
 {
-    gm_warnings_tell(warnings, warning_log, call);
+    gm_warnings_for_each(warnings, warning_log, call);
 }
 
 /* ---- cancelling work that blocks ---- */
@@ -334,8 +334,8 @@ static void *waker_main(void *arg)
     return NULL;
 }
 
-enum gm_status gm_call_wake_begin(struct gm_call *call, void (*wake)(void *ctx), void *ctx,
-                                  struct gm_error *err)
+enum gm_status gm_call_cancel_hook_add(struct gm_call *call, void (*wake)(void *ctx), void *ctx,
+                                       struct gm_error *err)
 {
     gradmill_context *context = call->context;
     assert(context->waker.wake == NULL);
@@ -348,7 +348,7 @@ enum gm_status gm_call_wake_begin(struct gm_call *call, void (*wake)(void *ctx),
     return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
 }
 
-void gm_call_wake_end(struct gm_call *call)
+void gm_call_cancel_hook_remove(struct gm_call *call)
 {
     gradmill_context *context = call->context;
     if (context->waker.wake == NULL)

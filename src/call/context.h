@@ -57,12 +57,12 @@ enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results,
                              struct gm_error *err) GM_MUST_USE;
 
 /* Registers a cancellation callback, for work that blocks instead of polling `cancelled`. Another
-   thread calls `wake` once if the context is cancelled before gm_call_wake_end, or already was.
-   Only one callback can be registered at a time. */
-enum gm_status gm_call_wake_begin(struct gm_call *call, void (*wake)(void *ctx), void *ctx,
-                                  struct gm_error *err) GM_MUST_USE;
+   thread calls `wake` once if the context is cancelled before gm_call_cancel_hook_remove, or
+   already was. Only one callback can be registered at a time. */
+enum gm_status gm_call_cancel_hook_add(struct gm_call *call, void (*wake)(void *ctx), void *ctx,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Removes the cancellation callback, and waits if it is running. This is safe even if none was
    registered. */
-void gm_call_wake_end(struct gm_call *call);
+void gm_call_cancel_hook_remove(struct gm_call *call);
 
 #endif

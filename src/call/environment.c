@@ -58,7 +58,7 @@ static bool has_variable(const char *verb, const char *option)
     return gm_text_word_find(meant, option) != NULL || gm_text_word_find(tolerated, option) != NULL;
 }
 
-static bool has_given_rival(const struct gm_args *args, const char *option)
+static bool has_given_alternative(const struct gm_args *args, const char *option)
 {
     for (size_t i = 0; i < args->repeat_count; i++) {
         for (size_t j = 0; j < 2 * sizeof rivals / sizeof *rivals; j++) {
@@ -79,13 +79,13 @@ static const char *variable_name(const char *option, char out[static VARIABLE_CH
     return out;
 }
 
-void gm_environment_take(struct gm_args *args)
+void gm_environment_options_apply(struct gm_args *args)
 {
     char variable[VARIABLE_CHARS];
     for (size_t i = 0; args->text->options[i].name != NULL; i++) {
         const char *option = args->text->options[i].name + 2;
         if (args->values[i] != NULL || args->text->options[i].value == NULL ||
-            !has_variable(args->text->name, option) || has_given_rival(args, option))
+            !has_variable(args->text->name, option) || has_given_alternative(args, option))
             continue;
         args->values[i] = getenv(variable_name(option, variable));
         args->from_environment[i] = args->values[i] != NULL;

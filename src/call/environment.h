@@ -5,7 +5,7 @@
 #include "call/args.h"
 
 /* Fills in absent options from their variables, unless the user has given an alternative option. */
-void gm_environment_take(struct gm_args *args);
+void gm_environment_options_apply(struct gm_args *args);
 /* Reports, once per process, each variable that has set an option but is supported only for
    compatibility. */
 void gm_environment_tell(const struct gm_args *args, void (*tell)(void *ctx, const char *line),

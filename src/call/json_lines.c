@@ -70,18 +70,18 @@ enum gm_status gm_json_lines_peek(struct gm_json_lines *lines, const json_t **ou
     *out = lines->ahead.line = line;
     lines->ahead.size_bytes = lines->size_bytes;
     lines->ahead.unended = lines->unended;
-    gm_json_lines_disown(lines, &before);
+    gm_json_lines_uncount(lines, &before);
     return GM_OK;
 }
 
-void gm_json_lines_disown(struct gm_json_lines *lines, const struct gm_json_lines *before)
+void gm_json_lines_uncount(struct gm_json_lines *lines, const struct gm_json_lines *before)
 {
     lines->count = before->count;
     lines->size_bytes = before->size_bytes;
     lines->unended = before->unended;
 }
 
-enum gm_status gm_json_lines_cut(struct gm_json_lines *lines, struct gm_error *err)
+enum gm_status gm_json_lines_truncate(struct gm_json_lines *lines, struct gm_error *err)
 {
     if (!lines->appends)
         GM_TRY(gm_file_resize(lines->file, lines->size_bytes, err));
@@ -92,7 +92,7 @@ enum gm_status gm_json_lines_cut(struct gm_json_lines *lines, struct gm_error *e
 enum gm_status gm_json_lines_append(struct gm_json_lines *lines, const json_t *object, int digits,
                                     struct gm_error *err)
 {
-    GM_TRY(gm_json_lines_cut(lines, err));
+    GM_TRY(gm_json_lines_truncate(lines, err));
     if (lines->unended)
         GM_TRY(gm_file_write_at(lines->file, lines->size_bytes, "\n", 1, err));
     lines->size_bytes += lines->unended;

@@ -38,9 +38,10 @@ enum gm_status gm_json_lines_peek(struct gm_json_lines *lines, const json_t **ou
                                   struct gm_error *err) GM_MUST_USE;
 /* Uncounts the lines that were read since the copy `before` was made, so that they will be
    truncated away. */
-void gm_json_lines_disown(struct gm_json_lines *lines, const struct gm_json_lines *before);
+void gm_json_lines_uncount(struct gm_json_lines *lines, const struct gm_json_lines *before);
 /* Ends the reading, and truncates the file after the lines that were read. */
-enum gm_status gm_json_lines_cut(struct gm_json_lines *lines, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_json_lines_truncate(struct gm_json_lines *lines,
+                                      struct gm_error *err) GM_MUST_USE;
 /* Appends a line, after truncating any unread lines. Numbers get `digits` significant digits. */
 enum gm_status gm_json_lines_append(struct gm_json_lines *lines, const json_t *object, int digits,
                                     struct gm_error *err) GM_MUST_USE;

@@ -18,7 +18,7 @@ enum { OPTIONS_SIZE = 192 };
 
 /* ---- the decision ---- */
 
-static uint32_t able_count(const struct gm_estimate *quote)
+static uint32_t capable_device_count(const struct gm_estimate *quote)
 {
     return quote->device_count + quote->rounds.slow_count;
 }
@@ -43,15 +43,16 @@ static struct gm_estimate_job job_rebatch(const struct gm_estimate_job *job, uin
     return out;
 }
 
-static void candidate_weigh(const struct gm_estimate_job *job,
-                            const struct gm_estimate_market *market, uint32_t batch,
-                            uint32_t replicas, uint32_t inner_steps, struct gm_advice *best)
+static void diloco_setting_try(const struct gm_estimate_job *job,
+                               const struct gm_estimate_market *market, uint32_t batch,
+                               uint32_t replicas, uint32_t inner_steps, struct gm_advice *best)
 {
     const struct gm_estimate_job whole = job_rebatch(job, batch, replicas);
-    const struct gm_estimate_job divided = gm_estimate_job_divide(&whole, replicas, inner_steps);
+    const struct gm_estimate_job divided =
+        gm_estimate_job_with_diloco(&whole, replicas, inner_steps);
     const struct gm_estimate quote = gm_estimate_make(&divided, market, 0);
     const uint32_t shards = divided.recipe.diloco.shard_count * replicas;
-    if (quote.seconds == 0 || replicas > able_count(&quote) ||
+    if (quote.seconds == 0 || replicas > capable_device_count(&quote) ||
         (best->replicas != 0 && quote.seconds_high * MORE_TIMES > best->seconds))
         return;
     best->replicas = replicas;
@@ -65,34 +66,34 @@ static void candidate_weigh(const struct gm_estimate_job *job,
 
 /* Tries each number of replicas with the smallest batch that it divides, up to `batch_max`, and
    keeps the fastest in `best`. Returns whether that one saves enough time. */
-static bool candidates_weigh(const struct gm_estimate_job *job,
-                             const struct gm_estimate_market *market, uint32_t batch_max,
-                             struct gm_advice *best)
+static bool diloco_settings_try(const struct gm_estimate_job *job,
+                                const struct gm_estimate_market *market, uint32_t batch_max,
+                                struct gm_advice *best)
 {
     for (uint32_t replicas = 2; replicas <= REPLICAS_MAX; replicas++) {
         const uint32_t batch = (job->recipe.samples_per_step + replicas - 1) / replicas * replicas;
         if (batch > batch_max)
             continue;
-        candidate_weigh(job, market, batch, replicas, INNER_STEPS_FEW, best);
+        diloco_setting_try(job, market, batch, replicas, INNER_STEPS_FEW, best);
         if (job->recipe.step_count >= ROUNDS_MIN * INNER_STEPS_MANY)
-            candidate_weigh(job, market, batch, replicas, INNER_STEPS_MANY, best);
+            diloco_setting_try(job, market, batch, replicas, INNER_STEPS_MANY, best);
     }
     return best->replicas != 0 && best->plain_seconds >= GAIN_TIMES * best->seconds &&
            best->plain_seconds - best->seconds >= GAIN_S;
 }
 
-static enum gm_advice_verdict numbers_choose(const struct gm_estimate_job *job,
-                                             const struct gm_estimate_market *market,
-                                             struct gm_advice *advice)
+static enum gm_advice_verdict diloco_settings_choose(const struct gm_estimate_job *job,
+                                                     const struct gm_estimate_market *market,
+                                                     struct gm_advice *advice)
 {
     const uint32_t batch = job->recipe.samples_per_step;
-    const struct gm_estimate_job pair = gm_estimate_job_divide(job, 2, INNER_STEPS_FEW);
+    const struct gm_estimate_job pair = gm_estimate_job_with_diloco(job, 2, INNER_STEPS_FEW);
     const struct gm_estimate paired = gm_estimate_make(&pair, market, 0);
     const struct gm_estimate plain = gm_estimate_make(job, market, 0);
     advice->plain_seconds = plain.seconds_high;
     advice->trusted_bytes =
-        gm_estimate_job_divide(job, REPLICAS_MAX, 1).sizes.memory[GM_TASK_UPDATE].plain_bytes;
-    if (able_count(&paired) < 2)
+        gm_estimate_job_with_diloco(job, REPLICAS_MAX, 1).sizes.memory[GM_TASK_UPDATE].plain_bytes;
+    if (capable_device_count(&paired) < 2)
         return GM_ADVICE_FEW_WORKERS;
     if (paired.lacks_trusted)
         return GM_ADVICE_NO_TRUSTED;
@@ -100,8 +101,8 @@ static enum gm_advice_verdict numbers_choose(const struct gm_estimate_job *job,
         return GM_ADVICE_SHORT_JOB;
     if (plain.seconds == 0 || paired.seconds == 0)
         return GM_ADVICE_UNKNOWN_SPEED;
-    if (candidates_weigh(job, market, batch, advice) ||
-        candidates_weigh(job, market, batch + batch / BATCH_PART, advice))
+    if (diloco_settings_try(job, market, batch, advice) ||
+        diloco_settings_try(job, market, batch + batch / BATCH_PART, advice))
         return GM_ADVICE_FASTER;
     if (advice->replicas == 0)
         return GM_ADVICE_BATCH;
@@ -121,7 +122,7 @@ struct gm_advice gm_advice_make(const struct gm_estimate_job *job,
         return advice;
     advice.verdict = (market->features & GM_FEATURE_DILOCO) == 0
                          ? GM_ADVICE_OLD_BROKER
-                         : numbers_choose(job, market, &advice);
+                         : diloco_settings_choose(job, market, &advice);
     return advice;
 }
 
@@ -162,7 +163,7 @@ static const char *options_text(const struct gm_advice *advice, char out[static 
     return out;
 }
 
-static const char *line_text(const struct gm_advice *advice, char out[static OPTIONS_SIZE])
+static const char *job_file_line_text(const struct gm_advice *advice, char out[static OPTIONS_SIZE])
 {
     const int length =
         snprintf(out, OPTIONS_SIZE, "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u}",
@@ -204,7 +205,7 @@ const char *gm_advice_text(const struct gm_advice *advice, char out[static GM_AD
             gm_text_from_seconds(with, advice->seconds),
             gm_text_from_seconds(without, advice->plain_seconds),
             advice->assumes_links ? ", if the new links are home connections" : "",
-            line_text(advice, line), advice->inner_steps, few ? 2 : 4, few ? 6 : 9);
+            job_file_line_text(advice, line), advice->inner_steps, few ? 2 : 4, few ? 6 : 9);
     return out;
 }
 
@@ -216,11 +217,12 @@ json_t *gm_advice_json(const struct gm_advice *advice)
     if (advice->verdict != GM_ADVICE_FASTER)
         return json_pack("{s:b, s:s, s:s}", "faster", false, "reason",
                          reasons[advice->verdict].name, "text", gm_advice_text(advice, text));
-    return json_pack(
-        "{s:b, s:I, s:I, s:o, s:o, s:f, s:f, s:s, s:s, s:s}", "faster", true, "replicas",
-        (json_int_t)advice->replicas, "inner_steps", (json_int_t)advice->inner_steps, "batch",
-        advice->batch != 0 ? json_integer(advice->batch) : json_null(), "shards",
-        advice->shards != 0 ? json_integer(advice->shards) : json_null(), "seconds",
-        advice->seconds, "seconds_without", advice->plain_seconds, "line", line_text(advice, line),
-        "options", options_text(advice, options), "text", gm_advice_text(advice, text));
+    return json_pack("{s:b, s:I, s:I, s:o, s:o, s:f, s:f, s:s, s:s, s:s}", "faster", true,
+                     "replicas", (json_int_t)advice->replicas, "inner_steps",
+                     (json_int_t)advice->inner_steps, "batch",
+                     advice->batch != 0 ? json_integer(advice->batch) : json_null(), "shards",
+                     advice->shards != 0 ? json_integer(advice->shards) : json_null(), "seconds",
+                     advice->seconds, "seconds_without", advice->plain_seconds, "line",
+                     job_file_line_text(advice, line), "options", options_text(advice, options),
+                     "text", gm_advice_text(advice, text));
 }

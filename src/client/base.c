@@ -14,7 +14,7 @@
 
 enum { POLL_MS = 250, TELL_EVERY_POLLS = 120 };
 
-static void GM_PRINTF(2, 3) tell(const struct gm_market *market, const char *format, ...)
+static void GM_PRINTF(2, 3) user_notify(const struct gm_market *market, const char *format, ...)
 {
     char text[2 * GM_ERROR_TEXT_SIZE];
     va_list arguments;
@@ -52,8 +52,8 @@ static enum gm_status manifest_send(const struct gm_market *market,
     return status;
 }
 
-static enum gm_status derivation_await(const struct gm_market *market, const char *model,
-                                       const struct gm_hash *manifest, struct gm_error *err)
+static enum gm_status broker_conversion_await(const struct gm_market *market, const char *model,
+                                              const struct gm_hash *manifest, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_BASE_ASK};
     char sizes[2][GM_TEXT_SIZE_CHARS];
@@ -65,19 +65,20 @@ static enum gm_status derivation_await(const struct gm_market *market, const cha
                                err));
         const struct gm_msg_base base = reply.message.base;
         if (base.waits.size_bytes > 0 && (!waited || polls % TELL_EVERY_POLLS == 8))
-            tell(market, "the broker %.*s", (int)base.waits.size_bytes,
-                 (const char *)base.waits.data);
+            user_notify(market, "the broker %.*s", (int)base.waits.size_bytes,
+                        (const char *)base.waits.data);
         waited = base.waits.size_bytes > 0;
         gm_reply_fini(&reply);
         if (base.done != 0)
             return GM_OK;
         if (!waited && polls % TELL_EVERY_POLLS == 8 && base.download_bytes == 0)
-            tell(market, "waits for the broker, which fetches one base at a time, to begin with %s",
-                 model);
+            user_notify(market,
+                        "waits for the broker, which fetches one base at a time, to begin with %s",
+                        model);
         else if (!waited && polls % TELL_EVERY_POLLS == 8)
-            tell(market, "the broker fetches and converts %s: %s of %s have come", model,
-                 gm_text_from_size(sizes[0], base.received_bytes),
-                 gm_text_from_size(sizes[1], base.download_bytes));
+            user_notify(market, "the broker fetches and converts %s: %s of %s have come", model,
+                        gm_text_from_size(sizes[0], base.received_bytes),
+                        gm_text_from_size(sizes[1], base.download_bytes));
         if (!gm_transfer_wait(&market->transfer, POLL_MS))
             return gm_error_set(err, GM_CANCELLED, "stopped");
     }
@@ -102,7 +103,7 @@ static bool config_offer(const struct gm_market *market, const struct gm_compose
         gm_base_manifest_for_config(&composed->base.model, (struct gm_bytes){config, size_bytes},
                                     &manifest) == GM_OK &&
         manifest_send(market, &manifest, &root, &why) == GM_OK &&
-        derivation_await(market, "its tokenizer", &root, &why) == GM_OK;
+        broker_conversion_await(market, "its tokenizer", &root, &why) == GM_OK;
     gm_base_manifest_fini(&manifest);
     gm_mem_free(config);
     return derived;
@@ -128,16 +129,16 @@ void gm_market_base_disclose(struct gm_market *market, const struct gm_composed 
     if (status == GM_OK)
         base->manifest = base->withheld;
     else if (gm_retry_is_passing(status) && composed->recipe.frozen_count > 0)
-        tell(market,
-             "workers get this job's base from the broker, because the Hub does not say "
-             "whether it is public: %s",
-             why.text);
+        user_notify(market,
+                    "workers get this job's base from the broker, because the Hub does not say "
+                    "whether it is public: %s",
+                    why.text);
 }
 
 /* Returns why the base model must not come from the Hub, or NULL if it may. For a restricted or
    federated job, the workers' downloads would tell the Hub who takes part. */
-static const char *obstacle_find(const struct gm_market *market, const struct gm_recipe *recipe,
-                                 bool restricted)
+static const char *hub_obstacle_find(const struct gm_market *market, const struct gm_recipe *recipe,
+                                     bool restricted)
 {
     if (restricted)
         return "the job is restricted to some workers";
@@ -153,7 +154,7 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
                                     struct gm_error *err)
 {
     const struct gm_base_manifest *base = &composed->base;
-    const char *obstacle = obstacle_find(market, &composed->recipe, restricted);
+    const char *obstacle = hub_obstacle_find(market, &composed->recipe, restricted);
     struct gm_error why = {.text = ""};
     struct gm_hash manifest;
     char size[GM_TEXT_SIZE_CHARS];
@@ -163,7 +164,8 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
     (void)gm_text_from_size(size, gm_base_manifest_bytes(base));
     if (obstacle == NULL) {
         GM_TRY(manifest_send(market, base, &manifest, err));
-        const enum gm_status status = derivation_await(market, base->model.name, &manifest, &why);
+        const enum gm_status status =
+            broker_conversion_await(market, base->model.name, &manifest, &why);
         if (status == GM_CANCELLED)
             return gm_error_set(err, status, "stopped");
         out->derived = status == GM_OK;
@@ -175,20 +177,22 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
         obstacle = why.text;
     }
     if (out->derived)
-        tell(market, "the broker has %s from the Hub, so its %s are not uploaded", base->model.name,
-             size);
+        user_notify(market, "the broker has %s from the Hub, so its %s are not uploaded",
+                    base->model.name, size);
     else
-        tell(market, "uploads the base %s (%s), because %s", base->model.name, size, obstacle);
+        user_notify(market, "uploads the base %s (%s), because %s", base->model.name, size,
+                    obstacle);
     if (composed->recipe.frozen_count == 0)
-        tell(market,
-             "this job trains all weights, so workers get them from the broker even with --hub; "
-             "only the frozen base of an adapter comes from the Hub");
+        user_notify(
+            market,
+            "this job trains all weights, so workers get them from the broker even with --hub; "
+            "only the frozen base of an adapter comes from the Hub");
     return GM_OK;
 }
 
 /* ---- the base model of a job that is saved in a folder ---- */
 
-static bool path_make(const char *dir, char out[static GM_PATH_MAX])
+static bool manifest_path_make(const char *dir, char out[static GM_PATH_MAX])
 {
     return snprintf(out, GM_PATH_MAX, "%s/base.manifest", dir) < GM_PATH_MAX;
 }
@@ -202,7 +206,7 @@ void gm_market_base_save(struct gm_market *market, const struct gm_hash *manifes
     struct gm_buf bytes;
     struct gm_error why;
     gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
-    if (!gm_hash_equal(manifest, &none) && path_make(dir, path) &&
+    if (!gm_hash_equal(manifest, &none) && manifest_path_make(dir, path) &&
         gm_transfer_get(&market->transfer, manifest, &bytes, &why) == GM_OK &&
         gm_base_manifest_decode(gm_buf_view(&bytes), &base, &why) == GM_OK &&
         gm_file_write(path, 0644, gm_buf_view(&bytes), &why) == GM_OK)
@@ -218,7 +222,7 @@ void gm_market_base_load(const char *dir, struct gm_base_manifest *out)
     struct gm_error why;
     *out = (struct gm_base_manifest){.count = 0};
     gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
-    if (path_make(dir, path) && gm_file_read(path, &bytes, &why) == GM_OK &&
+    if (manifest_path_make(dir, path) && gm_file_read(path, &bytes, &why) == GM_OK &&
         gm_base_manifest_decode(gm_buf_view(&bytes), out, &why) != GM_OK)
         gm_base_manifest_fini(out);
     gm_buf_fini(&bytes);

@@ -52,7 +52,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         .gathered_bytes_per_flop = gm_speed_gathered_bytes(programs->gradient) /
                                    fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
         .trusted_init_flops = initialises ? (double)sizes.trusted_flops[GM_TASK_INIT] : 0,
-        .trusted_sums_flops = gm_cost_sums_flops(recipe, programs)};
+        .trusted_sums_flops = gm_cost_reduce_update_flops(recipe, programs)};
     for (uint32_t i = 0; i < recipe->param_count; i++) {
         const struct gm_tensor_desc *desc = &programs->gradient->inputs[i].desc;
         out->weights_bytes += gm_tensor_size_bytes(desc);
@@ -69,36 +69,42 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
 
 /* ---- one device ---- */
 
-static bool knows(const struct gm_estimate_job *job, const struct gm_estimate_device *device)
+static bool device_supports_job(const struct gm_estimate_job *job,
+                                const struct gm_estimate_device *device)
 {
     return gm_op_set_holds(&device->operations, &job->operations) &&
            (job->features & ~device->features) == 0;
 }
 
-static bool computes(const struct view *view, const struct gm_estimate_device *device)
+static bool device_can_compute(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_estimate_job *job = view->job;
-    return job->recipe.site_count == 0 && holds(view, device, GM_TASK_GRADIENT) &&
+    return job->recipe.site_count == 0 && task_fits_device(view, device, GM_TASK_GRADIENT) &&
            (device->profiles >> gm_profile_offer(job->recipe.profile) & 1) != 0 &&
-           knows(job, device) && (device->trusted || device->price_min <= view->market->price);
+           device_supports_job(job, device) &&
+           (device->trusted || device->price_min <= view->market->price);
 }
 
 bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device)
 {
     const double up_s = upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT]);
-    return computes(view, device) &&
+    return device_can_compute(view, device) &&
            (device->trusted ||
             !gm_fit_upload_is_too_long(1000 * up_s,
                                        1000 * compute_s(device, view->job->gradient_flops)));
 }
 
-bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimate_device *device)
+bool gm_estimate_takes_trusted_tasks(const struct view *view,
+                                     const struct gm_estimate_device *device)
 {
-    return device->trusted && computes(view, device) && holds(view, device, GM_TASK_REDUCE) &&
-           holds(view, device, GM_TASK_UPDATE) && holds(view, device, GM_TASK_EVALUATE);
+    return device->trusted && device_can_compute(view, device) &&
+           task_fits_device(view, device, GM_TASK_REDUCE) &&
+           task_fits_device(view, device, GM_TASK_UPDATE) &&
+           task_fits_device(view, device, GM_TASK_EVALUATE);
 }
 
-static bool knows_segments(const struct gm_recipe *recipe, const struct gm_estimate_device *device)
+static bool device_supports_segments(const struct gm_recipe *recipe,
+                                     const struct gm_estimate_device *device)
 {
     return (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
            (!recipe->fed || (device->features & GM_FEATURE_FEEDS) != 0) &&
@@ -108,9 +114,9 @@ static bool knows_segments(const struct gm_recipe *recipe, const struct gm_estim
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_recipe inner = gm_diloco_inner(&view->job->recipe), *recipe = &inner;
-    const struct gm_fit_offer offer = offer_of(device);
-    return computes(view, device) && gm_segment_suits(recipe) &&
-           gm_fit_segment(&view->job->sizes, &offer) && knows_segments(recipe, device);
+    const struct gm_fit_offer offer = device_fit_offer(device);
+    return device_can_compute(view, device) && gm_segment_suits(recipe) &&
+           gm_fit_segment(&view->job->sizes, &offer) && device_supports_segments(recipe, device);
 }
 
 static double step_ms(const struct view *view, const struct gm_estimate_device *device)
@@ -126,12 +132,12 @@ static struct gm_group_step group_step(const struct view *view,
 
 /* Returns the speedup from spreading a step over the devices of this device's worker. It is 1 for
    DiLoCo, whose plan gives each device its own replicas. */
-static double gain_of(const struct view *view, const struct gm_estimate_device *device)
+static double group_speedup(const struct view *view, const struct gm_estimate_device *device)
 {
     if (device->group_devices < 2 || gm_diloco_is_outer(&view->job->recipe))
         return 1;
     const struct gm_group_step step = group_step(view, device);
-    return gm_group_gain(&step, gm_group_size(&step, device->group_devices, INFINITY));
+    return gm_group_speedup(&step, gm_group_size(&step, device->group_devices, INFINITY));
 }
 
 uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device)
@@ -145,27 +151,27 @@ uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate
 double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_estimate_job *job = view->job;
-    return traced_s(view, device,
-                    1.75 * job->gradient_flops +
-                        (double)job->sizes.cost.step_flops / gain_of(view, device) / 4) +
+    return hashed_steps_s(view, device,
+                          1.75 * job->gradient_flops + (double)job->sizes.cost.step_flops /
+                                                           group_speedup(view, device) / 4) +
            (2 * gm_speed_copy_ms(job->sizes.state_bytes) + job->audit.ms) / 1000;
 }
 
-static bool knows_twins(const struct view *view, const struct gm_estimate_device *device)
+static bool device_supports_twins(const struct view *view, const struct gm_estimate_device *device)
 {
     return (view->market->features & device->features & GM_FEATURE_TWINS) != 0;
 }
 
 /* Returns a provider's overhead per step for staying auditable: it copies the state to the host now
    and then, and an audit repeats the steps since the last copy. */
-static double holding_s(const struct view *view, double step_s, double chance)
+static double state_copy_overhead_s(const struct view *view, double step_s, double chance)
 {
     const double copy_ms = gm_speed_copy_ms(view->job->sizes.state_bytes);
     const double every = gm_diloco_is_outer(&view->job->recipe)
                              ? 1
-                             : gm_audit_copy_every(chance, 1000 * step_s, copy_ms);
-    const double hold_ms = gm_speed_hold_ms(view->job->sizes.state_bytes, 1000 * step_s,
-                                            view->job->recipe.shard_count);
+                             : gm_audit_state_copy_interval(chance, 1000 * step_s, copy_ms);
+    const double hold_ms = gm_speed_state_copy_stall_ms(view->job->sizes.state_bytes, 1000 * step_s,
+                                                        view->job->recipe.shard_count);
     return hold_ms / 1000 / every + chance * step_s * (every - 1) / 2;
 }
 
@@ -174,11 +180,12 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
                              double steps, double audits)
 {
     const struct gm_estimate_job *job = view->job;
-    const double flops = (double)job->sizes.cost.step_flops / gain_of(view, device);
-    const double step_s = device->trusted && knows_twins(view, device)
-                              ? untraced_s(view, device, flops)
-                              : traced_s(view, device, flops) +
-                                    holding_s(view, traced_s(view, device, flops), audits / steps);
+    const double flops = (double)job->sizes.cost.step_flops / group_speedup(view, device);
+    const double step_s =
+        device->trusted && device_supports_twins(view, device)
+            ? unhashed_steps_s(view, device, flops)
+            : hashed_steps_s(view, device, flops) +
+                  state_copy_overhead_s(view, hashed_steps_s(view, device, flops), audits / steps);
     return OPEN_S + fmax(steps * step_s + audits * gm_estimate_audit_s(view, device),
                          audits * upload_s(view, device, (uint64_t)job->audit.bytes));
 }
@@ -196,9 +203,10 @@ static const struct gm_estimate_device *trainer_find(const struct view *view)
         const struct gm_estimate_device *device = &view->market->devices[i];
         const bool established =
             (double)device->verified_flops >= GM_AUDIT_PROBATION * view->job->gradient_flops;
-        const double rate = (double)device->flops_per_s * (device->trusted ? 0.5
-                                                           : established   ? gain_of(view, device)
-                                                                           : 1);
+        const double rate =
+            (double)device->flops_per_s * (device->trusted ? 0.5
+                                           : established   ? group_speedup(view, device)
+                                                           : 1);
         if (rate > best_rate && gm_estimate_takes_segments(view, device)) {
             best = device;
             best_rate = rate;
@@ -226,8 +234,8 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         if (device->owner != trainer->owner && gm_estimate_takes_segments(view, device) &&
-            gm_fit_replay((double)device->flops_per_s, (double)trainer->flops_per_s, flops,
-                          view->market->segment_ms) &&
+            gm_fit_replay_is_timely((double)device->flops_per_s, (double)trainer->flops_per_s,
+                                    flops, view->market->segment_ms) &&
             (found == NULL || replayer_rank(device, trainer) > replayer_rank(found, trainer)))
             found = device;
     }
@@ -250,18 +258,20 @@ static struct segments segments_cut(const struct view *view,
     double trust = (double)trainer->verified_flops / job->gradient_flops;
     struct segments all = {0, 0, 0};
     for (uint32_t first = job->first_step, steps; first < job->recipe.step_count; first += steps) {
-        steps = gm_length_steps(&(struct gm_length_facts){
+        steps = gm_length_segment_steps(&(struct gm_length_facts){
             .recipe = &job->recipe,
             .segment_ms = view->market->segment_ms,
-            .step_ms = step_ms(view, trainer) / gain_of(view, trainer),
+            .step_ms = step_ms(view, trainer) / group_speedup(view, trainer),
             .upload_ms = 1000 * up_s,
             .first = first,
             .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count, checked),
-            .steps_max = trainer->trusted ? UINT64_MAX
-                                          : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
-        const double audits = trainer->trusted             ? 0
-                              : trust < GM_AUDIT_PROBATION ? steps
-                                                           : gm_audit_expected(steps, rate_ppm);
+            .steps_max = trainer->trusted
+                             ? UINT64_MAX
+                             : gm_audit_segment_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
+        const double audits = trainer->trusted ? 0
+                              : trust < GM_AUDIT_PROBATION
+                                  ? steps
+                                  : gm_audit_expected_count(steps, rate_ppm);
         const double own_s = gm_estimate_segment_s(view, trainer, steps, audits);
         /* A state is uploaded while the next segment runs. */
         all.seconds += all.count == 0 ? own_s : fmax(own_s, up_s);
@@ -279,8 +289,8 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
-    const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
-                         evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
+    const double flops = steps_remaining(job) * (double)job->sizes.cost.step_flops +
+                         evaluations_remaining(job) * (double)job->sizes.cost.evaluate_flops;
     const bool twins = recipe->replicate_ppm == GM_PPM;
     const bool waits = twins || owes_replays(view);
     const bool checked = !trainer->trusted && !twins &&
@@ -292,9 +302,9 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
         fmax(1, all.count - all.evaluations - 2);
     const double evaluating_flops = all.evaluations * ((double)job->sizes.cost.step_flops +
                                                        (double)job->sizes.cost.evaluate_flops);
-    const double work_s =
-        all.seconds +
-        traced_s(view, trainer, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
+    const double work_s = all.seconds + hashed_steps_s(view, trainer,
+                                                       evaluations_remaining(job) *
+                                                           (double)job->sizes.cost.evaluate_flops);
     const struct gm_estimate_device *second =
         gm_estimate_replayer_find(view, trainer, owes_replays(view) ? 0 : flops / count);
     const double chance =
@@ -307,16 +317,17 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
                             replays * (flops - evaluating_flops) / count + evaluating_flops,
                         .spread_flops = (most - replays) * flops / count,
                         .reserve_flops = (double)job->sizes.cost.step_flops,
-                        .seconds = fetch_s(view, trainer) + work_s,
+                        .seconds = base_download_s(view, trainer) + work_s,
                         .in_segments = true,
                         .lacks_second = waits && !trainer->trusted && second == NULL};
-    if (second != NULL && replays > 0 && twins && knows_twins(view, second))
-        plan.seconds = fmax(plan.seconds, fetch_s(view, second) + untraced_s(view, second, flops) /
-                                                                      gain_of(view, second));
+    if (second != NULL && replays > 0 && twins && device_supports_twins(view, second))
+        plan.seconds = fmax(plan.seconds,
+                            base_download_s(view, second) + unhashed_steps_s(view, second, flops) /
+                                                                group_speedup(view, second));
     else if (second != NULL && replays > 0)
         plan.seconds =
-            fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops) /
-                                                    gain_of(view, second));
+            fmax(plan.seconds, work_s / count + hashed_steps_s(view, second, plan.checks_flops) /
+                                                    group_speedup(view, second));
     plan.flops = flops + plan.checks_flops + job->trusted_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
         plan.device_count += gm_estimate_takes_segments(view, &view->market->devices[i]);
@@ -332,9 +343,10 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
                                                 ? gm_estimate_replayer_find(view, trainer, 0)
                                                 : NULL;
     const double gain_max =
-        twin == NULL ? INFINITY
-                     : gm_group_gain_beside((double)trainer->flops_per_s,
-                                            (double)twin->flops_per_s * gain_of(view, twin));
+        twin == NULL
+            ? INFINITY
+            : gm_group_speedup_max_with_twin((double)trainer->flops_per_s,
+                                             (double)twin->flops_per_s * group_speedup(view, twin));
     const struct gm_group_step step = group_step(view, trainer);
     const struct gm_group_use use =
         gm_group_use_make(recipe, &step, trainer->group_devices, gain_max);
@@ -354,12 +366,12 @@ static struct plan plan_choose(const struct view *view)
         const struct gm_estimate_device *device = &view->market->devices[i];
         const struct gm_mode_device described = {
             .trusted = device->trusted,
-            .fits_shards = computes(view, device),
-            .fits_the_rest = gm_estimate_takes_the_rest(view, device),
+            .fits_shards = device_can_compute(view, device),
+            .fits_the_rest = gm_estimate_takes_trusted_tasks(view, device),
             .uploads_slowly = !gm_estimate_takes_shards(view, device),
             .fits_segments = gm_estimate_takes_segments(view, device),
             .flops_per_s = (double)device->flops_per_s,
-            .gain = gain_of(view, device),
+            .gain = group_speedup(view, device),
             .upload_ms = 1000 * upload_s(view, device, job->sizes.upload_bytes[GM_TASK_GRADIENT])};
         gm_mode_capacity_add(&capacity, &job->sizes, &described);
     }
@@ -380,8 +392,8 @@ static struct plan plan_choose(const struct view *view)
 
 /* Estimates the cost of a job that no connected device can run yet, by assuming two providers with
    a verified track record. */
-static struct plan plan_assume(const struct gm_estimate_job *job,
-                               const struct gm_estimate_market *market)
+static struct plan plan_without_devices(const struct gm_estimate_job *job,
+                                        const struct gm_estimate_market *market)
 {
     struct gm_estimate_market assumed = *market;
     assumed.segments = GM_SEGMENTS_NEVER;
@@ -414,9 +426,9 @@ static struct plan fed_plan(const struct view *view)
     struct gm_recipe own = job->recipe;
     own.replay_ppm -= job->owed_ppm; /* these come on top of the replays for the tokens */
     plan.checks_flops =
-        steps_of(job) * (gm_feed_checks_flops(&own, &job->sizes.cost.fed) +
-                         (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);
-    plan.flops = steps_of(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
+        steps_remaining(job) * (gm_feed_checks_flops(&own, &job->sizes.cost.fed) +
+                                (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);
+    plan.flops = steps_remaining(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
                  job->trusted_init_flops;
     plan.reserve_flops = (double)job->sizes.cost.step_flops;
     return plan;
@@ -437,7 +449,7 @@ static struct plan plan_make(const struct view *view)
     if (gm_diloco_is_outer(&view->job->recipe))
         return gm_estimate_rounds_plan(view);
     const struct plan plan = plan_choose(view);
-    return plan.device_count > 0 ? plan : plan_assume(view->job, view->market);
+    return plan.device_count > 0 ? plan : plan_without_devices(view->job, view->market);
 }
 
 /* Only a trusted worker makes a job's initial state, in whatever mode the steps run. */
@@ -446,7 +458,7 @@ static bool can_begin(const struct view *view)
     bool can = !view->job->initialises;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        can = can || (device->trusted && holds(view, device, GM_TASK_INIT));
+        can = can || (device->trusted && task_fits_device(view, device, GM_TASK_INIT));
     }
     return can;
 }
@@ -472,7 +484,7 @@ static void rounds_describe(const struct gm_estimate_job *job, const struct plan
         .base_bytes = job->sizes.frozen_bytes,
         .audits = plan->audits,
         .slow_count = plan->slow_count,
-        .host_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes),
+        .host_bytes = gm_fit_segment_host_bytes(job->sizes.state_bytes, job->sizes.weights_bytes),
         .trusted_bytes = job->sizes.memory[GM_TASK_UPDATE].plain_bytes};
     quote->memory_bytes = quote->alone_bytes = gm_fit_device_bytes(&job->sizes);
 }
@@ -490,7 +502,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         .host_bytes = job->sizes.memory[GM_TASK_GRADIENT].host_bytes,
         .alone_bytes = job->recipe.fed ? gm_fit_device_bytes(&job->sizes)
                                        : job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
-        .held_bytes = job->recipe.fed ? gm_fit_held_bytes(job->sizes.state_bytes, 0) : 0,
+        .held_bytes = job->recipe.fed ? gm_fit_segment_host_bytes(job->sizes.state_bytes, 0) : 0,
         .fed = job->recipe.fed,
         .lacks_segments = market->segments == GM_SEGMENTS_NEVER &&
                           (job->recipe.fed || gm_diloco_is_outer(&job->recipe)),
@@ -506,9 +518,11 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     bool rated = true;
     for (size_t i = 0; i < market->device_count; i++) {
         quote.has_trusted |= market->devices[i].trusted;
-        quote.trusted_knows |= market->devices[i].trusted && knows(job, &market->devices[i]);
-        quote.old_count += !knows(job, &market->devices[i]) ||
-                           (job->recipe.fed && !knows_segments(&job->recipe, &market->devices[i]));
+        quote.trusted_knows |=
+            market->devices[i].trusted && device_supports_job(job, &market->devices[i]);
+        quote.old_count +=
+            !device_supports_job(job, &market->devices[i]) ||
+            (job->recipe.fed && !device_supports_segments(&job->recipe, &market->devices[i]));
         rated &= market->devices[i].flops_per_s != 0;
     }
     quote.cost_nano = plan.flops * nano_per_flop;

@@ -51,8 +51,8 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
 
 /* Returns the job as it would be with DiLoCo, without building its programs again. `replicas` must
    divide the batch size. */
-struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,
-                                              uint32_t inner_steps);
+struct gm_estimate_job gm_estimate_job_with_diloco(const struct gm_estimate_job *job,
+                                                   uint32_t replicas, uint32_t inner_steps);
 
 /* One device that is connected to the broker. The fields follow enum gm_supply_column. */
 struct gm_estimate_device {

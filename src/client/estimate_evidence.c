@@ -14,11 +14,12 @@ static enum gm_status limit_note(enum gm_status status, struct gm_estimate_audit
     return status == GM_LIMIT ? GM_OK : status;
 }
 
-static enum gm_status draws_add(const struct gm_recipe *recipe, const struct gm_program *program,
-                                bool sum, uint64_t samples, struct gm_estimate_audit *audit,
-                                struct gm_error *err)
+static enum gm_status segment_audit_cost_add(const struct gm_recipe *recipe,
+                                             const struct gm_program *program, bool sum,
+                                             uint64_t samples, struct gm_estimate_audit *audit,
+                                             struct gm_error *err)
 {
-    const double weight = 1.0 / DRAWS / (sum ? gm_segment_sums_every(recipe) : 1);
+    const double weight = 1.0 / DRAWS / (sum ? gm_segment_update_audit_interval(recipe) : 1);
     for (uint32_t i = 0; i < DRAWS; i++) {
         struct gm_challenge_token token =
             gm_audit_challenge(recipe, samples, sum, i % GM_SEGMENT_OUTPUTS_EVERY == 0, true);
@@ -31,9 +32,9 @@ static enum gm_status draws_add(const struct gm_recipe *recipe, const struct gm_
     return GM_OK;
 }
 
-static enum gm_status shard_draws_add(const struct gm_recipe *recipe,
-                                      const struct gm_program *program, uint64_t samples,
-                                      struct gm_estimate_audit *audit, struct gm_error *err)
+static enum gm_status shard_audit_cost_add(const struct gm_recipe *recipe,
+                                           const struct gm_program *program, uint64_t samples,
+                                           struct gm_estimate_audit *audit, struct gm_error *err)
 {
     const struct gm_task task = {.iterations = 1};
     const struct gm_attestation attestation = {0};
@@ -62,7 +63,7 @@ enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
     if (samples == 0 || !gm_segment_suits(&inner))
         return GM_OK;
     if (!gm_diloco_is_outer(recipe))
-        GM_TRY(shard_draws_add(recipe, programs->gradient, samples, out, err));
-    GM_TRY(draws_add(&inner, own.gradient, false, samples, out, err));
-    return draws_add(&inner, own.update, true, samples, out, err);
+        GM_TRY(shard_audit_cost_add(recipe, programs->gradient, samples, out, err));
+    GM_TRY(segment_audit_cost_add(&inner, own.gradient, false, samples, out, err));
+    return segment_audit_cost_add(&inner, own.update, true, samples, out, err);
 }

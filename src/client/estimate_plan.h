@@ -23,12 +23,12 @@ struct view {
     double newcomers_flops;
 };
 
-static inline double steps_of(const struct gm_estimate_job *job)
+static inline double steps_remaining(const struct gm_estimate_job *job)
 {
     return job->recipe.step_count - job->first_step;
 }
 
-static inline double evaluations_of(const struct gm_estimate_job *job)
+static inline double evaluations_remaining(const struct gm_estimate_job *job)
 {
     return (double)gm_segment_flops(&job->recipe, (struct gm_segment_cost){.evaluate_flops = 1},
                                     job->first_step, job->recipe.step_count - job->first_step);
@@ -54,14 +54,14 @@ static inline double steps_s(const struct view *view, const struct gm_estimate_d
            1000;
 }
 
-static inline double untraced_s(const struct view *view, const struct gm_estimate_device *device,
-                                double flops)
+static inline double unhashed_steps_s(const struct view *view,
+                                      const struct gm_estimate_device *device, double flops)
 {
     return steps_s(view, device, flops, 0);
 }
 
-static inline double traced_s(const struct view *view, const struct gm_estimate_device *device,
-                              double flops)
+static inline double hashed_steps_s(const struct view *view,
+                                    const struct gm_estimate_device *device, double flops)
 {
     return steps_s(view, device, flops, flops * view->job->traced_bytes_per_flop);
 }
@@ -75,12 +75,13 @@ static inline double upload_s(const struct view *view, const struct gm_estimate_
 }
 
 /* Returns the seconds to download the base model, although a worker may have it cached. */
-static inline double fetch_s(const struct view *view, const struct gm_estimate_device *device)
+static inline double base_download_s(const struct view *view,
+                                     const struct gm_estimate_device *device)
 {
     return upload_s(view, device, view->job->sizes.frozen_bytes) / DOWN_TIMES;
 }
 
-static inline struct gm_fit_offer offer_of(const struct gm_estimate_device *device)
+static inline struct gm_fit_offer device_fit_offer(const struct gm_estimate_device *device)
 {
     return (struct gm_fit_offer){
         .memory_bytes = device->memory_bytes,
@@ -89,10 +90,10 @@ static inline struct gm_fit_offer offer_of(const struct gm_estimate_device *devi
         .flops_per_s = (double)device->flops_per_s};
 }
 
-static inline bool holds(const struct view *view, const struct gm_estimate_device *device,
-                         enum gm_task_kind kind)
+static inline bool task_fits_device(const struct view *view,
+                                    const struct gm_estimate_device *device, enum gm_task_kind kind)
 {
-    const struct gm_fit_offer offer = offer_of(device);
+    const struct gm_fit_offer offer = device_fit_offer(device);
     return gm_fit_task(&view->job->sizes, kind, &offer);
 }
 
@@ -131,7 +132,8 @@ uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate
 bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device);
 /* Returns whether the device is trusted and can run the reductions, updates and evaluations, which
    only trusted workers get when a job runs in shards. */
-bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimate_device *device);
+bool gm_estimate_takes_trusted_tasks(const struct view *view,
+                                     const struct gm_estimate_device *device);
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device);
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *trainer,

@@ -24,8 +24,8 @@ static uint64_t outer_state_bytes(const struct gm_estimate_job *job)
     return 3 * job->weights_bytes + GM_DILOCO_UPDATES_KEPT * job->update_bytes;
 }
 
-struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,
-                                              uint32_t inner_steps)
+struct gm_estimate_job gm_estimate_job_with_diloco(const struct gm_estimate_job *job,
+                                                   uint32_t replicas, uint32_t inner_steps)
 {
     struct gm_estimate_job out = *job;
     struct gm_recipe *recipe = &out.recipe;
@@ -60,21 +60,22 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
 
 /* Returns the expected number of audits in `steps` steps of a provider's replica. A NULL device
    stands for one of unknown speed. */
-static double audits_of(const struct view *view, const struct gm_estimate_device *device,
-                        double steps)
+static double replica_audit_count(const struct view *view, const struct gm_estimate_device *device,
+                                  double steps)
 {
-    return gm_audit_expected((uint32_t)steps, device == NULL ? gm_audit_rate_ppm(0, 0)
-                                                             : gm_estimate_audit_ppm(view, device));
+    return gm_audit_expected_count((uint32_t)steps, device == NULL
+                                                        ? gm_audit_rate_ppm(0, 0)
+                                                        : gm_estimate_audit_ppm(view, device));
 }
 
 static double replica_s(const struct view *view, const struct gm_estimate_device *device,
                         double steps)
 {
     return gm_estimate_segment_s(view, device, steps,
-                                 device->trusted ? 0 : audits_of(view, device, steps));
+                                 device->trusted ? 0 : replica_audit_count(view, device, steps));
 }
 
-static uint32_t able_count(const struct view *view)
+static uint32_t capable_device_count(const struct view *view)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < view->market->device_count; i++)
@@ -98,9 +99,9 @@ static size_t trainers_find(const struct view *view,
         const struct gm_estimate_device *device = &market->devices[i];
         const double rate = (double)device->flops_per_s;
         if (gm_estimate_takes_segments(view, device) &&
-            (device->trusted
-                 ? gm_fit_keeps_up(rate, (double)best_rate)
-                 : gm_fit_replica(rate, (double)best_rate, view->job->recipe.shard_count)))
+            (device->trusted ? gm_fit_keeps_up(rate, (double)best_rate)
+                             : gm_fit_is_worth_a_replica(rate, (double)best_rate,
+                                                         view->job->recipe.shard_count)))
             trainers[count++] = device;
     }
     return count;
@@ -124,9 +125,9 @@ static double deviations_of_largest(size_t n)
 }
 
 /* Simulates one round, in which each replica goes to the device that would finish it first. */
-static struct round round_deal(const struct view *view,
-                               const struct gm_estimate_device *const *trainers, size_t count,
-                               double steps)
+static struct round round_simulate(const struct view *view,
+                                   const struct gm_estimate_device *const *trainers, size_t count,
+                                   double steps)
 {
     const struct gm_estimate_job *job = view->job;
     double busy_s[GM_SUPPLY_ROWS] = {0};
@@ -146,8 +147,8 @@ static struct round round_deal(const struct view *view,
         busy_s[next] += fmax(own_s, upload_s(view, device, job->update_bytes));
         round.seconds = fmax(round.seconds, end_s);
         round.start_s =
-            fmax(round.start_s,
-                 fetch_s(view, device) + upload_s(view, device, job->weights_bytes) / DOWN_TIMES);
+            fmax(round.start_s, base_download_s(view, device) +
+                                    upload_s(view, device, job->weights_bytes) / DOWN_TIMES);
         round.replica_s += own_s / job->recipe.shard_count;
         round.by_trusted += device->trusted;
         round.provider = device->trusted ? round.provider : device;
@@ -157,26 +158,27 @@ static struct round round_deal(const struct view *view,
     const size_t providers = gm_u64_min(count, job->recipe.shard_count - round.by_trusted);
     if (round.provider != NULL)
         round.seconds += deviations_of_largest(providers) *
-                         sqrt(audits_of(view, round.provider, steps)) *
+                         sqrt(replica_audit_count(view, round.provider, steps)) *
                          gm_estimate_audit_s(view, round.provider);
     return round;
 }
 
 /* Returns the fastest trusted device with enough memory for DiLoCo's outer step, or NULL. */
-static const struct gm_estimate_device *outer_find(const struct view *view)
+static const struct gm_estimate_device *outer_step_device_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         if (device->trusted && (device->features & GM_FEATURE_DILOCO) != 0 &&
-            holds(view, device, GM_TASK_UPDATE) &&
+            task_fits_device(view, device, GM_TASK_UPDATE) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
             best = device;
     }
     return best;
 }
 
-static double outer_s(const struct gm_estimate_job *job, const struct gm_estimate_device *trusted)
+static double outer_step_s(const struct gm_estimate_job *job,
+                           const struct gm_estimate_device *trusted)
 {
     const uint64_t moved_bytes =
         3 * job->weights_bytes + (job->recipe.shard_count + 1) * job->update_bytes;
@@ -197,12 +199,13 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
-    const struct gm_estimate_device *trainers[GM_SUPPLY_ROWS], *trusted = outer_find(view);
+    const struct gm_estimate_device *trainers[GM_SUPPLY_ROWS],
+        *trusted = outer_step_device_find(view);
     const size_t count = trainers_find(view, trainers);
     const double rounds = recipe->step_count - job->first_step, replicas = recipe->shard_count;
     const double steps =
         recipe->diloco.step_count - gm_diloco_steps_after(&recipe->diloco, job->first_step);
-    const struct round round = round_deal(view, trainers, count, steps / fmax(1, rounds));
+    const struct round round = round_simulate(view, trainers, count, steps / fmax(1, rounds));
     const double replica_flops = steps / fmax(1, rounds) * (double)job->sizes.cost.step_flops;
     const double evaluations_flops =
         round_evaluations(job) * (double)job->sizes.cost.evaluate_flops;
@@ -221,8 +224,9 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
                         .spread_flops = more * replica_flops,
                         .reserve_flops = replicas * replica_flops + job->trusted_sums_flops,
                         .device_count = (uint32_t)count,
-                        .slow_count = able_count(view) - (uint32_t)count,
-                        .audits = audits_of(view, round.provider, steps / fmax(1, rounds)),
+                        .slow_count = capable_device_count(view) - (uint32_t)count,
+                        .audits =
+                            replica_audit_count(view, round.provider, steps / fmax(1, rounds)),
                         .in_segments = true,
                         .lacks_trusted = trusted == NULL};
     plan.flops = rounds * (replicas * replica_flops + job->trusted_sums_flops) + evaluations_flops +
@@ -231,7 +235,7 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
         return plan;
     /* Replays and evaluations use the devices' idle time first, and the job waits for the last of
        them. */
-    const double round_s = ROUND_S + round.seconds + outer_s(job, trusted);
+    const double round_s = ROUND_S + round.seconds + outer_step_s(job, trusted);
     const double beside_s =
         (plan.checks_flops + evaluations_flops) / replica_flops * round.replica_s;
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);

@@ -12,7 +12,7 @@ static const struct gm_estimate_device *trusted_find(const struct view *view)
     const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (gm_estimate_takes_the_rest(view, device) &&
+        if (gm_estimate_takes_trusted_tasks(view, device) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
             best = device;
     }
@@ -21,12 +21,12 @@ static const struct gm_estimate_device *trusted_find(const struct view *view)
 
 static double shard_s(const struct view *view, const struct gm_estimate_device *device)
 {
-    return traced_s(view, device, view->job->gradient_flops) + TASK_S;
+    return hashed_steps_s(view, device, view->job->gradient_flops) + TASK_S;
 }
 
 /* Returns the seconds to upload a gradient. An untrusted worker also uploads its audit evidence
    each time. */
-static double result_s(const struct view *view, const struct gm_estimate_device *device)
+static double result_upload_s(const struct view *view, const struct gm_estimate_device *device)
 {
     const uint64_t answer_bytes = device->trusted ? 0 : (uint64_t)view->job->audit.shard_bytes;
     return upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT] + answer_bytes);
@@ -34,13 +34,13 @@ static double result_s(const struct view *view, const struct gm_estimate_device 
 
 /* Returns the seconds for which a step waits while the broker checks a provider's audit
    evidence. */
-static double check_s(const struct view *view, const struct gm_estimate_device *device)
+static double audit_check_s(const struct view *view, const struct gm_estimate_device *device)
 {
     return device->trusted ? 0 : gm_speed_check_ms((uint64_t)view->job->audit.shard_bytes) / 1000;
 }
 
 /* How long a step waits for a provider's shard before the trusted worker computes it. */
-static double patience_s(const struct view *view)
+static double shard_timeout_s(const struct view *view)
 {
     const struct gm_estimate_device *trusted = trusted_find(view);
     return trusted == NULL || trusted->flops_per_s == 0
@@ -65,8 +65,8 @@ static void slow_trusted_drop(const struct view *view, const struct gm_estimate_
                           upload_s(view, provider, job->sizes.upload_bytes[GM_TASK_GRADIENT]);
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->trusted && gm_fit_holds_up(1000 * compute_s(device, job->gradient_flops), 1,
-                                               1000 * fast_s, job->recipe.shard_count))
+        if (device->trusted && gm_fit_is_straggler(1000 * compute_s(device, job->gradient_flops), 1,
+                                                   1000 * fast_s, job->recipe.shard_count))
             team->has[i] = false;
     }
 }
@@ -77,13 +77,13 @@ static struct team team_make(const struct view *view, bool with_providers)
 {
     const size_t count = view->market->device_count;
     const double uploads = view->job->recipe.shard_count > count ? 2 : 1;
-    const double late_s = with_providers ? patience_s(view) : 0;
+    const double late_s = with_providers ? shard_timeout_s(view) : 0;
     struct team team = {.providers = 0};
     for (size_t i = 0; i < count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        team.has[i] =
-            gm_estimate_takes_shards(view, device) &&
-            (device->trusted || shard_s(view, device) + uploads * result_s(view, device) < late_s);
+        team.has[i] = gm_estimate_takes_shards(view, device) &&
+                      (device->trusted ||
+                       shard_s(view, device) + uploads * result_upload_s(view, device) < late_s);
         team.providers += team.has[i] && !device->trusted;
     }
     for (size_t i = 0; i < count; i++) {
@@ -98,8 +98,8 @@ static struct team team_make(const struct view *view, bool with_providers)
    Providers start at once, while a trusted worker has just done the update and may have
    `chores_flops` to do first. A device keeps computing while one result is uploading, but not while
    two are. */
-static double shards_deal(const struct view *view, const struct team *team, double chores_flops,
-                          double weight, double shards[static GM_SUPPLY_ROWS])
+static double step_simulate(const struct view *view, const struct team *team, double chores_flops,
+                            double weight, double shards[static GM_SUPPLY_ROWS])
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_estimate_device *devices = view->market->devices;
@@ -124,45 +124,48 @@ static double shards_deal(const struct view *view, const struct team *team, doub
         const double weights_s =
             sent_s[next] == 0 ? upload_s(view, device, job->weights_bytes) / DOWN_TIMES : 0;
         free_s[next] = fmax(free_s[next] + weights_s + shard_s(view, device), sent_s[next]);
-        sent_s[next] = free_s[next] + result_s(view, device);
+        sent_s[next] = free_s[next] + result_upload_s(view, device);
         shards[next] += weight * part;
-        end_s = fmax(end_s, sent_s[next] + check_s(view, device));
+        end_s = fmax(end_s, sent_s[next] + audit_check_s(view, device));
     }
     return weight * end_s;
 }
 
 /* Simulates `steps` steps, and returns their seconds. In some, the trusted worker first runs an
    evaluation, or a replay that was drawn in the step before. */
-static double steps_deal(const struct view *view, const struct team *team, double steps,
-                         double shards[static GM_SUPPLY_ROWS])
+static double steps_simulate(const struct view *view, const struct team *team, double steps,
+                             double shards[static GM_SUPPLY_ROWS])
 {
     const struct gm_estimate_job *job = view->job;
     const uint64_t *flops = job->sizes.trusted_flops;
-    const double evaluating = steps * fmin(1, evaluations_of(job) / fmax(1, steps_of(job)));
+    const double evaluating =
+        steps * fmin(1, evaluations_remaining(job) / fmax(1, steps_remaining(job)));
     const double replays = (double)job->recipe.replay_ppm / GM_PPM * job->recipe.shard_count;
     const double replaying = team->providers == 0 ? 0 : (steps - evaluating) * fmin(1, replays);
-    return shards_deal(view, team,
-                       (double)flops[GM_TASK_EVALUATE] * gm_evaluation_task_count(&job->recipe),
-                       evaluating, shards) +
-           shards_deal(view, team, (double)flops[GM_TASK_GRADIENT], replaying, shards) +
-           shards_deal(view, team, 0, steps - evaluating - replaying, shards);
+    return step_simulate(view, team,
+                         (double)flops[GM_TASK_EVALUATE] * gm_evaluation_task_count(&job->recipe),
+                         evaluating, shards) +
+           step_simulate(view, team, (double)flops[GM_TASK_GRADIENT], replaying, shards) +
+           step_simulate(view, team, 0, steps - evaluating - replaying, shards);
 }
 
 /* Simulates all steps, and returns their seconds. The trusted workers train alone while providers
    download a large base model. */
-static double job_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
+static double job_simulate(const struct view *view, double shards[static GM_SUPPLY_ROWS])
 {
     const struct team all = team_make(view, true), trusted = team_make(view, false);
     double fetched_s = 0, unused[GM_SUPPLY_ROWS] = {0};
     for (size_t i = 0; i < view->market->device_count; i++)
-        fetched_s = fmax(fetched_s, all.has[i] ? fetch_s(view, &view->market->devices[i]) : 0);
-    const double steps = steps_of(view->job), wait_s = fmin(fetched_s, patience_s(view));
+        fetched_s =
+            fmax(fetched_s, all.has[i] ? base_download_s(view, &view->market->devices[i]) : 0);
+    const double steps = steps_remaining(view->job),
+                 wait_s = fmin(fetched_s, shard_timeout_s(view));
     const double early =
         fetched_s > wait_s
-            ? fmin(steps, (fetched_s - wait_s) / steps_deal(view, &trusted, 1, unused))
+            ? fmin(steps, (fetched_s - wait_s) / steps_simulate(view, &trusted, 1, unused))
             : 0;
-    return wait_s + steps_deal(view, &trusted, early, shards) +
-           steps_deal(view, &all, steps - early, shards);
+    return wait_s + steps_simulate(view, &trusted, early, shards) +
+           steps_simulate(view, &all, steps - early, shards);
 }
 
 /* The expected numbers of shards that are computed again to verify them. */
@@ -222,9 +225,9 @@ struct plan gm_estimate_shards_plan(const struct view *view)
     const struct gm_estimate_device *trusted = trusted_find(view);
     const double own = job->gradient_flops,
                  replay = (double)job->sizes.trusted_flops[GM_TASK_GRADIENT];
-    const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
+    const double steps = steps_remaining(job), tasks = steps * job->recipe.shard_count;
     double shards[GM_SUPPLY_ROWS] = {0}, by_trusted = 0, trusted_devices = 0;
-    const double dealt_s = job_deal(view, shards);
+    const double dealt_s = job_simulate(view, shards);
     struct plan plan = {0};
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
@@ -237,7 +240,7 @@ struct plan gm_estimate_shards_plan(const struct view *view)
                                      : (struct checks){0, 0, 0};
     const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
     const double sums = steps * job->trusted_sums_flops + job->trusted_init_flops;
-    const double evaluations = evaluations_of(job) *
+    const double evaluations = evaluations_remaining(job) *
                                (double)job->sizes.trusted_flops[GM_TASK_EVALUATE] *
                                gm_evaluation_task_count(&job->recipe);
     const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;

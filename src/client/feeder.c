@@ -54,9 +54,9 @@ static void answers_read(const struct gm_composed *composed, const struct gm_rec
     const uint64_t output_bytes = gm_feed_output_bytes(recipe);
     for (uint32_t i = 0; i < out->rollouts.count; i++) {
         struct gm_rollout *rollout = &out->rollouts.list[i];
-        const uint32_t number = gm_composed_first_number(composed, batch) + i;
+        const uint32_t number = gm_composed_first_answer_number(composed, batch) + i;
         const struct gm_decode_request request =
-            gm_composed_request(composed, batch, i, &rollout->index);
+            gm_composed_decode_request(composed, batch, i, &rollout->index);
         const uint8_t *row = out->blob.data +
                              (uint64_t)(i / task_rows) * GM_ROLLOUT_SHOWN * output_bytes +
                              (size_t)(i % task_rows) * recipe->tokens_per_sample * sizeof(uint32_t);
@@ -77,7 +77,7 @@ enum gm_status gm_feeder_answers_get(const struct gm_feeder *feeder, uint32_t st
     const struct gm_recipe recipe = gm_feed_recipe(&composed->recipe, &feed);
     const uint32_t count = answer_count(composed, step);
     *out = (struct gm_fed_answers){
-        .rollouts = {count, gm_composed_group(composed, gm_feeder_batch(composed, step)),
+        .rollouts = {count, gm_composed_group_size(composed, gm_feeder_batch(composed, step)),
                      gm_mem_new(count, sizeof *out->rollouts.list)},
         .losses = (const float **)gm_mem_new(count, sizeof *out->losses)};
     memcpy(out->name.bytes, name, GM_HASH_SIZE);
@@ -132,9 +132,10 @@ static enum gm_status prompts_write(const struct gm_composed *composed, uint32_t
         return gm_error_no_memory(err);
     memset(rows, 0, size_bytes);
     for (uint32_t i = 0; i < upload->feed.rollout_count * gm_feed_task_rows(recipe); i++) {
-        const uint32_t number = gm_composed_first_number(composed, batch) + i;
+        const uint32_t number = gm_composed_first_answer_number(composed, batch) + i;
         uint64_t index;
-        const struct gm_decode_request request = gm_composed_request(composed, batch, i, &index);
+        const struct gm_decode_request request =
+            gm_composed_decode_request(composed, batch, i, &index);
         gm_prompt_row_write(&request, number, recipe->tokens_per_sample, rows + i * words);
         /* This row only pads the last task, so its prompt is marked as empty. */
         if (i >= answer_count(composed, step))

@@ -8,7 +8,7 @@
 #include "base/warnings.h"
 
 /* The filter is applied here again, because an older broker ignores it. */
-static bool job_passes(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
+static bool job_matches_filter(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
 {
     return (!filter->running || job->state == GM_JOB_RUNNING || job->rechecking) &&
            (filter->match == NULL ||
@@ -33,7 +33,7 @@ static enum gm_status partition_visit(struct gm_market *market, const struct gm_
     for (size_t at = 0; at < ids.size_bytes && status == GM_OK; at += GM_ID_BYTES) {
         struct gm_job_view job;
         status = gm_job_view_get(market, ids.data + at, &job, err);
-        if (status == GM_OK && job_passes(filter, &job))
+        if (status == GM_OK && job_matches_filter(filter, &job))
             status = visit(ctx, &job, err);
         else if (status == GM_NOT_FOUND) /* The job has expired since it was listed. */
             status = GM_OK;
@@ -85,8 +85,8 @@ static enum gm_status matches_find(struct gm_market *market, const char *text,
     }
 }
 
-static enum gm_status ambiguous(const struct matches *matches, const char *text,
-                                struct gm_error *err)
+static enum gm_status ambiguous_name_error(const struct matches *matches, const char *text,
+                                           struct gm_error *err)
 {
     char list[SHOWN_MAX * 64] = "", hex[GM_JOB_HEX_SIZE];
     size_t length = 0;
@@ -137,7 +137,7 @@ enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                             "name or folder (gradmill status lists your jobs)",
                             text, GM_JOB_PREFIX_DIGITS_MIN);
     if (matches.count != 1 && !running)
-        return is_folder ? GM_OK : ambiguous(&matches, text, err);
+        return is_folder ? GM_OK : ambiguous_name_error(&matches, text, err);
     const uint8_t *named = running ? matches.running : matches.newest[0].job;
     if (is_folder && memcmp(id, named, GM_ID_BYTES) != 0 && market->tell != NULL)
         market->tell(market->tell_ctx, GM_WARNING "the folder of this name belongs to another job; "

@@ -73,7 +73,7 @@ struct taking {
     struct gm_error *err;
 };
 
-static void blob_take(void *ctx, const struct gm_hash *name)
+static void blob_download(void *ctx, const struct gm_hash *name)
 {
     struct taking *taking = ctx;
     bool held;
@@ -86,20 +86,20 @@ static void blob_take(void *ctx, const struct gm_hash *name)
         (void)gm_error_because(taking->err, GM_REASON_DISK_FULL, GM_NO_SPACE);
 }
 
-static enum gm_status state_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                                 uint64_t step, struct gm_state_view *out)
+static enum gm_status state_download(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
+                                     uint64_t step, struct gm_state_view *out)
 {
     GM_TRY(gm_state_view_get(taking->market, id, step, out, taking->err));
     taking->status = GM_OK;
-    blob_take(taking, &out->recipe);
+    blob_download(taking, &out->recipe);
     for (size_t i = 0; i < out->root_count; i++)
-        blob_take(taking, &out->roots[i]);
+        blob_download(taking, &out->roots[i]);
     if (taking->status != GM_OK)
         gm_state_view_fini(out);
     return taking->status;
 }
 
-static enum gm_status done_refuse(struct gm_error *err)
+static enum gm_status job_done_error(struct gm_error *err)
 {
     return gm_error_set(err, GM_STALE, "the job is done: fetch its weights, without --state");
 }
@@ -111,8 +111,9 @@ static bool is_gone(enum gm_status status)
 
 /* Downloads the job's newest state. If that is still incomplete, it tries the one before. If the
    broker has dropped both meanwhile, it takes the newest checkpoint, which is kept longer. */
-static enum gm_status newest_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                                  struct gm_state_view *out)
+static enum gm_status newest_state_download(struct taking *taking,
+                                            const uint8_t id[static GM_ID_BYTES],
+                                            struct gm_state_view *out)
 {
     static const struct gm_hash none;
     struct gm_recipe recipe;
@@ -125,15 +126,15 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
                             "rewards of its record");
     /* Check the state and not the step, since the job may have stopped early. */
     if (job.state == GM_JOB_DONE && job.doubtful_steps == 0)
-        return done_refuse(taking->err);
+        return job_done_error(taking->err);
     /* Doubtful steps must not be moved, since another broker would report their weights as
        clean. */
     if (job.doubtful_steps > 0)
-        return job.clean_step < job.step ? state_take(taking, id, job.clean_step, out)
+        return job.clean_step < job.step ? state_download(taking, id, job.clean_step, out)
                                          : gm_job_view_clean(&job, taking->err);
     if (job.disputed_steps > 0)
         return gm_job_view_clean(&job, taking->err);
-    enum gm_status status = state_take(taking, id, UINT64_MAX, out);
+    enum gm_status status = state_download(taking, id, UINT64_MAX, out);
     if (!is_gone(status) || gm_hash_equal(&out->recipe, &none))
         return status;
     GM_TRY(gm_job_view_get(taking->market, id, &job, taking->err));
@@ -142,20 +143,21 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
                               job.step - job.step % recipe.checkpoint_every};
     gm_recipe_fini(&recipe);
     for (size_t i = 0; i < sizeof steps / sizeof *steps && is_gone(status); i++)
-        status = state_take(taking, id, steps[i], out);
+        status = state_download(taking, id, steps[i], out);
     return status;
 }
 
 /* Downloads the state with the best validation loss, if the job keeps checkpoints. It is skipped if
    it is the state of step `until`, or the broker no longer has it. */
-static enum gm_status best_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                                const struct gm_recipe *recipe, struct gm_bytes losses,
-                                uint32_t until, struct gm_state_view *out)
+static enum gm_status best_state_download(struct taking *taking,
+                                          const uint8_t id[static GM_ID_BYTES],
+                                          const struct gm_recipe *recipe, struct gm_bytes losses,
+                                          uint32_t until, struct gm_state_view *out)
 {
     const uint32_t step = gm_best_find(recipe, losses, until).step;
     if (!gm_recipe_saves(recipe) || step == 0 || step == until)
         return GM_OK;
-    const enum gm_status status = state_take(taking, id, step, out);
+    const enum gm_status status = state_download(taking, id, step, out);
     if (status != GM_OK)
         *out = (struct gm_state_view){.step = 0};
     return is_gone(status) ? GM_OK : status;
@@ -167,9 +169,10 @@ struct pending {
     uint32_t count;
 };
 
-static enum gm_status pending_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                                   const struct gm_recipe *recipe, uint32_t until,
-                                   struct pending *out)
+static enum gm_status pending_states_download(struct taking *taking,
+                                              const uint8_t id[static GM_ID_BYTES],
+                                              const struct gm_recipe *recipe, uint32_t until,
+                                              struct pending *out)
 {
     struct gm_buf losses;
     gm_buf_init(&losses, GM_MOVE_ENCODED_MAX / 2);
@@ -179,7 +182,7 @@ static enum gm_status pending_take(struct taking *taking, const uint8_t id[stati
         if (!gm_graph_evaluates(recipe, step) ||
             gm_best_loss_bits(gm_buf_view(&losses), step) != GM_LOSS_UNKNOWN)
             continue;
-        status = state_take(taking, id, step, &out->states[out->count]);
+        status = state_download(taking, id, step, &out->states[out->count]);
         out->count += status == GM_OK;
         /* A state is dropped once its evaluation has ended, so a missing one is no error. */
         status = is_gone(status) ? GM_OK : status;
@@ -196,7 +199,7 @@ static struct gm_bytes roots_of(const struct gm_state_view *state)
 
 /* Lists in `move` the states whose loss is still unknown. The losses were read after the states, so
    every evaluation has either its loss or its state. */
-static void pending_name(const struct pending *pending, struct gm_move *move)
+static void pending_states_list(const struct pending *pending, struct gm_move *move)
 {
     for (uint32_t i = 0; i < pending->count; i++) {
         const uint32_t step = (uint32_t)pending->states[i].step;
@@ -208,9 +211,9 @@ static void pending_name(const struct pending *pending, struct gm_move *move)
 
 /* Downloads the losses and the earlier states that are still needed, and writes the job.state file
    that refers to them all. */
-static enum gm_status file_write(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                                 const struct gm_recipe *recipe, const struct gm_state_view *state,
-                                 const char *path)
+static enum gm_status state_file_write(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
+                                       const struct gm_recipe *recipe,
+                                       const struct gm_state_view *state, const char *path)
 {
     struct gm_error *err = taking->err;
     struct gm_state_view best = {.step = 0};
@@ -218,13 +221,15 @@ static enum gm_status file_write(struct taking *taking, const uint8_t id[static 
     struct gm_buf losses, bytes;
     gm_buf_init(&losses, GM_MOVE_ENCODED_MAX / 2);
     gm_buf_init(&bytes, GM_MOVE_ENCODED_MAX);
-    enum gm_status status = gm_move_takes_pending(recipe)
-                                ? pending_take(taking, id, recipe, (uint32_t)state->step, &pending)
-                                : GM_OK;
+    enum gm_status status =
+        gm_move_takes_pending(recipe)
+            ? pending_states_download(taking, id, recipe, (uint32_t)state->step, &pending)
+            : GM_OK;
     if (status == GM_OK)
         status = gm_job_points_get(taking->market, id, 0, &losses, err);
     if (status == GM_OK)
-        status = best_take(taking, id, recipe, gm_buf_view(&losses), (uint32_t)state->step, &best);
+        status = best_state_download(taking, id, recipe, gm_buf_view(&losses),
+                                     (uint32_t)state->step, &best);
     if (status == GM_OK)
         status = gm_blob_store_sync(taking->store, err);
     struct gm_move move = {
@@ -235,7 +240,7 @@ static enum gm_status file_write(struct taking *taking, const uint8_t id[static 
         .best_step = (uint32_t)best.step,
         .best = roots_of(&best),
     };
-    pending_name(&pending, &move);
+    pending_states_list(&pending, &move);
     if (status == GM_OK && (status = gm_move_encode(&move, &bytes)) != GM_OK)
         (void)gm_error_set(err, status, "%s: too large", path);
     if (status == GM_OK)
@@ -248,23 +253,23 @@ static enum gm_status file_write(struct taking *taking, const uint8_t id[static 
     return status;
 }
 
-static enum gm_status job_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                               const struct folder *folder, uint64_t *step)
+static enum gm_status job_download(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
+                                   const struct folder *folder, uint64_t *step)
 {
     struct gm_state_view state;
     struct gm_recipe recipe;
-    GM_TRY(newest_take(taking, id, &state));
+    GM_TRY(newest_state_download(taking, id, &state));
     enum gm_status status = recipe_read(taking->store, &state.recipe, &recipe, taking->err);
     if (status == GM_OK) {
         *step = state.step;
         if (state.step >= recipe.step_count)
-            taking->status = done_refuse(taking->err);
+            taking->status = job_done_error(taking->err);
         else
             gm_market_base_save(taking->market, &state.manifest, folder->dir, taking->store);
-        gm_recipe_blobs(&recipe, blob_take, taking);
+        gm_recipe_blobs(&recipe, blob_download, taking);
         status = taking->status;
         if (status == GM_OK)
-            status = file_write(taking, id, &recipe, &state, folder->file);
+            status = state_file_write(taking, id, &recipe, &state, folder->file);
         gm_recipe_fini(&recipe);
     }
     gm_state_view_fini(&state);
@@ -273,8 +278,9 @@ static enum gm_status job_take(struct taking *taking, const uint8_t id[static GM
 
 static const char SECOND_FILE[] = "second.txt";
 
-static enum gm_status second_save(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                  const char *dir, struct gm_error *err)
+static enum gm_status second_key_note_save(struct gm_market *market,
+                                           const uint8_t id[static GM_ID_BYTES], const char *dir,
+                                           struct gm_error *err)
 {
     struct gm_job_view job;
     GM_TRY(gm_job_view_get(market, id, &job, err));
@@ -308,10 +314,10 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
     if (status == GM_OK)
         status = gm_market_workers_save(market, id, dir, err);
     if (status == GM_OK)
-        status = second_save(market, id, dir, err);
+        status = second_key_note_save(market, id, dir, err);
     if (status == GM_OK) {
         struct taking taking = {.market = market, .store = folder.store, .err = err};
-        status = job_take(&taking, id, &folder, step);
+        status = job_download(&taking, id, &folder, step);
     }
     if (status == GM_OK)
         /* Delete the blobs of states whose download was abandoned. */
@@ -334,8 +340,8 @@ static int names_compare(const void *a, const void *b)
 
 /* Makes `names` the job's list of blobs, sorted and without duplicates. Fails if one is missing
    from the folder. */
-static enum gm_status names_settle(struct gm_composed *composed, struct gm_buf *names,
-                                   struct gm_error *err)
+static enum gm_status blob_list_finish(struct gm_composed *composed, struct gm_buf *names,
+                                       struct gm_error *err)
 {
     char hex[GM_HASH_HEX_SIZE];
     struct gm_hash *all = (struct gm_hash *)names->data;
@@ -379,8 +385,8 @@ struct giving {
 
 /* Passes the saved job to the callback like a freshly composed one, except that the saved state's
    hash takes the place of the recipe's. */
-static enum gm_status job_give(struct gm_composed *composed, const struct gm_move *move,
-                               const struct giving *giving, struct gm_error *err)
+static enum gm_status saved_job_use(struct gm_composed *composed, const struct gm_move *move,
+                                    const struct giving *giving, struct gm_error *err)
 {
     struct gm_buf names;
     struct programs programs = {.store = composed->store};
@@ -394,7 +400,7 @@ static enum gm_status job_give(struct gm_composed *composed, const struct gm_mov
     for (uint32_t i = 0; i < move->pending_count; i++)
         gm_buf_append(&names, move->pending[i].state.data, move->pending[i].state.size_bytes);
     gm_recipe_blobs(&composed->recipe, name_add, &names);
-    enum gm_status status = names_settle(composed, &names, err);
+    enum gm_status status = blob_list_finish(composed, &names, err);
     if (status == GM_OK)
         status = gm_recipe_programs_load(&composed->recipe, &lookup, &composed->programs, err);
     if (status == GM_OK) {
@@ -411,8 +417,8 @@ static enum gm_status job_give(struct gm_composed *composed, const struct gm_mov
     return status;
 }
 
-static enum gm_status folder_give(const struct folder *folder, const struct giving *giving,
-                                  struct gm_error *err)
+static enum gm_status folder_job_load(const struct folder *folder, const struct giving *giving,
+                                      struct gm_error *err)
 {
     struct gm_composed composed = {.store = folder->store};
     struct gm_buf bytes;
@@ -427,7 +433,7 @@ static enum gm_status folder_give(const struct folder *folder, const struct givi
         status = gm_blob_store_put(folder->store, gm_buf_view(&bytes), &composed.recipe_name, err);
         if (status == GM_OK) {
             gm_market_base_load(folder->dir, &composed.base);
-            status = job_give(&composed, &move, giving, err);
+            status = saved_job_use(&composed, &move, giving, err);
             gm_base_manifest_fini(&composed.base);
             gm_blob_store_release(folder->store, &composed.recipe_name);
         }
@@ -448,7 +454,7 @@ enum gm_status gm_market_give(const char *dir, gm_market_moved_fn *use, void *ct
         return gm_error_set(err, GM_NOT_FOUND, "%s: no job was fetched there with --state", dir);
     enum gm_status status = folder_open(&folder, dir, err);
     if (status == GM_OK)
-        status = folder_give(&folder, &(struct giving){use, ctx}, err);
+        status = folder_job_load(&folder, &(struct giving){use, ctx}, err);
     folder_close(&folder);
     return status;
 }

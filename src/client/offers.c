@@ -26,7 +26,7 @@ enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *
     return GM_OK;
 }
 
-static struct gm_market_natives natives_count(struct gm_market *market)
+static struct gm_market_natives tensor_cores_count(struct gm_market *market)
 {
     struct gm_market_natives natives = {0};
     struct gm_msg_offer_ask last = {.slot = 0};
@@ -43,7 +43,7 @@ static struct gm_market_natives natives_count(struct gm_market *market)
 
 /* Adds the trusted workers' devices to the counts. They are not listed as offers, but compute the
    job too. */
-static void trusted_count(struct gm_market *market, struct gm_market_natives *natives)
+static void trusted_tensor_cores_count(struct gm_market *market, struct gm_market_natives *natives)
 {
     const struct gm_message request = {.type = GM_MESSAGE_SUPPLY_ASK,
                                        .supply_ask.memory_bytes = UINT64_MAX};
@@ -63,26 +63,27 @@ static void trusted_count(struct gm_market *market, struct gm_market_natives *na
 
 /* Devices without tensor cores get a warning only if no device supports the job's profile
    natively. */
-struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
-                                               const struct gm_recipe *recipe, bool adapter)
+struct gm_market_natives gm_offer_tensor_cores_check(struct gm_market *market,
+                                                     const struct gm_recipe *recipe, bool adapter)
 {
     if (!gm_profile_is_tensor(recipe->profile))
         return (struct gm_market_natives){0};
-    const struct gm_market_natives listed = natives_count(market);
+    const struct gm_market_natives listed = tensor_cores_count(market);
     struct gm_market_natives natives = listed;
-    trusted_count(market, &natives);
+    trusted_tensor_cores_count(market, &natives);
     for (enum gm_profile p = 0; market->tell != NULL && p < GM_PROFILE_END; p++) {
         char devices[64];
         const uint32_t count = natives.of[p];
         (void)snprintf(devices, sizeof devices, "warning: %u device%s at the broker", count,
                        gm_text_s(count));
         if (count > 0 && (gm_profile_is_tensor(p) || natives.of[recipe->profile] == 0))
-            gm_composed_tell_native(recipe, adapter, p, devices, market->tell, market->tell_ctx);
+            gm_composed_emulation_warn(recipe, adapter, p, devices, market->tell, market->tell_ctx);
     }
     return listed;
 }
 
-static void shortage_tell(const struct gm_market *market, const struct gm_task_memory *memory)
+static void memory_shortage_warn(const struct gm_market *market,
+                                 const struct gm_task_memory *memory)
 {
     char text[GM_WIRE_TEXT_MAX], beside[GM_WIRE_TEXT_MAX / 4] = "";
     char size[GM_TEXT_SIZE_CHARS], other[GM_TEXT_SIZE_CHARS];
@@ -99,7 +100,7 @@ static void shortage_tell(const struct gm_market *market, const struct gm_task_m
     market->tell(market->tell_ctx, text);
 }
 
-void gm_offer_memory_tell(struct gm_market *market, const struct gm_composed *composed)
+void gm_offer_memory_warn(struct gm_market *market, const struct gm_composed *composed)
 {
     const struct gm_program *program = composed->programs.gradient;
     const enum gm_profile profile = gm_graph_profile(&composed->recipe, GM_TASK_GRADIENT);
@@ -108,8 +109,8 @@ void gm_offer_memory_tell(struct gm_market *market, const struct gm_composed *co
     struct gm_reply reply;
     bool more = true, fits = false;
     uint32_t count = 0;
-    if (market->tell == NULL || gm_task_memory_plain(program, &memory, NULL) != GM_OK ||
-        gm_task_memory_lower(program, profile, &memory, NULL) != GM_OK)
+    if (market->tell == NULL || gm_task_memory_estimate_plain(program, &memory, NULL) != GM_OK ||
+        gm_task_memory_estimate_least(program, profile, &memory, NULL) != GM_OK)
         return;
     while (more && !fits && count < DEVICES_ASKED &&
            gm_offer_next(market, &last, &reply, &more, NULL) == GM_OK) {
@@ -120,5 +121,5 @@ void gm_offer_memory_tell(struct gm_market *market, const struct gm_composed *co
         gm_reply_fini(&reply);
     }
     if (count > 0 && !more)
-        shortage_tell(market, &memory);
+        memory_shortage_warn(market, &memory);
 }

@@ -8,7 +8,7 @@
 
 #define UNKNOWN_TEXT "the outcome is unknown: the broker may have booked this"
 
-static void tell(const struct gm_market *market, const char *text)
+static void user_notify(const struct gm_market *market, const char *text)
 {
     if (market->tell != NULL)
         market->tell(market->tell_ctx, text);
@@ -16,7 +16,7 @@ static void tell(const struct gm_market *market, const char *text)
 
 /* Returns the id's home partition, which records it when new, so that two concurrent commands with
    one id go to the same place. */
-static uint32_t home_of(const struct gm_request_id *id, uint32_t count)
+static uint32_t id_home_partition(const struct gm_request_id *id, uint32_t count)
 {
     return count <= 1 ? count : 1 + gm_load_u32(id->bytes) % count;
 }
@@ -61,8 +61,8 @@ static enum gm_status id_find(struct gm_market *market, struct gm_request_id id,
     return GM_OK;
 }
 
-static enum gm_status note_find(struct gm_market *market, struct gm_order *order,
-                                struct gm_error *err)
+static enum gm_status duplicate_credit_find(struct gm_market *market, struct gm_order *order,
+                                            struct gm_error *err)
 {
     const struct gm_msg_credit *credit = order->credit;
     if (credit == NULL || credit->note.size_bytes == 0)
@@ -74,8 +74,8 @@ static enum gm_status note_find(struct gm_market *market, struct gm_order *order
 
 /* Looks up the user's request id at every partition, and leaves the client pinned to the one that
    has it. */
-static enum gm_status name_find(struct gm_market *market, struct gm_order *order, uint32_t count,
-                                struct gm_error *err)
+static enum gm_status request_id_locate(struct gm_market *market, struct gm_order *order,
+                                        uint32_t count, struct gm_error *err)
 {
     for (uint32_t partition = count == 0 ? 0 : 1; partition <= count; partition++) {
         gm_client_pin(market->client, partition);
@@ -88,7 +88,7 @@ static enum gm_status name_find(struct gm_market *market, struct gm_order *order
             return gm_error_at(err, status, "nothing was sent, as the id cannot be looked up");
         if (order->repeated)
             break;
-        GM_TRY(note_find(market, order, err));
+        GM_TRY(duplicate_credit_find(market, order, err));
     }
     return GM_OK;
 }
@@ -102,7 +102,7 @@ static enum gm_status id_claim(struct gm_market *market, const struct gm_order *
     struct gm_reply reply;
     bool found = false;
     memcpy(request.request_ask.request, order->id.bytes, GM_ID_BYTES);
-    gm_client_pin(market->client, home_of(&order->id, count));
+    gm_client_pin(market->client, id_home_partition(&order->id, count));
     /* The reply also tells the client this partition's features. */
     GM_TRY(id_find(market, order->id, &found, err));
     if ((gm_client_features(market->client) & GM_FEATURE_CLAIM) == 0)
@@ -117,18 +117,19 @@ static enum gm_status id_claim(struct gm_market *market, const struct gm_order *
 
 /* Draws random ids until one has `partition` as its home, so that a retry with --id goes to the
    same partition. */
-static void name_draw(struct gm_order *order, uint32_t partition, uint32_t count)
+static void request_id_draw(struct gm_order *order, uint32_t partition, uint32_t count)
 {
     do {
         uint8_t random[GM_ID_BYTES];
         gm_random_fill(random, sizeof random);
         gm_hex_encode(order->drawn, random, sizeof random);
         order->id = gm_request_id_of_name(order->drawn);
-    } while (partition >= 1 && partition <= count && home_of(&order->id, count) != partition);
+    } while (partition >= 1 && partition <= count &&
+             id_home_partition(&order->id, count) != partition);
 }
 
-static enum gm_status job_follow(struct gm_market *market, const uint8_t *job, uint32_t *partition,
-                                 struct gm_error *err)
+static enum gm_status job_partition_find(struct gm_market *market, const uint8_t *job,
+                                         uint32_t *partition, struct gm_error *err)
 {
     struct gm_job_view view;
     uint32_t count;
@@ -148,11 +149,11 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
     uint32_t partition = gm_client_partition(market->client, &count);
     if (order->name != NULL) {
         order->id = gm_request_id_of_name(order->name);
-        partition = order->here ? partition : home_of(&order->id, count);
-        GM_TRY(name_find(market, order, count, err));
+        partition = order->here ? partition : id_home_partition(&order->id, count);
+        GM_TRY(request_id_locate(market, order, count, err));
     }
     if (order->job != NULL && !order->repeated)
-        GM_TRY(job_follow(market, order->job, &partition, err));
+        GM_TRY(job_partition_find(market, order->job, &partition, err));
     order->durable = (gm_client_features(market->client) & GM_FEATURE_REQUESTS) != 0;
     if (order->name != NULL && !order->repeated && count > 1)
         GM_TRY(id_claim(market, order, partition, count, err));
@@ -160,12 +161,12 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
         gm_client_pin(market->client, partition);
     if (order->name != NULL)
         return GM_OK;
-    name_draw(order, partition, count);
+    request_id_draw(order, partition, count);
     if (!order->durable)
         return GM_OK;
     (void)snprintf(text, sizeof text, "request id %s", order->drawn);
-    tell(market, text);
-    return note_find(market, order, err);
+    user_notify(market, text);
+    return duplicate_credit_find(market, order, err);
 }
 
 /* Returns whether the status proves that the request never took effect. The broker looks up the id
@@ -188,11 +189,13 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
         gm_transfer_ask(&transfer, GM_PORT_CONTROL, request, expected, reply, err);
     gm_client_pin(market->client, 0);
     if (status == GM_OK && order->repeated)
-        tell(market, market->attends ? "attaches to its job, which was booked before"
-                                     : "this id was booked before, and was not booked again");
+        user_notify(market, market->attends
+                                ? "attaches to its job, which was booked before"
+                                : "this id was booked before, and was not booked again");
     else if (status == GM_OK && order->note_repeated)
-        tell(market, GM_WARNING "this account already had an entry with the same note and amount, "
-                                "and now has another; --id prevents that");
+        user_notify(market,
+                    GM_WARNING "this account already had an entry with the same note and amount, "
+                               "and now has another; --id prevents that");
     if (status == GM_OK || is_refusal(status))
         return status;
     (void)gm_error_because(err, GM_REASON_OUTCOME_UNKNOWN, status);
@@ -207,9 +210,9 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
                        order->name != NULL ? "the same --id" : "--id ", order->drawn);
 }
 
-enum gm_status gm_order_book(struct gm_market *market, struct gm_order *order,
-                             struct gm_message *request, uint8_t id[static GM_ID_BYTES],
-                             struct gm_error *err)
+enum gm_status gm_order_begin_and_send(struct gm_market *market, struct gm_order *order,
+                                       struct gm_message *request, uint8_t id[static GM_ID_BYTES],
+                                       struct gm_error *err)
 {
     struct gm_reply reply;
     GM_TRY(gm_order_begin(market, order, err));

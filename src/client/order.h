@@ -40,8 +40,8 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
 
 /* Calls gm_order_begin and gm_order_send for a request whose reply is a plain OK. `id` points to
    the request's id field, which is filled in. */
-enum gm_status gm_order_book(struct gm_market *market, struct gm_order *order,
-                             struct gm_message *request, uint8_t id[static GM_ID_BYTES],
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_order_begin_and_send(struct gm_market *market, struct gm_order *order,
+                                       struct gm_message *request, uint8_t id[static GM_ID_BYTES],
+                                       struct gm_error *err) GM_MUST_USE;
 
 #endif

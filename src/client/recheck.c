@@ -26,10 +26,10 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
         .recheck = choice->keep ? GM_RECHECK_KEEP : GM_RECHECK_PAY,
     };
     memcpy(request.budget.job, id, GM_ID_BYTES);
-    return gm_order_book(market, &order, &request, request.budget.request, err);
+    return gm_order_begin_and_send(market, &order, &request, request.budget.request, err);
 }
 
-static const char *remedy_of(const struct gm_job_view *view)
+static const char *remedy_text(const struct gm_job_view *view)
 {
     const bool has_checkpoint = view->clean_step < view->stored_steps;
     if (view->rechecking)
@@ -50,16 +50,16 @@ enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error
                             "the weights depend on %llu disputed %s%s: two keys have signed "
                             "different results, and nothing proves yet which is right; %s",
                             (unsigned long long)view->disputed_steps, gm_job_view_unit(view),
-                            view->disputed_steps == 1 ? "" : "s", remedy_of(view));
+                            view->disputed_steps == 1 ? "" : "s", remedy_text(view));
     if (view->doubtful_steps == 0)
         return GM_OK;
     if (gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the weights are wrong: a recheck has proved a step wrong that they "
                             "depend on; %s",
-                            remedy_of(view));
+                            remedy_text(view));
     return gm_error_set(err, GM_UNTRUSTED,
                         "the weights are doubtful: they depend on unverified results of a key that "
                         "cheated or was contradicted; %s",
-                        remedy_of(view));
+                        remedy_text(view));
 }

@@ -26,8 +26,8 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
     return gm_blob_store_read(ctx, root, offset_bytes, out, size_bytes, err);
 }
 
-static bool is_derived(const struct gm_composed *composed, const struct gm_market_base *base,
-                       const struct gm_hash *root)
+static bool broker_has_from_hub(const struct gm_composed *composed,
+                                const struct gm_market_base *base, const struct gm_hash *root)
 {
     for (size_t i = 0; base->derived && i < composed->base.count; i++) {
         if (gm_hash_equal(&composed->base.tensors[i].root, root))
@@ -45,7 +45,7 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     if (names == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     for (size_t i = 0; i < composed->blob_count; i++) {
-        if (is_derived(composed, base, &composed->blobs[i]))
+        if (broker_has_from_hub(composed, base, &composed->blobs[i]))
             continue;
         struct gm_blob_name *name = &names[count++];
         name->root = composed->blobs[i];
@@ -62,8 +62,9 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
 
 /* Checks that --second can be honoured. An older broker would ignore the named key, and choose the
    second worker itself. */
-static enum gm_status second_check(const struct gm_market *market, const struct gm_recipe *recipe,
-                                   const struct gm_market_budget *budget, struct gm_error *err)
+static enum gm_status second_key_check(const struct gm_market *market,
+                                       const struct gm_recipe *recipe,
+                                       const struct gm_market_budget *budget, struct gm_error *err)
 {
     if (budget->second.size_bytes == 0)
         return GM_OK;
@@ -78,7 +79,7 @@ static enum gm_status second_check(const struct gm_market *market, const struct 
 }
 
 /* Compares the job's costs with and without having every step computed by two different workers. */
-const char *gm_market_quote_twins_note(const struct gm_market_quote *quoted)
+const char *gm_market_quote_replicate_note(const struct gm_market_quote *quoted)
 {
     const double own = quoted->quote.cost_nano, other = quoted->other.cost_nano;
     if (!quoted->checkable || own < 1 || own > 1.01 * other || other > 1.01 * own)
@@ -126,13 +127,14 @@ static void cost_tell(const struct gm_market *market, const struct gm_recipe *re
                        "two keys, it would cost %s",
                        GM_MONEY_ROUNDED(other_nano, currency));
     market->tell(market->tell_ctx, text);
-    if (gm_market_quote_twins_note(quoted) != NULL)
-        market->tell(market->tell_ctx, gm_market_quote_twins_note(quoted));
+    if (gm_market_quote_replicate_note(quoted) != NULL)
+        market->tell(market->tell_ctx, gm_market_quote_replicate_note(quoted));
 }
 
 /* Gets the terms, and goes to the partition that has room. Older brokers have no prices. */
-static enum gm_status terms_heed(struct gm_market *market, const struct gm_market_budget *budget,
-                                 struct gm_market_quote *out, struct gm_error *err)
+static enum gm_status terms_get_and_route(struct gm_market *market,
+                                          const struct gm_market_budget *budget,
+                                          struct gm_market_quote *out, struct gm_error *err)
 {
     *out = (struct gm_market_quote){.knows_devices = false};
     const enum gm_status status = gm_market_terms_get(market, &out->terms, err);
@@ -145,8 +147,8 @@ static enum gm_status terms_heed(struct gm_market *market, const struct gm_marke
 
 /* If the new job cannot start for lack of a budget, writes why and how to fix that to
    sent->waits. */
-static void wait_note(struct gm_market *market, const struct gm_market_quote *quoted,
-                      struct gm_market_sent *sent)
+static void budget_wait_explain(struct gm_market *market, const struct gm_market_quote *quoted,
+                                struct gm_market_sent *sent)
 {
     char id[GM_JOB_HEX_SIZE], amount[GM_TEXT_CREDITS_CHARS];
     struct gm_job_view view;
@@ -214,7 +216,7 @@ static bool has_operation(const struct gm_program *program, enum gm_op op)
 
 /* Returns the operations that a broker without GM_FEATURE_BEST knows at most. They are listed here
    because brokers do not report theirs. */
-static struct gm_op_set operations_before_best(void)
+static struct gm_op_set old_broker_operations(void)
 {
     static const enum gm_op added[] = {GM_OP_MIDDLE, GM_OP_PADDING, GM_OP_ROPE_ANGLES,
                                        GM_OP_ATTENTION_NEXT};
@@ -226,11 +228,11 @@ static struct gm_op_set operations_before_best(void)
 
 /* Returns the user's name for the feature of a job that needs operations which a broker without
    GM_FEATURE_BEST lacks, or NULL if there is none. */
-static const char *newer_operations(const struct gm_recipe_programs *programs)
+static const char *feature_needing_new_ops(const struct gm_recipe_programs *programs)
 {
     const struct gm_program *const all[] = {programs->init, programs->gradient, programs->second,
                                             programs->update, programs->evaluate};
-    const struct gm_op_set old = operations_before_best();
+    const struct gm_op_set old = old_broker_operations();
     struct gm_op_set needed = {{0}};
     for (size_t i = 0; i < sizeof all / sizeof(const struct gm_program *); i++) {
         if (all[i] != NULL)
@@ -271,7 +273,7 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
 {
     const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_program *gradient = composed->programs.gradient;
-    const char *newer = newer_operations(&composed->programs);
+    const char *newer = feature_needing_new_ops(&composed->programs);
     const char *lacks = NULL;
     if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
         (features & GM_FEATURE_TENSOR_2) == 0)
@@ -324,8 +326,8 @@ static enum gm_status broker_check(struct gm_market *market, const struct gm_com
 }
 
 /* Fails if the job is gone. A broker remembers a request id even after its job has been removed. */
-static enum gm_status job_check(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                struct gm_error *err)
+static enum gm_status job_exists_check(struct gm_market *market,
+                                       const uint8_t id[static GM_ID_BYTES], struct gm_error *err)
 {
     struct gm_job_view view;
     char hex[GM_JOB_HEX_SIZE];
@@ -392,7 +394,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
         (void)snprintf(sent->warning, sizeof sent->warning, "%.*s", (int)warning.size_bytes,
                        (const char *)warning.data);
     gm_reply_fini(&reply);
-    return order->repeated ? job_check(market, sent->id, err) : GM_OK;
+    return order->repeated ? job_exists_check(market, sent->id, err) : GM_OK;
 }
 
 /* Returns the total size of the job's blobs, counting equal ones once, as the broker stores
@@ -412,8 +414,8 @@ static uint64_t stored_bytes(const struct gm_composed *composed)
 
 /* Asks whether the job would be refused after its upload. The recipe is named by its own hash,
    since a saved job's `recipe_name` is that of its state. */
-static enum gm_status job_try(struct gm_market *market, const struct gm_composed *composed,
-                              const struct gm_market_budget *budget, struct gm_error *err)
+static enum gm_status submit_dry_run(struct gm_market *market, const struct gm_composed *composed,
+                                     const struct gm_market_budget *budget, struct gm_error *err)
 {
     struct gm_message request = {
         .type = GM_MESSAGE_SUBMIT,
@@ -438,7 +440,7 @@ static enum gm_status job_deliver(struct gm_market *market, const struct gm_comp
 {
     struct gm_market_base base;
     if (!order->repeated)
-        GM_TRY(job_try(market, composed, budget, err));
+        GM_TRY(submit_dry_run(market, composed, budget, err));
     GM_TRY(gm_market_base_offer(market, composed, budget->workers.size_bytes != 0, &base, err));
     GM_TRY(blobs_send(market, composed, &base, err));
     gm_market_base_disclose(market, composed, &base);
@@ -452,9 +454,11 @@ static enum gm_status job_deliver(struct gm_market *market, const struct gm_comp
 /* Retries the submission while the broker has no room for another job. Each attempt starts over
    with the same id and partition, since another job can take the free place during the upload, and
    a broker keeps blobs without a job for only an hour. */
-static enum gm_status job_queue(struct gm_market *market, const struct gm_composed *composed,
-                                const struct gm_market_budget *budget, const struct gm_order *order,
-                                struct gm_market_sent *sent, struct gm_error *err)
+static enum gm_status job_deliver_retrying(struct gm_market *market,
+                                           const struct gm_composed *composed,
+                                           const struct gm_market_budget *budget,
+                                           const struct gm_order *order,
+                                           struct gm_market_sent *sent, struct gm_error *err)
 {
     for (uint32_t retries = 0, partition_count;;) {
         const enum gm_status status = job_deliver(market, composed, budget, order, sent, err);
@@ -471,8 +475,8 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
 {
     struct gm_order order = {.name = budget->id};
     struct gm_market_quote quoted;
-    GM_TRY(terms_heed(market, budget, &quoted, err));
-    GM_TRY(second_check(market, &composed->recipe, budget, err));
+    GM_TRY(terms_get_and_route(market, budget, &quoted, err));
+    GM_TRY(second_key_check(market, &composed->recipe, budget, err));
     /* A failed quote does not stop the submission. */
     if ((quoted.terms.price == 0 ||
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
@@ -490,16 +494,16 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     *sent = (struct gm_market_sent){
         .profile = composed->recipe.profile,
-        .natives = gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed))};
-    gm_offer_memory_tell(market, composed);
+        .natives = gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed))};
+    gm_offer_memory_warn(market, composed);
     const struct gm_market_base none = {.derived = false};
     const enum gm_status status =
         order.repeated ? recipe_submit(market, composed, budget, &order, &none, sent, err)
-                       : job_queue(market, composed, budget, &order, sent, err);
+                       : job_deliver_retrying(market, composed, budget, &order, sent, err);
     GM_TRY(refusal_explain(market, &quoted, budget->nano, sent, status, err));
     if (order.repeated && job_lacks_blobs(market, sent->id))
         GM_TRY(job_deliver(market, composed, budget, &order, sent, err));
-    wait_note(market, &quoted, sent);
+    budget_wait_explain(market, &quoted, sent);
     return GM_OK;
 }
 
@@ -508,24 +512,25 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
                                         const struct gm_market_budget *budget,
                                         struct gm_market_quote *out, struct gm_error *err)
 {
-    GM_TRY(terms_heed(market, budget, out, err));
+    GM_TRY(terms_get_and_route(market, budget, out, err));
     GM_TRY(broker_check(market, composed, err));
-    GM_TRY(second_check(market, &composed->recipe, budget, err));
+    GM_TRY(second_key_check(market, &composed->recipe, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
-    (void)gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed));
+    (void)gm_offer_tensor_cores_check(market, &composed->recipe, has_adapter(composed));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }
 
-static void job_tell(const struct gm_market *market, const struct gm_composed *composed)
+static void job_warnings_tell(const struct gm_market *market, const struct gm_composed *composed)
 {
-    (composed->recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
+    (composed->recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_describe_marked)(
         composed, market->tell, market->tell_ctx);
 }
 
-static enum gm_status job_use(struct gm_market *market, const struct gm_job_source *source,
-                              bool outline, const char *scratch, gm_market_job_fn *use, void *ctx,
-                              struct gm_error *err)
+static enum gm_status job_compose_and_use(struct gm_market *market,
+                                          const struct gm_job_source *source, bool outline,
+                                          const char *scratch, gm_market_job_fn *use, void *ctx,
+                                          struct gm_error *err)
 {
     struct gm_blob_store *store;
     struct gm_composed composed;
@@ -538,7 +543,7 @@ static enum gm_status job_use(struct gm_market *market, const struct gm_job_sour
     if (status == GM_OK) {
         status = gm_exported_precision_check(&composed, err);
         if (status == GM_OK && market->tell != NULL)
-            job_tell(market, &composed);
+            job_warnings_tell(market, &composed);
         if (status == GM_OK)
             status = use(ctx, &composed, err);
         gm_composed_fini(&composed);
@@ -553,7 +558,8 @@ enum gm_status gm_market_compose(struct gm_market *market, const struct gm_job_s
 {
     char *scratch;
     GM_TRY(gm_scratch_make(&scratch, err));
-    const enum gm_status status = job_use(market, source, outline, scratch, use, ctx, err);
+    const enum gm_status status =
+        job_compose_and_use(market, source, outline, scratch, use, ctx, err);
     gm_scratch_remove(scratch);
     return status;
 }

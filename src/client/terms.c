@@ -17,8 +17,8 @@ static void currency_keep(struct gm_market *market, struct gm_bytes name)
     gm_plain_text(market->currency);
 }
 
-static void help_write(const struct gm_market *market, struct gm_bytes said,
-                       char out[static GM_WIRE_TEXT_MAX])
+static void credits_help_write(const struct gm_market *market, struct gm_bytes said,
+                               char out[static GM_WIRE_TEXT_MAX])
 {
     char key[GM_KEY_HEX_SIZE];
     (void)gm_key_public_hex(key, &market->key.public_key);
@@ -41,7 +41,7 @@ static bool token_open(const struct gm_market *market, struct gm_bytes token,
            gm_key_public_equal(&out->broker, &market->broker);
 }
 
-const char *gm_market_free_text(const struct gm_market_terms *terms)
+const char *gm_market_no_price_text(const struct gm_market_terms *terms)
 {
     return terms->is_private ? "only the rent of your hosts, if you pay any"
                              : "nothing: this broker has no price";
@@ -62,7 +62,7 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
     out->has_next = token_open(market, said->next, &out->next) &&
                     /* Announcing the current terms again withdraws a planned change. */
                     !(out->has_held && gm_terms_equal(&out->next.terms, &out->held.terms));
-    help_write(market, said->help, out->help);
+    credits_help_write(market, said->help, out->help);
     currency_keep(market, said->currency);
     gm_reply_fini(&reply);
     return GM_OK;
@@ -179,9 +179,9 @@ static struct gm_advice advice_make(const struct gm_composed *composed, struct g
 
 /* Adds GRPO's evaluations and early stopping to `job`, since they are not in the recipe. The job
    stops earliest if the first evaluation after an update stays the best. */
-static void schedule_note(const struct gm_composed *composed, struct gm_estimate_job *job)
+static void grpo_schedule_apply(const struct gm_composed *composed, struct gm_estimate_job *job)
 {
-    const struct gm_recipe view = gm_composed_evaluations(composed);
+    const struct gm_recipe view = gm_composed_evaluation_recipe(composed);
     job->full_batches = gm_best_last_step(&view, (struct gm_best){.step = view.evaluate_every});
     job->buyer_stops = view.patience != 0;
 }
@@ -231,7 +231,7 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     GM_TRY(gm_estimate_job_make(&composed->recipe, &composed->programs, first_step, samples, &job,
                                 err));
     if (job.recipe.fed == GM_FED_ROWS_AND_PROMPTS)
-        schedule_note(composed, &job);
+        grpo_schedule_apply(composed, &job);
     out->audit_bytes = job.audit.bytes;
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
     out->replicated = job.recipe.replicate_ppm == GM_PPM;

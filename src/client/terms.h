@@ -23,7 +23,7 @@ struct gm_market_terms {
     bool is_private; /* The broker serves only this command, on the user's own hosts. */
 };
 /* Returns the text that a quote shows as the cost when the broker charges nothing. */
-const char *gm_market_free_text(const struct gm_market_terms *terms);
+const char *gm_market_no_price_text(const struct gm_market_terms *terms);
 /* Fetches the broker's terms. Returns GM_UNSUPPORTED if the broker is too old to have prices. */
 enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
                                    struct gm_error *err) GM_MUST_USE;
@@ -57,7 +57,7 @@ struct gm_market_quote {
 };
 /* If running every step twice adds nothing to the quoted cost, returns a note on the assumption
    behind that. Otherwise returns NULL. */
-const char *gm_market_quote_twins_note(const struct gm_market_quote *quoted);
+const char *gm_market_quote_replicate_note(const struct gm_market_quote *quoted);
 /* Quotes a job from `first_step` on, under `out->terms`, which the caller has set. */
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,

@@ -39,7 +39,7 @@ static enum gm_status header_make(struct download *download, struct gm_error *er
     return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static void tensor_pass(struct download *download)
+static void tensor_advance(struct download *download)
 {
     download->next_bytes += gm_tensor_size_bytes(&download->weights.inputs[download->next++].desc);
 }
@@ -71,7 +71,7 @@ static void tensors_check(struct download *download)
 {
     const struct gm_weights_list *weights = &download->weights;
     download->next_bytes = download->header.size_bytes;
-    for (download->next = 0; download->next < weights->count; tensor_pass(download)) {
+    for (download->next = 0; download->next < weights->count; tensor_advance(download)) {
         gm_blake3_init(&download->hasher);
         if (gm_tensor_bands_visit(&weights->inputs[download->next].desc, band_hash, download,
                                   NULL) != GM_OK)
@@ -104,7 +104,7 @@ static bool is_complete(struct download *download, const char *path)
 
 /* Waits until the disk has room for the rest of the file. Starting earlier would only fill the disk
    and then wait. */
-static enum gm_status room_await(const struct download *download, struct gm_error *err)
+static enum gm_status disk_space_await(const struct download *download, struct gm_error *err)
 {
     const uint64_t needed_bytes = download->file_bytes - download->next_bytes;
     for (uint32_t retries = 0;;) {
@@ -149,7 +149,7 @@ static enum gm_status batch_fetch(struct download *download, const struct gm_tas
         bytes += gm_u64_min(gm_tensor_size_bytes(&weights->inputs[end].desc), GM_WIRE_PIECE_BYTES);
     GM_TRY(
         source->announce(source->ctx, weights->roots + download->next, end - download->next, err));
-    for (; download->next < end; tensor_pass(download)) {
+    for (; download->next < end; tensor_advance(download)) {
         const struct gm_input *input = &weights->inputs[download->next];
         const enum gm_status status = gm_task_source_tensor(source, &weights->roots[download->next],
                                                             &input->desc, &sink, err);
@@ -191,7 +191,7 @@ static enum gm_status part_complete(struct download *download, const char *path,
     if (download->next > 0 && market->tell != NULL)
         market->tell(market->tell_ctx, "continues an interrupted download");
     GM_TRY(gm_file_resize(download->file, download->next_bytes, err));
-    GM_TRY(room_await(download, err));
+    GM_TRY(disk_space_await(download, err));
     GM_TRY(bytes_write(download, 0, gm_buf_view(&download->header), err));
     if (download->next < download->weights.count)
         GM_TRY(tensors_fetch(download, err));

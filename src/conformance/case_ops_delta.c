@@ -9,7 +9,7 @@ struct conv {
     uint64_t batch, t_count, n, taps;
 };
 
-static struct conv conv_begin(struct gm_case *c)
+static struct conv conv_inputs_draw(struct gm_case *c)
 {
     struct conv s = {.batch = gm_draw_range(&c->draw, 1, 3)};
     s.t_count = gm_case_dim(c, 20, 513);
@@ -26,14 +26,14 @@ static struct conv conv_begin(struct gm_case *c)
 
 void gm_case_make_causal_conv(struct gm_case *c)
 {
-    const struct conv s = conv_begin(c);
+    const struct conv s = conv_inputs_draw(c);
     if (c->op == GM_OP_CAUSAL_CONV_GRAD_W)
         gm_case_attr(c, s.taps);
 }
 
 void gm_case_make_causal_conv_past(struct gm_case *c)
 {
-    const struct conv s = conv_begin(c);
+    const struct conv s = conv_inputs_draw(c);
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(s.batch, s.taps - 1, s.n));
 }
 
@@ -67,8 +67,8 @@ static struct delta delta_shape(struct gm_case *c)
 
 /* Adds an input of shape (batch, tokens, n) with the elements shift + factor * x, for random x.
    Returns its data. */
-static float *tokens(struct gm_case *c, const struct delta *s, enum gm_fill fill, uint64_t n,
-                     float factor, float shift)
+static float *token_input_add(struct gm_case *c, const struct delta *s, enum gm_fill fill,
+                              uint64_t n, float factor, float shift)
 {
     gm_case_input(c, fill, 0, DIMS(s->batch, s->t_count, n));
     float *data = c->inputs[c->input_count - 1].data;
@@ -77,22 +77,23 @@ static float *tokens(struct gm_case *c, const struct delta *s, enum gm_fill fill
     return data;
 }
 
-static void values(struct gm_case *c, const struct delta *s)
+static void value_input_add(struct gm_case *c, const struct delta *s)
 {
-    (void)tokens(c, s, GM_FILL_NORMAL, s->heads * s->value_dim, 1.0f, 0.0f);
+    (void)token_input_add(c, s, GM_FILL_NORMAL, s->heads * s->value_dim, 1.0f, 0.0f);
 }
 
 /* Draws the inputs that all delta-rule operations share. Keys have norms below 1 and decays are
    near 1, so that the state neither explodes nor vanishes within a chunk. */
-static struct delta delta_begin(struct gm_case *c)
+static struct delta delta_inputs_draw(struct gm_case *c)
 {
     const struct delta s = delta_shape(c);
     for (int i = 0; i < 2; i++)
-        (void)tokens(c, &s, GM_FILL_NORMAL, s.key_heads * s.key_dim, 0.5f / sqrtf((float)s.key_dim),
-                     0.0f);
-    values(c, &s);
+        (void)token_input_add(c, &s, GM_FILL_NORMAL, s.key_heads * s.key_dim,
+                              0.5f / sqrtf((float)s.key_dim), 0.0f);
+    value_input_add(c, &s);
     const bool forward = c->op == GM_OP_DELTA_RULE;
-    float *gates = tokens(c, &s, GM_FILL_POSITIVE, 2 * s.heads, -0x1p-6f, forward ? 0.0f : 1.0f);
+    float *gates =
+        token_input_add(c, &s, GM_FILL_POSITIVE, 2 * s.heads, -0x1p-6f, forward ? 0.0f : 1.0f);
     for (uint64_t row = 0; gates != NULL && row < s.batch * s.t_count; row++) {
         const bool begins = gm_draw_u32(&c->draw) % 50 == 0;
         for (uint64_t h = 0; begins && !forward && h < s.heads; h++)
@@ -107,26 +108,26 @@ static struct delta delta_begin(struct gm_case *c)
 
 void gm_case_make_delta_rule(struct gm_case *c)
 {
-    (void)delta_begin(c);
+    (void)delta_inputs_draw(c);
 }
 
 void gm_case_make_delta_rule_state(struct gm_case *c)
 {
-    const struct delta s = delta_begin(c);
+    const struct delta s = delta_inputs_draw(c);
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(s.batch, s.heads * s.key_dim, s.value_dim));
 }
 
 void gm_case_make_delta_rule_grad(struct gm_case *c)
 {
-    const struct delta s = delta_begin(c);
+    const struct delta s = delta_inputs_draw(c);
     /* Some cases test a strong decay. Then dv is scaled down equally, or else the betas' gradients
        would dominate the tolerance. */
     const float scale = c->op == GM_OP_DELTA_RULE_GRAD_GATES && c->seed % 3 == 0 ? 0x1p-13f : 1.0f;
     float *factors = c->inputs[3].data;
     for (uint64_t i = 0; factors != NULL && i < s.batch * s.t_count * s.heads; i++)
         factors[i / s.heads * 2 * s.heads + i % s.heads] *= scale;
-    values(c, &s);
-    (void)tokens(c, &s, GM_FILL_NORMAL, s.heads * s.value_dim, scale, 0.0f);
+    value_input_add(c, &s);
+    (void)token_input_add(c, &s, GM_FILL_NORMAL, s.heads * s.value_dim, scale, 0.0f);
     for (int i = 0; i < 2; i++)
         gm_case_input(c, GM_FILL_NORMAL, 0,
                       DIMS(s.batch, (s.t_count + 63) / 64, s.heads * s.key_dim, s.value_dim));

@@ -109,7 +109,7 @@ static enum gm_status program_make(const struct trial *t, enum gm_profile profil
     return GM_OK;
 }
 
-static void compare(struct gm_suite *suite, uint32_t subject, const struct trial *t)
+static void device_output_compare(struct gm_suite *suite, uint32_t subject, const struct trial *t)
 {
     struct gm_conformance_result result = {.name = "decoding", .text = t->text};
     struct gm_error fault = {0};
@@ -135,7 +135,7 @@ static enum gm_status trial_run(struct gm_suite *suite, struct trial *t, struct 
                        &(struct gm_exec_args){.iterations = 1}, t->inputs, &t->want, err));
     for (uint32_t i = 0; i < suite->subject_count; i++) {
         if (!suite->subjects[i].lost)
-            compare(suite, i, t);
+            device_output_compare(suite, i, t);
     }
     return GM_OK;
 }

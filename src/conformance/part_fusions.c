@@ -7,7 +7,7 @@
 #include "backend/selftest/selftest.h"
 #include "conformance/suite.h"
 
-static void check(struct gm_suite *suite, uint32_t subject, uint32_t index)
+static void selftest_program_check(struct gm_suite *suite, uint32_t subject, uint32_t index)
 {
     char text[64];
     struct gm_error fault = {0};
@@ -37,7 +37,7 @@ static void int8_check(struct gm_suite *suite, uint32_t subject)
     struct gm_device *device = suite->subjects[subject].device;
     const enum gm_int8_way own = device->int8;
     for (; device->int8 != GM_INT8_FLOATS && !suite->subjects[subject].lost; device->int8--)
-        check(suite, subject, suite->index);
+        selftest_program_check(suite, subject, suite->index);
     device->int8 = own;
 }
 
@@ -53,7 +53,7 @@ enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
             if (profile == GM_PROFILE_INT8)
                 int8_check(suite, i);
             else if (!suite->subjects[i].lost && suite->subjects[i].device->native == profile)
-                check(suite, i, suite->index);
+                selftest_program_check(suite, i, suite->index);
         }
     }
     return GM_OK;

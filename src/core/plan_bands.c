@@ -106,7 +106,7 @@ static bool touches_wide(const struct banding *b, const struct gm_node *node)
 }
 
 /* Marks the value as being as wide as the vocabulary. Returns true if it was not marked before. */
-static bool widen(struct banding *b, gm_value value)
+static bool wide_mark(struct banding *b, gm_value value)
 {
     const bool is_new = !b->wide[value];
     b->wide[value] = true;
@@ -123,8 +123,8 @@ static bool width_spread(struct banding *b, const struct gm_node *node)
         return false;
     const uint32_t inputs = is_softmax_grad(node->op) ? 1 : inputs_by_rows(node);
     for (uint32_t i = 0; i < node->input_count; i++)
-        grown = ((inputs >> i & 1) != 0 && widen(b, node->inputs[i])) || grown;
-    return widen(b, node->output_first) || grown;
+        grown = ((inputs >> i & 1) != 0 && wide_mark(b, node->inputs[i])) || grown;
+    return wide_mark(b, node->output_first) || grown;
 }
 
 /* Marks all values that are as wide as the vocabulary. Returns false if one of them cannot be split
@@ -133,7 +133,7 @@ static bool wide_find(struct banding *b, gm_value logits)
 {
     enum { PASSES_MAX = 16 };
     const struct gm_program *program = b->program;
-    bool grown = widen(b, logits);
+    bool grown = wide_mark(b, logits);
     for (uint32_t pass = 0; grown && pass < PASSES_MAX; pass++) {
         grown = false;
         for (uint32_t n = 0; n < program->node_count; n++)
@@ -161,7 +161,7 @@ static bool is_by_rows(const struct banding *b, gm_value value)
 }
 
 /* Returns whether the value is complete only after the last band. */
-static bool comes_later(const struct banding *b, gm_value value)
+static bool depends_on_bands(const struct banding *b, gm_value value)
 {
     return value >= b->program->input_count && b->cuts[b->lives[value].first] != CUT_NONE;
 }
@@ -172,13 +172,13 @@ static bool cut_choose(struct banding *b, uint32_t n)
     const uint32_t by_rows = inputs_by_rows(node);
     if (!touches_wide(b, node)) {
         for (uint32_t i = 0; i < node->input_count; i++)
-            b->cuts[n] = comes_later(b, node->inputs[i]) ? CUT_LATER : b->cuts[n];
+            b->cuts[n] = depends_on_bands(b, node->inputs[i]) ? CUT_LATER : b->cuts[n];
         return true;
     }
     for (uint32_t i = 0; i < node->input_count; i++) {
         const gm_value value = node->inputs[i];
         const bool sliced = (by_rows >> i & 1) != 0;
-        if ((comes_later(b, value) && !(sliced && is_by_rows(b, value))) ||
+        if ((depends_on_bands(b, value) && !(sliced && is_by_rows(b, value))) ||
             (sliced && gm_dtype_size_bytes(b->program->values[value].dtype) != 4))
             return false;
     }
@@ -212,13 +212,13 @@ static bool bands_find(struct banding *b, gm_value logits)
 
 /* ---- emitting the nodes of one band ---- */
 
-static gm_value add(struct banding *b, enum gm_op op, const gm_value *inputs, uint32_t input_count,
-                    uint64_t attr, struct gm_tensor_desc output)
+static gm_value node_add(struct banding *b, enum gm_op op, const gm_value *inputs,
+                         uint32_t input_count, uint64_t attr, struct gm_tensor_desc output)
 {
     struct gm_node node = {.op = op, .input_count = input_count, .attrs = {attr}};
     for (uint32_t i = 0; i < input_count; i++)
         node.inputs[i] = inputs[i];
-    return gm_derived_node(b->to, &node, &output);
+    return gm_derived_node_add(b->to, &node, &output);
 }
 
 static uint64_t band_first(const struct banding *b)
@@ -240,12 +240,12 @@ static struct gm_tensor_desc band_desc(const struct banding *b, gm_value value, 
     return gm_tensor_desc_make(b->program->values[value].dtype, vector ? 1 : 2, dims);
 }
 
-static gm_value band_of(struct banding *b, gm_value value, bool vector)
+static gm_value band_slice(struct banding *b, gm_value value, bool vector)
 {
-    if (comes_later(b, value))
+    if (depends_on_bands(b, value))
         return b->band[value];
-    return add(b, GM_OP_SLICE_ROWS, &b->map[value], 1, band_first(b) * row_elements(b, value),
-               band_desc(b, value, vector));
+    return node_add(b, GM_OP_SLICE_ROWS, &b->map[value], 1, band_first(b) * row_elements(b, value),
+                    band_desc(b, value, vector));
 }
 
 static gm_value *parts_of(const struct banding *b, gm_value value)
@@ -262,27 +262,28 @@ static struct gm_tensor_desc chunks_desc(const struct banding *b, uint64_t rows)
 
 /* A vocabulary-wide value is not kept. If it belongs to the trace that the result commits to, this
    adds a node that hashes the band's tiles, and returns those hashes. */
-static gm_value wide_part(struct banding *b, gm_value value)
+static gm_value band_tile_hashes_add(struct banding *b, gm_value value)
 {
     if (b->from->values[value].origin == GM_VALUE_NONE || b->to->failed)
         return GM_VALUE_NONE;
     struct gm_plan_value *band = &b->to->values[b->band[value]];
     band->origin = b->from->values[value].origin;
     band->origin_offset_bytes = band_first(b) * b->columns * sizeof(float);
-    return add(b, GM_OP_CHUNK_VALUES, &b->band[value], 1, chunks_desc(b, band_first(b)).dims[0],
-               chunks_desc(b, band_desc(b, value, false).dims[0]));
+    return node_add(b, GM_OP_CHUNK_VALUES, &b->band[value], 1,
+                    chunks_desc(b, band_first(b)).dims[0],
+                    chunks_desc(b, band_desc(b, value, false).dims[0]));
 }
 
 /* Adds the current band's result to the running total of a sum over bands, and returns that
    total. */
-static gm_value sum_part(struct banding *b, gm_value value)
+static gm_value running_sum_add(struct banding *b, gm_value value)
 {
     if (b->number == 0)
         return b->band[value];
     const gm_value terms[] = {parts_of(b, value)[b->number - 1], b->band[value]};
-    const gm_value total = add(b, GM_OP_ADD, terms, 2, 0, b->program->values[value]);
+    const gm_value total = node_add(b, GM_OP_ADD, terms, 2, 0, b->program->values[value]);
     if (b->number + 1 == b->band_count)
-        gm_derived_inherit(b->to, total, b->from, value);
+        gm_derived_trace_inherit(b->to, total, b->from, value);
     return total;
 }
 
@@ -298,23 +299,23 @@ static void band_node_add(struct banding *b, const struct gm_node *whole)
     const bool of_loss = is_softmax(node.op) || is_softmax_grad(node.op);
     for (uint32_t i = 0; i < node.input_count; i++)
         node.inputs[i] = (inputs_by_rows(whole) >> i & 1) != 0
-                             ? band_of(b, whole->inputs[i], of_loss && i > 0)
+                             ? band_slice(b, whole->inputs[i], of_loss && i > 0)
                              : b->map[whole->inputs[i]];
     for (uint32_t j = 0; j < output_count_of(whole); j++) {
         const gm_value value = whole->output_first + j;
         outputs[j] = is_by_rows(b, value) ? band_desc(b, value, is_softmax(node.op))
                                           : b->program->values[value];
     }
-    const gm_value first = gm_derived_node(b->to, &node, outputs);
+    const gm_value first = gm_derived_node_add(b->to, &node, outputs);
     for (uint32_t j = 0; j < output_count_of(whole); j++) {
         const gm_value value = whole->output_first + j;
         const gm_value terms[] = {node.inputs[0], node.inputs[1], first + 2, first + 3};
         b->band[value] = first + j;
         parts_of(b, value)[b->number] = is_loss(whole, value)
-                                            ? add(b, GM_OP_ROW_LOSSES, terms, 4, 0, outputs[2])
-                                        : b->wide[value]       ? wide_part(b, value)
+                                            ? node_add(b, GM_OP_ROW_LOSSES, terms, 4, 0, outputs[2])
+                                        : b->wide[value]       ? band_tile_hashes_add(b, value)
                                         : is_by_rows(b, value) ? first + j
-                                                               : sum_part(b, value);
+                                                               : running_sum_add(b, value);
     }
 }
 
@@ -322,7 +323,7 @@ static void band_node_add(struct banding *b, const struct gm_node *whole)
 
 /* Concatenates the bands' parts into one value of shape `whole`, in rounds of up to eight inputs
    per node. */
-static gm_value concat(struct banding *b, gm_value *parts, struct gm_tensor_desc whole)
+static gm_value parts_concat(struct banding *b, gm_value *parts, struct gm_tensor_desc whole)
 {
     uint32_t count = b->band_count;
     for (; count > GM_OP_INPUTS_MAX && !b->to->failed; count = (count - 1) / GM_OP_INPUTS_MAX + 1) {
@@ -331,19 +332,19 @@ static gm_value concat(struct banding *b, gm_value *parts, struct gm_tensor_desc
             uint64_t elements = 0;
             for (uint32_t k = 0; k < taken; k++)
                 elements += gm_tensor_count(&b->to->program.values[parts[i + k]]);
-            parts[i / GM_OP_INPUTS_MAX] = add(b, GM_OP_CONCAT_ROWS, parts + i, taken, 0,
-                                              gm_tensor_desc_make(whole.dtype, 1, &elements));
+            parts[i / GM_OP_INPUTS_MAX] = node_add(b, GM_OP_CONCAT_ROWS, parts + i, taken, 0,
+                                                   gm_tensor_desc_make(whole.dtype, 1, &elements));
         }
     }
-    return b->to->failed ? 0 : add(b, GM_OP_CONCAT_ROWS, parts, count, 0, whole);
+    return b->to->failed ? 0 : node_add(b, GM_OP_CONCAT_ROWS, parts, count, 0, whole);
 }
 
-static void root_add(struct banding *b, gm_value value)
+static void merkle_root_add(struct banding *b, gm_value value)
 {
-    const gm_value chunks = concat(b, parts_of(b, value), chunks_desc(b, b->rows));
-    const gm_value root = add(b, GM_OP_TREE_ROOT, &chunks, 1, 0,
-                              gm_tensor_desc_make(GM_DTYPE_U32, 1, &(uint64_t){ROOT_WORDS}));
-    gm_derived_output(b->to, root);
+    const gm_value chunks = parts_concat(b, parts_of(b, value), chunks_desc(b, b->rows));
+    const gm_value root = node_add(b, GM_OP_TREE_ROOT, &chunks, 1, 0,
+                                   gm_tensor_desc_make(GM_DTYPE_U32, 1, &(uint64_t){ROOT_WORDS}));
+    gm_derived_output_add(b->to, root);
     if (!b->to->failed)
         b->to->values[root].root_of = b->from->values[value].origin;
 }
@@ -353,19 +354,19 @@ static void value_join(struct banding *b, const struct gm_node *node, gm_value v
     const struct gm_tensor_desc *whole = &b->program->values[value];
     if (b->wide[value]) {
         if (b->from->values[value].origin != GM_VALUE_NONE)
-            root_add(b, value);
+            merkle_root_add(b, value);
         return;
     }
     if (is_loss(node, value)) {
-        const gm_value terms = concat(b, parts_of(b, value), b->program->values[value + 2]);
-        b->map[value] = add(b, GM_OP_SUM, &terms, 1, 0, *whole);
+        const gm_value terms = parts_concat(b, parts_of(b, value), b->program->values[value + 2]);
+        b->map[value] = node_add(b, GM_OP_SUM, &terms, 1, 0, *whole);
     } else if (is_by_rows(b, value)) {
-        b->map[value] = concat(b, parts_of(b, value), *whole);
+        b->map[value] = parts_concat(b, parts_of(b, value), *whole);
     } else {
         b->map[value] = parts_of(b, value)[b->band_count - 1];
         return;
     }
-    gm_derived_inherit(b->to, b->map[value], b->from, value);
+    gm_derived_trace_inherit(b->to, b->map[value], b->from, value);
 }
 
 static void program_write(struct banding *b)
@@ -373,7 +374,7 @@ static void program_write(struct banding *b)
     const struct gm_node *nodes = b->program->nodes;
     for (uint32_t n = 0; n < b->last; n++) {
         if (b->cuts[n] == CUT_NONE)
-            gm_derived_copy(b->to, b->from, n, b->map, true);
+            gm_derived_node_copy(b->to, b->from, n, b->map, true);
     }
     for (b->number = 0; b->number < b->band_count; b->number++) {
         for (uint32_t n = b->first; n <= b->last; n++) {
@@ -387,7 +388,7 @@ static void program_write(struct banding *b)
     }
     for (uint32_t n = b->first; n < b->program->node_count; n++) {
         if (n > b->last || b->cuts[n] == CUT_LATER)
-            gm_derived_copy(b->to, b->from, n, b->map, true);
+            gm_derived_node_copy(b->to, b->from, n, b->map, true);
     }
 }
 
@@ -406,13 +407,13 @@ static struct gm_derived *bands_write(struct banding *b)
     return b->to != NULL ? gm_derived_finish(b->to, b->from, b->map) : NULL;
 }
 
-static enum gm_status logits_band(const struct gm_derived *from, gm_value logits,
-                                  struct gm_derived **out)
+static enum gm_status logits_split(const struct gm_derived *from, gm_value logits,
+                                   struct gm_derived **out)
 {
     const struct gm_program *program = &from->program;
     struct banding b = {.from = from,
                         .program = program,
-                        .lives = gm_plan_lives(program, 0),
+                        .lives = gm_plan_lifetimes_new(program, 0),
                         .wide = gm_mem_new(program->value_count, sizeof *b.wide),
                         .cuts = gm_mem_new(program->node_count, sizeof *b.cuts)};
     bool there = b.lives != NULL && b.wide != NULL && b.cuts != NULL;
@@ -444,7 +445,8 @@ static gm_value logits_find(const struct gm_program *program, uint64_t rows)
 
 /* The gradient of token_losses may depend on the losses of all rows, so it needs a second pass over
    the bands, for which this recomputes the logits. *out is NULL if there is no such gradient. */
-static enum gm_status passes_separate(const struct gm_derived *from, struct gm_derived **out)
+static enum gm_status gradient_logits_recompute(const struct gm_derived *from,
+                                                struct gm_derived **out)
 {
     enum { CHAIN_MAX = 4 };
     const struct gm_node *nodes = from->program.nodes;
@@ -480,13 +482,13 @@ enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived 
     if (logits == GM_VALUE_NONE)
         return GM_OK;
     const uint64_t rows = gm_tensor_rows(&from->program.values[logits]);
-    enum gm_status status = passes_separate(from, out);
+    enum gm_status status = gradient_logits_recompute(from, out);
     for (uint32_t set = 0; set < SETS_MAX && status == GM_OK; set++) {
         struct gm_derived *banded = NULL;
         from = *out != NULL ? *out : from;
         logits = logits_find(&from->program, rows);
         if (logits != GM_VALUE_NONE)
-            status = logits_band(from, logits, &banded);
+            status = logits_split(from, logits, &banded);
         if (banded == NULL)
             break;
         gm_derived_free(*out);

@@ -87,8 +87,8 @@ struct gm_derived *gm_derived_begin(const struct gm_derived *from, gm_value **ma
 
 /* Grows the array if it holds fewer than `needed` elements, and returns its capacity, which the
    caller stores. */
-static uint32_t room(struct gm_derived *to, void **array, uint32_t capacity, uint32_t needed,
-                     size_t element_bytes)
+static uint32_t array_reserve(struct gm_derived *to, void **array, uint32_t capacity,
+                              uint32_t needed, size_t element_bytes)
 {
     if (needed <= capacity || to->failed)
         return capacity;
@@ -99,17 +99,17 @@ static uint32_t room(struct gm_derived *to, void **array, uint32_t capacity, uin
     return grown != NULL ? 2 * needed : capacity;
 }
 
-gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
-                         const struct gm_tensor_desc *outputs)
+gm_value gm_derived_node_add(struct gm_derived *to, const struct gm_node *node,
+                             const struct gm_tensor_desc *outputs)
 {
     struct gm_program *program = &to->program;
     const gm_value first = program->value_count;
     const uint32_t end = first + output_count_of(node);
-    to->node_capacity = room(to, (void **)&program->nodes, to->node_capacity,
-                             program->node_count + 1, sizeof *program->nodes);
-    (void)room(to, (void **)&to->values, to->value_capacity, end, sizeof *to->values);
-    to->value_capacity =
-        room(to, (void **)&program->values, to->value_capacity, end, sizeof *program->values);
+    to->node_capacity = array_reserve(to, (void **)&program->nodes, to->node_capacity,
+                                      program->node_count + 1, sizeof *program->nodes);
+    (void)array_reserve(to, (void **)&to->values, to->value_capacity, end, sizeof *to->values);
+    to->value_capacity = array_reserve(to, (void **)&program->values, to->value_capacity, end,
+                                       sizeof *program->values);
     if (to->failed)
         return 0;
     struct gm_node *added = &program->nodes[program->node_count++];
@@ -124,8 +124,8 @@ gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
     return first;
 }
 
-void gm_derived_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
-                        gm_value was)
+void gm_derived_trace_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
+                              gm_value was)
 {
     if (to->failed || from->values[was].origin == GM_VALUE_NONE)
         return;
@@ -134,13 +134,13 @@ void gm_derived_inherit(struct gm_derived *to, gm_value added, const struct gm_d
     to->values[added] = from->values[was];
 }
 
-void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
-                     gm_value *map, bool first)
+void gm_derived_node_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
+                          gm_value *map, bool first)
 {
     struct gm_node node = from->program.nodes[n];
     for (uint32_t i = 0; i < node.input_count; i++)
         node.inputs[i] = map[node.inputs[i]];
-    const gm_value added = gm_derived_node(to, &node, &from->program.values[node.output_first]);
+    const gm_value added = gm_derived_node_add(to, &node, &from->program.values[node.output_first]);
     for (uint32_t j = 0; j < output_count_of(&node); j++) {
         if (map[node.output_first + j] == GM_VALUE_NONE)
             map[node.output_first + j] = added + j;
@@ -153,11 +153,11 @@ void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint3
         to->program.nodes[to->program.node_count - 1].commit = node.commit;
 }
 
-void gm_derived_output(struct gm_derived *to, gm_value value)
+void gm_derived_output_add(struct gm_derived *to, gm_value value)
 {
     struct gm_program *program = &to->program;
-    to->output_capacity = room(to, (void **)&program->outputs, to->output_capacity,
-                               program->output_count + 1, sizeof *program->outputs);
+    to->output_capacity = array_reserve(to, (void **)&program->outputs, to->output_capacity,
+                                        program->output_count + 1, sizeof *program->outputs);
     if (!to->failed)
         program->outputs[program->output_count++] = (struct gm_output){.value = value};
 }
@@ -176,7 +176,7 @@ struct gm_derived *gm_derived_finish(struct gm_derived *to, const struct gm_deri
 
 /* ---- lifetimes ---- */
 
-struct gm_plan_life *gm_plan_lives(const struct gm_program *program, uint32_t turn)
+struct gm_plan_life *gm_plan_lifetimes_new(const struct gm_program *program, uint32_t turn)
 {
     struct gm_plan_life *lives = gm_mem_new(program->value_count, sizeof *lives);
     if (lives == NULL)
@@ -202,7 +202,7 @@ struct gm_plan_life *gm_plan_lives(const struct gm_program *program, uint32_t tu
 
 enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes, uint32_t *node)
 {
-    struct gm_plan_life *lives = gm_plan_lives(program, 0);
+    struct gm_plan_life *lives = gm_plan_lifetimes_new(program, 0);
     uint64_t *change = gm_mem_new((size_t)program->node_count + 1, sizeof *change);
     const bool there = lives != NULL && change != NULL;
     for (uint32_t v = 0; there && v < program->value_count; v++) {

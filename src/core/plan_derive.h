@@ -35,13 +35,13 @@ struct gm_plan_moves {
 /* Chooses the activations to drop and recompute (plan_recompute.c) for the lowest peak memory,
    given `host_bytes` for offloading and at most GM_PLAN_RECOMPUTE_PERCENT more work. Sets
    from->turn. */
-enum gm_status gm_plan_drops(struct gm_derived *from, uint64_t host_bytes,
-                             struct gm_plan_moves *out) GM_MUST_USE;
+enum gm_status gm_plan_drops_choose(struct gm_derived *from, uint64_t host_bytes,
+                                    struct gm_plan_moves *out) GM_MUST_USE;
 struct gm_derived *gm_derive_recompute(const struct gm_derived *from, struct gm_plan_moves drops);
 
 /* Chooses the values to offload to host memory (plan_offload.c), up to `host_bytes` in all. */
-enum gm_status gm_plan_offloads(const struct gm_derived *from, uint64_t host_bytes,
-                                struct gm_plan_moves *out) GM_MUST_USE;
+enum gm_status gm_plan_offloads_choose(const struct gm_derived *from, uint64_t host_bytes,
+                                       struct gm_plan_moves *out) GM_MUST_USE;
 struct gm_derived *gm_derive_offload(const struct gm_derived *from, struct gm_plan_moves offloads);
 
 /* ---- helpers for writing a derived program ---- */
@@ -52,16 +52,16 @@ struct gm_derived *gm_derive_offload(const struct gm_derived *from, struct gm_pl
 struct gm_derived *gm_derived_begin(const struct gm_derived *from, gm_value **map);
 /* Appends a node whose outputs have the given shapes and are not hashed into the trace. Returns its
    first output. */
-gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
-                         const struct gm_tensor_desc *outputs);
+gm_value gm_derived_node_add(struct gm_derived *to, const struct gm_node *node,
+                             const struct gm_tensor_desc *outputs);
 /* Appends a copy of node `n` of `from`, translating its inputs through `map`, and adds its unmapped
    outputs to `map`. `first` is false for a recomputation, whose outputs are not traced again. */
-void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
-                     gm_value *map, bool first);
+void gm_derived_node_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
+                          gm_value *map, bool first);
 /* Makes `added`, an output of the newest node, stand in the trace for the value `was` of `from`. */
-void gm_derived_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
-                        gm_value was);
-void gm_derived_output(struct gm_derived *to, gm_value value);
+void gm_derived_trace_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
+                              gm_value was);
+void gm_derived_output_add(struct gm_derived *to, gm_value value);
 /* Sets the program's outputs to those of `from`, translated through `map`, and frees `map`. If an
    allocation has failed, it frees `to` and returns NULL. */
 struct gm_derived *gm_derived_finish(struct gm_derived *to, const struct gm_derived *from,
@@ -69,14 +69,14 @@ struct gm_derived *gm_derived_finish(struct gm_derived *to, const struct gm_deri
 
 /* A value's lifetime, from the node that writes it to the last that reads it (the writer, if none
    does). `buffer` marks the program's inputs and outputs, which live outside the arena.
-   gm_plan_lives returns an array with one per value, which the caller frees. */
+   gm_plan_lifetimes_new returns an array with one per value, which the caller frees. */
 struct gm_plan_life {
     uint32_t first, last;
     uint32_t forward_last; /* like `last`, but only among the nodes up to `turn` */
     uint32_t read_count;
     bool buffer;
 };
-struct gm_plan_life *gm_plan_lives(const struct gm_program *program, uint32_t turn);
+struct gm_plan_life *gm_plan_lifetimes_new(const struct gm_program *program, uint32_t turn);
 /* Computes the arena's peak of live bytes, and the first node at which it is reached. */
 enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes,
                             uint32_t *node) GM_MUST_USE;

@@ -90,11 +90,11 @@ static void kinds_find(const struct gm_derived *from, const struct gm_plan_life 
         kinds[program->outputs[j].value] = NEITHER;
 }
 
-enum gm_status gm_plan_offloads(const struct gm_derived *from, uint64_t host_bytes,
-                                struct gm_plan_moves *out)
+enum gm_status gm_plan_offloads_choose(const struct gm_derived *from, uint64_t host_bytes,
+                                       struct gm_plan_moves *out)
 {
     const struct gm_program *program = &from->program;
-    struct gm_plan_life *lives = gm_plan_lives(program, from->turn);
+    struct gm_plan_life *lives = gm_plan_lifetimes_new(program, from->turn);
     enum kind *kinds = gm_mem_new(program->value_count, sizeof *kinds);
     *out = (struct gm_plan_moves){gm_mem_new(program->value_count, sizeof *out->values), 0};
     const bool there = lives != NULL && kinds != NULL && out->values != NULL;
@@ -140,7 +140,7 @@ struct loader {
     uint32_t ahead;
 };
 
-static void load_note(struct loader *l, uint32_t n, gm_value value)
+static void load_schedule(struct loader *l, uint32_t n, gm_value value)
 {
     struct offloaded *at = &l->values[value];
     const bool frozen = is_frozen(&l->from->program, value);
@@ -164,7 +164,7 @@ static void loads_find(struct loader *l)
         for (uint32_t i = 0; i < node->input_count; i++) {
             if (l->values[node->inputs[i]].host &&
                 !(is_lookup(node, i) && is_frozen(program, node->inputs[i])))
-                load_note(l, n, node->inputs[i]);
+                load_schedule(l, n, node->inputs[i]);
         }
         for (uint32_t i = 0; i < node->input_count; i++) {
             const gm_value value = node->inputs[i];
@@ -187,14 +187,14 @@ static void loads_find(struct loader *l)
 static gm_value copy_add(struct gm_derived *to, gm_value value, const struct gm_tensor_desc *desc)
 {
     const struct gm_node node = {.op = GM_OP_COPY, .input_count = 1, .inputs = {value}};
-    return gm_derived_node(to, &node, desc);
+    return gm_derived_node_add(to, &node, desc);
 }
 
 static void node_write(struct loader *l, struct gm_derived *to, uint32_t n, gm_value *map)
 {
     const struct gm_program *program = &l->from->program;
     const struct gm_node *node = &program->nodes[n];
-    gm_derived_copy(to, l->from, n, map, true);
+    gm_derived_node_copy(to, l->from, n, map, true);
     if (!to->failed && is_lookup(node, 0) && is_frozen(program, node->inputs[0]))
         to->program.nodes[to->program.node_count - 1].inputs[0] = node->inputs[0];
     for (uint32_t j = 0; j < gm_op_find(node->op)->output_count; j++) {
@@ -202,7 +202,7 @@ static void node_write(struct loader *l, struct gm_derived *to, uint32_t n, gm_v
         if (!l->values[value].host)
             continue;
         l->values[value].home = copy_add(to, map[value], &program->values[value]);
-        gm_derived_output(to, l->values[value].home);
+        gm_derived_output_add(to, l->values[value].home);
         if (!to->failed)
             to->values[l->values[value].home].host = true;
     }

@@ -85,14 +85,14 @@ static void node_write(struct gm_derived *to, const struct gm_derived *from, uin
             continue;
         }
         depth--;
-        gm_derived_copy(to, from, stack[depth], map, depth == 0);
+        gm_derived_node_copy(to, from, stack[depth], map, depth == 0);
     }
 }
 
 struct gm_derived *gm_derive_recompute(const struct gm_derived *from, struct gm_plan_moves drops)
 {
     const struct gm_program *program = &from->program;
-    struct gm_plan_life *lives = gm_plan_lives(program, from->turn);
+    struct gm_plan_life *lives = gm_plan_lifetimes_new(program, from->turn);
     enum fate *fates = fates_new(from, lives);
     uint32_t *stack = gm_mem_new(program->node_count, sizeof *stack);
     gm_value *map = NULL;
@@ -193,7 +193,7 @@ static void candidates_find(struct chooser *c)
 
 /* Adds node `n` to `visited`, at most once per candidate. A node that is already recomputed is
    represented by its group's root. */
-static void visit(struct chooser *c, uint32_t n, gm_value candidate)
+static void node_visit(struct chooser *c, uint32_t n, gm_value candidate)
 {
     struct member *members = c->members;
     for (; members[n].parent != n; n = members[n].parent)
@@ -204,7 +204,7 @@ static void visit(struct chooser *c, uint32_t n, gm_value candidate)
     c->visited[c->visited_count++] = n;
 }
 
-static bool reads(const struct gm_node *node, gm_value value)
+static bool node_reads(const struct gm_node *node, gm_value value)
 {
     for (uint32_t i = 0; i < node->input_count; i++) {
         if (node->inputs[i] == value)
@@ -218,17 +218,17 @@ static void group_visit(struct chooser *c, gm_value value)
 {
     const struct gm_plan_life *life = &c->lives[value];
     c->visited_count = 0;
-    visit(c, life->first, value);
+    node_visit(c, life->first, value);
     for (uint32_t k = 0; k < c->visited_count; k++) {
         const struct gm_node *node = &c->program->nodes[c->visited[k]];
         for (uint32_t i = 0; !c->members[c->visited[k]].again && i < node->input_count; i++) {
             if (c->fates[node->inputs[i]] == DROPPED)
-                visit(c, c->lives[node->inputs[i]].first, value);
+                node_visit(c, c->lives[node->inputs[i]].first, value);
         }
     }
     for (uint32_t n = life->first + 1; n <= life->forward_last; n++) {
-        if (c->members[n].again && reads(&c->program->nodes[n], value))
-            visit(c, n, value);
+        if (c->members[n].again && node_reads(&c->program->nodes[n], value))
+            node_visit(c, n, value);
     }
     c->visits += c->visited_count + (life->forward_last - life->first);
 }
@@ -279,14 +279,14 @@ static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_m
 
 /* Computes the peak memory with these values dropped. Checkpoints that are offloaded to the host
    count for less, so keeping more of them may be better. */
-static enum gm_status peak_with(const struct chooser *c, struct gm_plan_moves drops,
-                                uint64_t *bytes)
+static enum gm_status peak_bytes_with_drops(const struct chooser *c, struct gm_plan_moves drops,
+                                            uint64_t *bytes)
 {
     struct gm_plan_moves offloads = {NULL, 0};
     struct gm_derived *derived = gm_derive_recompute(c->from, drops);
     if (derived != NULL && c->host_bytes > 0) {
         struct gm_derived *recomputing = derived;
-        derived = gm_plan_offloads(recomputing, c->host_bytes, &offloads) == GM_OK
+        derived = gm_plan_offloads_choose(recomputing, c->host_bytes, &offloads) == GM_OK
                       ? gm_derive_offload(recomputing, offloads)
                       : NULL;
         gm_derived_free(recomputing);
@@ -317,16 +317,16 @@ static enum gm_status bound_try(struct chooser *c, double bound_bytes, struct be
 {
     uint64_t bytes;
     drops_choose(c, bound_bytes, drops);
-    GM_TRY(peak_with(c, *drops, &bytes));
+    GM_TRY(peak_bytes_with_drops(c, *drops, &bytes));
     if (bytes < best->peak_bytes)
         *best = (struct best){bound_bytes, bytes};
     return GM_OK;
 }
 
-static enum gm_status best_choose(struct chooser *c, struct gm_plan_moves *out)
+static enum gm_status best_drops_choose(struct chooser *c, struct gm_plan_moves *out)
 {
     struct best best = {0};
-    GM_TRY(peak_with(c, *out, &best.peak_bytes));
+    GM_TRY(peak_bytes_with_drops(c, *out, &best.peak_bytes));
     candidates_find(c);
     for (uint32_t k = 0; k < BOUNDS_MAX && c->candidate_count > 0; k++)
         GM_TRY(bound_try(c, c->saved_bytes / (1U << k), &best, out));
@@ -341,8 +341,8 @@ static enum gm_status best_choose(struct chooser *c, struct gm_plan_moves *out)
     return GM_OK;
 }
 
-enum gm_status gm_plan_drops(struct gm_derived *from, uint64_t host_bytes,
-                             struct gm_plan_moves *out)
+enum gm_status gm_plan_drops_choose(struct gm_derived *from, uint64_t host_bytes,
+                                    struct gm_plan_moves *out)
 {
     const struct gm_program *program = &from->program;
     *out = (struct gm_plan_moves){NULL, 0};
@@ -350,7 +350,7 @@ enum gm_status gm_plan_drops(struct gm_derived *from, uint64_t host_bytes,
     struct chooser c = {.from = from,
                         .program = program,
                         .host_bytes = host_bytes,
-                        .lives = gm_plan_lives(program, from->turn),
+                        .lives = gm_plan_lifetimes_new(program, from->turn),
                         .members = gm_mem_new(program->node_count, sizeof *c.members),
                         .visited = gm_mem_new(program->node_count, sizeof *c.visited),
                         .candidates = gm_mem_new(program->value_count, sizeof *c.candidates)};
@@ -358,7 +358,7 @@ enum gm_status gm_plan_drops(struct gm_derived *from, uint64_t host_bytes,
     out->values = gm_mem_new(program->value_count, sizeof *out->values);
     const bool there = c.fates != NULL && c.members != NULL && c.visited != NULL &&
                        c.candidates != NULL && out->values != NULL;
-    const enum gm_status status = there ? best_choose(&c, out) : GM_NO_MEMORY;
+    const enum gm_status status = there ? best_drops_choose(&c, out) : GM_NO_MEMORY;
     gm_mem_free(c.lives);
     gm_mem_free(c.fates);
     gm_mem_free(c.members);

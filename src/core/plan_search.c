@@ -15,21 +15,21 @@ struct search {
 
 typedef struct gm_derived *remedy(const struct gm_derived *from, struct gm_plan_moves moves);
 
-static bool fits(const struct search *s, const struct gm_plan *plan)
+static bool plan_fits(const struct search *s, const struct gm_plan *plan)
 {
     return gm_plan_device_bytes(plan) <= s->limits.device_bytes &&
            gm_plan_offloaded_bytes(plan) >= s->limits.offloaded_bytes;
 }
 
-static enum gm_status attempt(struct search *s, struct gm_derived *derived, bool *fit)
+static enum gm_status plan_try(struct search *s, struct gm_derived *derived, bool *fit)
 {
     struct gm_plan *plan;
     if (derived == NULL)
         return GM_NO_MEMORY;
     GM_TRY(gm_plan_derived(s->task, s->trace, derived, &plan));
-    *fit = fits(s, plan);
-    const bool better =
-        *fit || (!fits(s, s->best) && gm_plan_device_bytes(plan) < gm_plan_device_bytes(s->best));
+    *fit = plan_fits(s, plan);
+    const bool better = *fit || (!plan_fits(s, s->best) &&
+                                 gm_plan_device_bytes(plan) < gm_plan_device_bytes(s->best));
     gm_plan_free(better ? s->best : plan);
     s->best = better ? plan : s->best;
     return GM_OK;
@@ -41,10 +41,10 @@ static enum gm_status moves_search(struct search *s, remedy *apply, const struct
                                    struct gm_plan_moves moves)
 {
     bool fit;
-    GM_TRY(attempt(s, apply(from, moves), &fit));
+    GM_TRY(plan_try(s, apply(from, moves), &fit));
     for (uint32_t low = 0, high = fit ? moves.count : 0; low < high;) {
         const uint32_t middle = low + (high - low) / 2;
-        GM_TRY(attempt(s, apply(from, (struct gm_plan_moves){moves.values, middle}), &fit));
+        GM_TRY(plan_try(s, apply(from, (struct gm_plan_moves){moves.values, middle}), &fit));
         high = fit ? middle : high;
         low = fit ? low : middle + 1;
     }
@@ -57,9 +57,9 @@ static enum gm_status drops_search(struct search *s, struct gm_derived *from)
 {
     struct gm_plan_moves drops;
     bool fit = false;
-    enum gm_status status = gm_plan_drops(from, 0, &drops);
+    enum gm_status status = gm_plan_drops_choose(from, 0, &drops);
     if (status == GM_OK)
-        status = attempt(s, gm_derive_recompute(from, (struct gm_plan_moves){NULL, 0}), &fit);
+        status = plan_try(s, gm_derive_recompute(from, (struct gm_plan_moves){NULL, 0}), &fit);
     if (status == GM_OK && !fit && drops.count > 0)
         status = moves_search(s, gm_derive_recompute, from, drops);
     gm_mem_free(drops.values);
@@ -70,10 +70,12 @@ static enum gm_status offloads_search(struct search *s, struct gm_derived *from,
                                       uint64_t host_bytes)
 {
     struct gm_plan_moves drops, offloads = {NULL, 0};
-    struct gm_derived *recomputing =
-        gm_plan_drops(from, host_bytes, &drops) == GM_OK ? gm_derive_recompute(from, drops) : NULL;
-    enum gm_status status =
-        recomputing == NULL ? GM_NO_MEMORY : gm_plan_offloads(recomputing, host_bytes, &offloads);
+    struct gm_derived *recomputing = gm_plan_drops_choose(from, host_bytes, &drops) == GM_OK
+                                         ? gm_derive_recompute(from, drops)
+                                         : NULL;
+    enum gm_status status = recomputing == NULL
+                                ? GM_NO_MEMORY
+                                : gm_plan_offloads_choose(recomputing, host_bytes, &offloads);
     if (status == GM_OK && offloads.count > 0)
         status = moves_search(s, gm_derive_offload, recomputing, offloads);
     gm_mem_free(drops.values);
@@ -84,7 +86,7 @@ static enum gm_status offloads_search(struct search *s, struct gm_derived *from,
 
 /* Makes the program from which the search starts. Its logits are split into bands unless that
    raises the peak memory, as it can for a classifier with few classes. */
-static enum gm_status start_derive(const struct search *s, struct gm_derived **out)
+static enum gm_status start_program_derive(const struct search *s, struct gm_derived **out)
 {
     struct gm_derived *banded;
     uint64_t plain_bytes, banded_bytes;
@@ -110,11 +112,11 @@ enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace t
     struct gm_derived *start = NULL;
     enum gm_status status = GM_OK;
     GM_TRY(gm_plan_new(program, trace, &s.best, err));
-    if (!fits(&s, s.best) && trace != GM_TRACE_KEPT) {
-        status = start_derive(&s, &start);
+    if (!plan_fits(&s, s.best) && trace != GM_TRACE_KEPT) {
+        status = start_program_derive(&s, &start);
         if (status == GM_OK)
             status = drops_search(&s, start);
-        if (status == GM_OK && !fits(&s, s.best) && limits.host_bytes > 0)
+        if (status == GM_OK && !plan_fits(&s, s.best) && limits.host_bytes > 0)
             status = offloads_search(&s, start, limits.host_bytes);
     }
     gm_derived_free(start);

@@ -7,7 +7,8 @@
 enum { BAND_BYTES = 1 << 20 };
 
 /* Returns the number of elements in a band. Only the last band may have fewer. */
-static uint64_t band_count(const struct gm_tensor_desc *desc, const struct gm_tile_layout *whole)
+static uint64_t band_element_count(const struct gm_tensor_desc *desc,
+                                   const struct gm_tile_layout *whole)
 {
     /* A quantized tensor is untiled if its rows are narrower than a tile. */
     if (!whole->tiled && gm_dtype_is_quant(desc->dtype))
@@ -41,7 +42,7 @@ enum gm_status gm_tensor_bands_visit(const struct gm_tensor_desc *desc,
     const uint64_t total = gm_tensor_count(desc);
     if (total == 0)
         return GM_OK;
-    const uint64_t step = band_count(desc, &whole);
+    const uint64_t step = band_element_count(desc, &whole);
     struct gm_tensor_band band = {.count = total < step ? total : step};
     GM_TRY(band_layout(desc, whole.tiled, &band, err));
     band.data = gm_mem_new(band.layout.data_bytes, 1);

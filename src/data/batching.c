@@ -35,14 +35,14 @@ static uint64_t divide_up(uint64_t a, uint64_t b)
     return (a + b - 1) / b;
 }
 
-static uint32_t blocks_up(uint64_t count)
+static uint32_t round_up_to_block(uint64_t count)
 {
     return (uint32_t)(divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
 }
 
-static uint32_t raised(uint32_t limit)
+static uint32_t limit_raise(uint32_t limit)
 {
-    return blocks_up((uint64_t)limit + 1 + limit / 128);
+    return round_up_to_block((uint64_t)limit + 1 + limit / 128);
 }
 
 /* ---- sizes ---- */
@@ -52,7 +52,7 @@ struct totals {
     struct gm_sample_size most;
 };
 
-struct gm_sample_size gm_sample_size_cut(struct gm_sample_size size, uint32_t seq)
+struct gm_sample_size gm_sample_size_truncate(struct gm_sample_size size, uint32_t seq)
 {
     const uint32_t longer = (uint32_t)gm_u64_min(size.longer, seq);
     const uint32_t tokens = longer + (uint32_t)gm_u64_min(size.tokens - size.longer, seq);
@@ -67,11 +67,11 @@ struct gm_sample_size gm_sample_size_cut(struct gm_sample_size size, uint32_t se
                                    .prefix = prefix};
 }
 
-static struct totals totals_at(const struct gm_batching_request *request, uint32_t seq)
+static struct totals totals_at_seq(const struct gm_batching_request *request, uint32_t seq)
 {
     struct totals all = {0};
     for (uint32_t i = 0; i < request->count; i++) {
-        const struct gm_sample_size size = gm_sample_size_cut(request->sizes[i], seq);
+        const struct gm_sample_size size = gm_sample_size_truncate(request->sizes[i], seq);
         if (size.targets == 0)
             continue;
         all.count++;
@@ -95,9 +95,9 @@ static bool forces_larger_steps(const struct gm_batching_request *request, const
     return !is_tight(all->tokens, tasks * all->most.tokens);
 }
 
-uint32_t gm_batching_seq_whole(const struct gm_batching_request *request, uint32_t context)
+uint32_t gm_batching_seq_untruncated(const struct gm_batching_request *request, uint32_t context)
 {
-    const wide twice = (wide)totals_at(request, UINT32_MAX).tokens * 2 * request->batch;
+    const wide twice = (wide)totals_at_seq(request, UINT32_MAX).tokens * 2 * request->batch;
     uint32_t seq = 0;
     for (uint32_t i = 0; i < request->count; i++) {
         const struct gm_sample_size size = request->sizes[i];
@@ -110,16 +110,16 @@ uint32_t gm_batching_seq_whole(const struct gm_batching_request *request, uint32
 
 uint32_t gm_batching_seq_for_batch(const struct gm_batching_request *request)
 {
-    uint32_t low = 0, high = totals_at(request, UINT32_MAX).most.longer;
+    uint32_t low = 0, high = totals_at_seq(request, UINT32_MAX).most.longer;
     while (low < high) {
         const uint32_t middle = high - (high - low) / 2;
-        const struct totals all = totals_at(request, middle);
+        const struct totals all = totals_at_seq(request, middle);
         if (forces_larger_steps(request, &all))
             high = middle - 1;
         else
             low = middle;
     }
-    return totals_at(request, low).count > 0 ? low : 0;
+    return totals_at_seq(request, low).count > 0 ? low : 0;
 }
 
 static uint64_t task_count(const struct gm_batching *batching)
@@ -165,7 +165,7 @@ struct search {
 static bool search_init(struct search *s, const struct gm_batching_request *request)
 {
     uint32_t prefixes = 0;
-    *s = (struct search){.request = request, .all = totals_at(request, UINT32_MAX)};
+    *s = (struct search){.request = request, .all = totals_at_seq(request, UINT32_MAX)};
     assert(s->all.count == request->count && request->count > 0);
     for (uint32_t i = 0; i < request->count; i++) {
         s->own.sum += gm_sample_size_own(&request->sizes[i]);
@@ -181,18 +181,18 @@ static uint32_t longest_piece(const struct search *s)
 }
 
 /* Returns the lowest possible limit on a task's tokens outside shared prefixes. */
-static uint32_t own_least(const struct search *s, const struct gm_batching *plan)
+static uint32_t unshared_tokens_min(const struct search *s, const struct gm_batching *plan)
 {
-    return blocks_up(gm_u64_max(divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
+    return round_up_to_block(gm_u64_max(divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
 }
 
 /* The first limit that is tried for a task's targets. */
-static uint32_t head_least(const struct search *s, const struct gm_batching *plan)
+static uint32_t targets_limit_min(const struct search *s, const struct gm_batching *plan)
 {
     const uint64_t mean = divide_up(s->all.targets, task_count(plan));
     const bool slow = plan->pieces == 2 && s->request->count > FEW_PAIRS;
     const uint64_t slack = slow ? mean * HEAD_SLACK_PERCENT / 100 : 0;
-    return blocks_up(gm_u64_max(mean + slack, s->all.most.targets));
+    return round_up_to_block(gm_u64_max(mean + slack, s->all.most.targets));
 }
 
 /* ---- placing ---- */
@@ -204,7 +204,7 @@ static void epoch_select(struct gm_trading *e, uint32_t *rows, uint32_t number)
 
 /* Returns whether the model's head should run only on a list of target positions. Preference pairs
    always need the lists, to tell their sequences apart, and so do shared prefixes. */
-static bool lists_pay(const struct gm_trading *e)
+static bool target_lists_needed(const struct gm_trading *e)
 {
     struct gm_batching plain = e->plan;
     plain.shape.head = 0;
@@ -226,31 +226,31 @@ static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *
     e->plan = *plan;
     for (uint32_t number = 0; number < epochs; number++) {
         epoch_select(e, rows, number);
-        gm_trading_deal(e, number);
-        while (!gm_trading_settle(e, PATIENCE_PLACING))
-            shape->length = raised(shape->length);
+        gm_trading_samples_assign(e, number);
+        while (!gm_trading_swap_until_fit(e, PATIENCE_PLACING))
+            shape->length = limit_raise(shape->length);
     }
-    e->own_max = shares ? own_least(s, plan) : 0;
+    e->own_max = shares ? unshared_tokens_min(s, plan) : 0;
     for (uint32_t number = 0; shares && number < epochs; number++) {
         epoch_select(e, rows, number);
         gm_trading_resume(e, number);
-        while (!gm_trading_settle(e, PATIENCE_CHOOSING))
-            e->own_max = raised(e->own_max);
+        while (!gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
+            e->own_max = limit_raise(e->own_max);
     }
-    shape->head = head_least(s, plan);
+    shape->head = targets_limit_min(s, plan);
     for (uint32_t number = 0; number < epochs; number++) {
         epoch_select(e, rows, number);
         gm_trading_resume(e, number);
-        while (lists_pay(e) && !gm_trading_settle(e, PATIENCE_CHOOSING))
-            shape->head = raised(shape->head);
+        while (target_lists_needed(e) && !gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
+            shape->head = limit_raise(shape->head);
         if (s->request->pairs)
             shape->pairs = (uint32_t)gm_u64_max(shape->pairs, gm_trading_samples_most(e));
         if (shares)
             distinct = gm_u64_max(distinct, gm_trading_distinct_most(e));
     }
-    shape->head = lists_pay(e) ? shape->head : 0;
+    shape->head = target_lists_needed(e) ? shape->head : 0;
     shape->longest = s->all.most.longer;
-    shape->distinct = blocks_up(distinct);
+    shape->distinct = round_up_to_block(distinct);
     e->own_max = 0;
     *plan = e->plan;
 }
@@ -273,9 +273,10 @@ static struct gm_batching plan_of(const struct search *s, uint32_t steps, uint32
 {
     struct gm_batching plan = {steps, shards, {.rows = rows}, gm_batching_pieces(s->request)};
     const uint64_t least = gm_u64_max(longest_piece(s), divide_up(s->all.most.tokens, rows));
-    plan.shape.length = blocks_up(gm_u64_max(divide_up(s->all.tokens, row_count(&plan)), least));
+    plan.shape.length =
+        round_up_to_block(gm_u64_max(divide_up(s->all.tokens, row_count(&plan)), least));
     if (s->shares) /* This is an estimate until the samples are placed. */
-        plan.shape.distinct = blocks_up(own_least(s, &plan) + s->prefix_tokens);
+        plan.shape.distinct = round_up_to_block(unshared_tokens_min(s, &plan) + s->prefix_tokens);
     return plan;
 }
 
@@ -292,8 +293,8 @@ static uint32_t steps_choose(struct search *s)
     for (; steps < usual; steps += 1 + steps / 64) {
         s->epoch.plan = plan_of(s, steps, request->shards, 1);
         s->epoch.plan.shape.length = length;
-        gm_trading_deal(&s->epoch, 0);
-        if (gm_trading_settle(&s->epoch, PATIENCE_CHOOSING))
+        gm_trading_samples_assign(&s->epoch, 0);
+        if (gm_trading_swap_until_fit(&s->epoch, PATIENCE_CHOOSING))
             return steps;
     }
     return usual;
@@ -355,9 +356,9 @@ static void rows_try(struct search *s, uint32_t steps, uint32_t shards, struct g
         e->plan = plan_of(s, steps, shards, rows);
         if (!plan_beats(s, best))
             continue;
-        gm_trading_deal(e, 0);
-        while (plan_beats(s, best) && !gm_trading_settle(e, PATIENCE_CHOOSING))
-            e->plan.shape.length = raised(e->plan.shape.length);
+        gm_trading_samples_assign(e, 0);
+        while (plan_beats(s, best) && !gm_trading_swap_until_fit(e, PATIENCE_CHOOSING))
+            e->plan.shape.length = limit_raise(e->plan.shape.length);
         if (plan_beats(s, best))
             *best = e->plan;
     }
@@ -426,7 +427,7 @@ static void sharing_try(struct search *s, struct gm_batching *best)
     const wide cost = placed_cost(s, shared);
     /* Placing samples is slow, so first compare with a lower bound on the unshared plan's cost. */
     struct gm_batching ideal = *best;
-    ideal.shape.head = head_least(s, best);
+    ideal.shape.head = targets_limit_min(s, best);
     if (cost * 100 <= cost_of(&ideal, &s->request->costs) * (100 - GM_SHARING_PERCENT) ||
         cost * 100 <= placed_cost(s, *best) * (100 - GM_SHARING_PERCENT))
         *best = shared;

@@ -77,11 +77,11 @@ double gm_batching_flops(const struct gm_batching *batching, const struct gm_bat
 
 /* Returns the sample's size after its sequences are truncated to `seq` tokens. No targets may
    remain. */
-struct gm_sample_size gm_sample_size_cut(struct gm_sample_size size, uint32_t seq);
+struct gm_sample_size gm_sample_size_truncate(struct gm_sample_size size, uint32_t seq);
 /* Returns the smallest "seq" that truncates no sample which would fit into a step of twice the
    usual size. Plain texts longer than the model's `context` are ignored, since they are split
    anyway. */
-uint32_t gm_batching_seq_whole(const struct gm_batching_request *request, uint32_t context);
+uint32_t gm_batching_seq_untruncated(const struct gm_batching_request *request, uint32_t context);
 /* Searches for a high "seq" at which no sample forces steps larger than the batch size. Returns 0
    if there is none. */
 uint32_t gm_batching_seq_for_batch(const struct gm_batching_request *request);

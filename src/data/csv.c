@@ -133,7 +133,7 @@ bool gm_csv_row_empty(struct gm_bytes row)
 
 /* ---- the header ---- */
 
-bool gm_csv_hint_take(struct gm_csv *csv, struct gm_bytes row)
+bool gm_csv_separator_line_parse(struct gm_csv *csv, struct gm_bytes row)
 {
     const size_t size = strlen("sep=");
     if (row.size_bytes != size + 1 || strncasecmp((const char *)row.data, "sep=", size) != 0 ||

@@ -31,7 +31,7 @@ uint64_t gm_csv_row_lines(struct gm_bytes row);
 bool gm_csv_row_empty(struct gm_bytes row);
 
 /* Whether the row is Excel's "sep=;", which comes before the header and sets the separator. */
-bool gm_csv_hint_take(struct gm_csv *csv, struct gm_bytes row);
+bool gm_csv_separator_line_parse(struct gm_csv *csv, struct gm_bytes row);
 /* Guesses the separator: whichever of comma, semicolon and tab is most frequent outside quotes in
    the header, or `otherwise` if none occurs. */
 char gm_csv_separator_of(struct gm_bytes header, char otherwise);

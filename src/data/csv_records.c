@@ -112,8 +112,8 @@ static enum gm_status header_refuse(struct gm_bytes header, const char *column,
 }
 
 /* Assigns field names to the columns that the job's "columns" mapping mentions. */
-static enum gm_status mapped_name(struct gm_csv_records *records, struct gm_bytes header,
-                                  struct gm_error *err)
+static enum gm_status mapped_columns_assign(struct gm_csv_records *records, struct gm_bytes header,
+                                            struct gm_error *err)
 {
     const char *field;
     json_t *column;
@@ -142,8 +142,8 @@ static char *case_lower(char *name)
 
 /* A column that the job does not map becomes the field of its own name, unless the job fills that
    field from another column. */
-static enum gm_status own_name(struct gm_csv_records *records, size_t index, char *name,
-                               struct gm_error *err)
+static enum gm_status unmapped_column_assign(struct gm_csv_records *records, size_t index,
+                                             char *name, struct gm_error *err)
 {
     size_t at = index;
     if (name[0] == '\0' || json_object_get(records->columns, case_lower(name)) != NULL)
@@ -155,7 +155,7 @@ static enum gm_status own_name(struct gm_csv_records *records, size_t index, cha
                : gm_error_no_memory(err);
 }
 
-static enum gm_status others_name(struct gm_csv_records *records, struct gm_error *err)
+static enum gm_status unmapped_columns_assign(struct gm_csv_records *records, struct gm_error *err)
 {
     for (size_t i = 0; i < records->csv.count; i++) {
         if (!json_is_null(json_array_get(records->names, i)))
@@ -165,7 +165,7 @@ static enum gm_status others_name(struct gm_csv_records *records, struct gm_erro
         if (name == NULL)
             return gm_error_no_memory(err);
         memcpy(name, cell.data, cell.size_bytes);
-        const enum gm_status status = own_name(records, i, name, err);
+        const enum gm_status status = unmapped_column_assign(records, i, name, err);
         gm_mem_free(name);
         GM_TRY(status);
     }
@@ -189,11 +189,11 @@ static enum gm_status names_check(const struct gm_csv_records *records, struct g
     return known || records->columns != NULL ? GM_OK : header_refuse(header, NULL, err);
 }
 
-static enum gm_status header_take(struct gm_csv_records *records, struct gm_bytes header,
-                                  struct gm_error *err)
+static enum gm_status header_parse(struct gm_csv_records *records, struct gm_bytes header,
+                                   struct gm_error *err)
 {
     struct gm_csv *csv = &records->csv;
-    if (csv->separator == 0 && gm_csv_hint_take(csv, header))
+    if (csv->separator == 0 && gm_csv_separator_line_parse(csv, header))
         return GM_OK;
     if (csv->separator == 0)
         csv->separator = gm_csv_separator_of(header, records->separator);
@@ -208,8 +208,8 @@ static enum gm_status header_take(struct gm_csv_records *records, struct gm_byte
             json_array_append_new(records->header, gm_json_from_bytes(name)) != 0)
             return gm_error_no_memory(err);
     }
-    GM_TRY(mapped_name(records, header, err));
-    GM_TRY(others_name(records, err));
+    GM_TRY(mapped_columns_assign(records, header, err));
+    GM_TRY(unmapped_columns_assign(records, err));
     return names_check(records, header, err);
 }
 
@@ -226,7 +226,7 @@ static enum gm_status value_read(const char *field, struct gm_bytes cell, json_t
     return *out != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
-static enum gm_status cells_take(struct gm_csv_records *records, struct gm_error *err)
+static enum gm_status template_cells_store(struct gm_csv_records *records, struct gm_error *err)
 {
     json_decref(records->cells);
     records->cells = json_object();
@@ -244,8 +244,8 @@ static enum gm_status cells_take(struct gm_csv_records *records, struct gm_error
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes row, json_t *out,
-                               struct gm_error *err)
+static enum gm_status row_parse(struct gm_csv_records *records, struct gm_bytes row, json_t *out,
+                                struct gm_error *err)
 {
     GM_TRY(gm_csv_split(&records->csv, row, json_array_size(records->names), err));
     for (size_t i = 0; i < records->csv.count; i++) {
@@ -263,7 +263,7 @@ static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes r
             json_object_get(out, written) == NULL && json_object_set(out, written, value) != 0)
             return gm_error_no_memory(err);
     }
-    return records->templated ? cells_take(records, err) : GM_OK;
+    return records->templated ? template_cells_store(records, err) : GM_OK;
 }
 
 enum gm_status gm_csv_records_next(struct gm_csv_records *records, json_t **out, uint64_t *line,
@@ -277,10 +277,10 @@ enum gm_status gm_csv_records_next(struct gm_csv_records *records, json_t **out,
         if (row.data == NULL)
             return GM_OK;
         if (records->names == NULL) {
-            status = header_take(records, row, err);
+            status = header_parse(records, row, err);
         } else {
             *out = json_object();
-            status = *out != NULL ? row_take(records, row, *out, err) : gm_error_no_memory(err);
+            status = *out != NULL ? row_parse(records, row, *out, err) : gm_error_no_memory(err);
         }
     }
     if (status == GM_OK)

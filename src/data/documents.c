@@ -19,7 +19,7 @@ static enum gm_status buffer_check(const struct gm_buf *buffer, struct gm_error 
     return buffer->status == GM_OK ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static uint64_t count_of(const struct gm_documents *documents)
+static uint64_t document_count(const struct gm_documents *documents)
 {
     return documents->list.size_bytes / sizeof(struct gm_document);
 }
@@ -43,7 +43,7 @@ static uint32_t token_at(const struct gm_sample_tokens *tokens, size_t at)
 
 /* Returns how many input positions a sample may have. For preference pairs, "seq" is TRL's
    max_length, which also counts the last target. */
-static uint64_t positions_of(const struct gm_documents *documents, uint64_t seq)
+static uint64_t position_limit(const struct gm_documents *documents, uint64_t seq)
 {
     return seq - documents->pairs;
 }
@@ -54,9 +54,10 @@ struct fit {
     bool empty, dropped, unfinished;
 };
 
-static struct fit fit_of(const struct gm_documents *documents, uint64_t index, uint64_t seq)
+static struct fit record_fit_at_seq(const struct gm_documents *documents, uint64_t index,
+                                    uint64_t seq)
 {
-    const uint64_t limit = positions_of(documents, seq);
+    const uint64_t limit = position_limit(documents, seq);
     struct fit fit = {0};
     for (uint64_t side = index; side <= index + documents->pairs; side++) {
         const struct gm_document *document = document_at(documents, side);
@@ -72,15 +73,15 @@ static struct fit fit_of(const struct gm_documents *documents, uint64_t index, u
     return fit;
 }
 
-uint64_t gm_documents_count(const struct gm_documents *documents, uint64_t seq,
-                            struct gm_text_facts *facts)
+uint64_t gm_documents_truncations_count(const struct gm_documents *documents, uint64_t seq,
+                                        struct gm_text_facts *facts)
 {
-    const uint64_t room = positions_of(documents, seq) + 1, before = facts->dropped;
+    const uint64_t room = position_limit(documents, seq) + 1, before = facts->dropped;
     uint64_t equal_pairs = 0;
-    for (uint64_t i = 0; i < count_of(documents); i += 1 + documents->pairs) {
+    for (uint64_t i = 0; i < document_count(documents); i += 1 + documents->pairs) {
         if (!document_at(documents, i)->alone)
             continue;
-        const struct fit fit = fit_of(documents, i, seq);
+        const struct fit fit = record_fit_at_seq(documents, i, seq);
         facts->longest = gm_u64_max(facts->longest, fit.length);
         if (fit.empty) {
             facts->empty++;
@@ -204,7 +205,7 @@ enum gm_status gm_documents_end(struct gm_documents *documents, bool plain, stru
     gm_buf_append(&documents->list, open, sizeof *open);
     *open = (struct gm_document){
         .first = documents->positions, .run_first = open->run_end, .run_end = open->run_end};
-    if (count_of(documents) == documents->kept_documents)
+    if (document_count(documents) == documents->kept_documents)
         documents->kept_positions = gm_u64_min(documents->kept_positions, documents->positions);
     return buffer_check(&documents->list, err);
 }
@@ -213,7 +214,7 @@ enum gm_status gm_documents_add_pair(struct gm_documents *documents,
                                      const struct gm_text_record *pair, bool *kept,
                                      struct gm_error *err)
 {
-    const uint64_t index = count_of(documents);
+    const uint64_t index = document_count(documents);
     for (int i = 0; i < 2; i++) {
         GM_TRY(tokens_add(documents, i == 0 ? &pair->tokens : &pair->rejected, true, err));
         GM_TRY(gm_documents_end(documents, false, err));
@@ -228,7 +229,7 @@ enum gm_status gm_documents_add_pair(struct gm_documents *documents,
         gm_prefixes_add(&documents->prefixes, pair->tokens.ids.data, alike, &sides[0].record, err));
     sides[1].record = sides[0].record;
     sides[0].digest = sides[1].digest = digest_mix(sides[0].digest, sides[1].digest);
-    *kept = !fit_of(documents, index, documents->seq_max).dropped;
+    *kept = !record_fit_at_seq(documents, index, documents->seq_max).dropped;
     return GM_OK;
 }
 
@@ -296,7 +297,7 @@ enum gm_status gm_documents_measure(const struct gm_documents *documents,
         sizes->prefixes[i] = documents->prefixes.found[i];
         sizes->prefixes[i].parent = prefix_copy_find(sizes, sizes->prefixes[i].parent);
     }
-    for (uint64_t i = 0; i < count_of(documents); i += 1 + documents->pairs) {
+    for (uint64_t i = 0; i < document_count(documents); i += 1 + documents->pairs) {
         struct gm_sample_size size = {0};
         for (uint64_t side = i; side <= i + documents->pairs; side++) {
             uint64_t run = document_at(documents, side)->run_first;
@@ -330,12 +331,12 @@ enum gm_status gm_documents_cut(const struct gm_documents *documents, uint64_t s
                                 struct gm_samples *out, struct gm_error *err)
 {
     assert(seq > 0 && seq <= documents->seq_max);
-    const uint64_t dropped = gm_documents_count(documents, seq, facts);
+    const uint64_t dropped = gm_documents_truncations_count(documents, seq, facts);
     *out = (struct gm_samples){.data = documents->data, .documents = documents};
     gm_buf_init(&out->sequences, SIZE_MAX);
-    for (uint64_t i = 0; i < count_of(documents); i++) {
-        if (!documents->pairs || !fit_of(documents, i - i % 2, seq).dropped)
-            document_cut(documents, i, positions_of(documents, seq), facts, &out->sequences);
+    for (uint64_t i = 0; i < document_count(documents); i++) {
+        if (!documents->pairs || !record_fit_at_seq(documents, i - i % 2, seq).dropped)
+            document_cut(documents, i, position_limit(documents, seq), facts, &out->sequences);
     }
     GM_TRY(buffer_check(&out->sequences, err));
     return out->sequences.size_bytes > 0 ? GM_OK
@@ -345,9 +346,9 @@ enum gm_status gm_documents_cut(const struct gm_documents *documents, uint64_t s
 enum gm_status gm_documents_digest(const struct gm_documents *documents, struct gm_buf *digests,
                                    struct gm_error *err)
 {
-    for (uint64_t i = 0; i < count_of(documents); i += 1 + documents->pairs) {
+    for (uint64_t i = 0; i < document_count(documents); i += 1 + documents->pairs) {
         const struct gm_document *document = document_at(documents, i);
-        const struct fit fit = fit_of(documents, i, documents->seq_max);
+        const struct fit fit = record_fit_at_seq(documents, i, documents->seq_max);
         if (document->alone ? !fit.dropped : !fit.empty)
             gm_buf_append(digests, &document->digest, sizeof document->digest);
     }
@@ -356,8 +357,8 @@ enum gm_status gm_documents_digest(const struct gm_documents *documents, struct 
 
 bool gm_documents_equal(const struct gm_documents *a, const struct gm_documents *b)
 {
-    bool equal = count_of(a) == count_of(b);
-    for (uint64_t i = 0; equal && i < count_of(a); i++)
+    bool equal = document_count(a) == document_count(b);
+    for (uint64_t i = 0; equal && i < document_count(a); i++)
         equal = document_at(a, i)->digest == document_at(b, i)->digest;
     return equal;
 }

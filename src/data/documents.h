@@ -91,11 +91,11 @@ enum gm_status gm_documents_measure(const struct gm_documents *documents,
                                     struct gm_error *err) GM_MUST_USE;
 /* Counts in `facts` the records that a sequence length of `seq` truncates or drops. Returns how
    many it drops. */
-uint64_t gm_documents_count(const struct gm_documents *documents, uint64_t seq,
-                            struct gm_text_facts *facts);
+uint64_t gm_documents_truncations_count(const struct gm_documents *documents, uint64_t seq,
+                                        struct gm_text_facts *facts);
 /* Cuts the documents into samples of at most `seq` tokens, and updates `facts` like
-   gm_documents_count. The samples borrow the stored tokens. If none remains, it returns GM_INVALID
-   with `pattern` in the message. The caller frees `out->sequences` even on failure. */
+   gm_documents_truncations_count. The samples borrow the stored tokens. If none remains, it returns
+   GM_INVALID with `pattern` in the message. The caller frees `out->sequences` even on failure. */
 enum gm_status gm_documents_cut(const struct gm_documents *documents, uint64_t seq,
                                 const char *pattern, struct gm_text_facts *facts,
                                 struct gm_samples *out, struct gm_error *err) GM_MUST_USE;

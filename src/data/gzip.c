@@ -47,7 +47,7 @@ static enum gm_status input_fill(struct gm_gzip *gzip, struct gm_source_file *fi
     return gm_source_file_read(file, gzip->input, gzip->stream.avail_in, err);
 }
 
-static enum gm_status step(struct gm_gzip *gzip, const char *path, struct gm_error *err)
+static enum gm_status inflate_step(struct gm_gzip *gzip, const char *path, struct gm_error *err)
 {
     z_stream *stream = &gzip->stream;
     /* Skip zero padding after a member, as the gzip tool does. */
@@ -80,7 +80,7 @@ enum gm_status gm_gzip_read(struct gm_gzip *gzip, struct gm_source_file *file, u
             GM_TRY(input_fill(gzip, file, err));
         if (stream->avail_in == 0 && gzip->between)
             break;
-        GM_TRY(step(gzip, file->path, err));
+        GM_TRY(inflate_step(gzip, file->path, err));
     }
     *size_bytes -= stream->avail_out;
     return GM_OK;

@@ -141,8 +141,8 @@ struct comparison {
     double products[ROWS_MAX][ROWS_MAX];
 };
 
-static enum gm_status set_read(const struct gm_samples *samples, uint64_t sample, uint64_t *set,
-                               struct gm_error *err)
+static enum gm_status token_set_read(const struct gm_samples *samples, uint64_t sample,
+                                     uint64_t *set, struct gm_error *err)
 {
     uint64_t first;
     const uint64_t size_bytes = gm_samples_place(samples, sample, &first) * sizeof(uint32_t);
@@ -161,13 +161,15 @@ static enum gm_status set_read(const struct gm_samples *samples, uint64_t sample
 }
 
 /* Reads the token sets of `taken` samples, chosen among the `count` that begin at `first`. */
-static enum gm_status sets_read(const struct gm_samples *samples, uint64_t first, uint64_t count,
-                                uint64_t taken, struct comparison *out, struct gm_error *err)
+static enum gm_status token_sets_read(const struct gm_samples *samples, uint64_t first,
+                                      uint64_t count, uint64_t taken, struct comparison *out,
+                                      struct gm_error *err)
 {
     /* Choose at random, since a fixed stride could coincide with a pattern in the file. */
     const struct gm_feistel order = gm_feistel_begin(first, DRAW_EPOCH, count);
     for (uint64_t i = 0; i < taken; i++)
-        GM_TRY(set_read(samples, first + gm_feistel_at(&order, i), out->sets[out->count++], err));
+        GM_TRY(token_set_read(samples, first + gm_feistel_at(&order, i), out->sets[out->count++],
+                              err));
     return GM_OK;
 }
 
@@ -215,7 +217,7 @@ static double distance_of(const struct comparison *c, uint32_t trial)
     return sum;
 }
 
-static bool tail_differs(struct comparison *c)
+static bool held_out_rows_differ(struct comparison *c)
 {
     /* The rounding error that remains when all rows are equal. */
     static const double rounding = 1e-6;
@@ -237,10 +239,10 @@ enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t co
     if (c == NULL)
         return gm_error_no_memory(err);
     c->tail_count = (uint32_t)gm_u64_min(count, TAIL_MAX);
-    enum gm_status status = sets_read(samples, rest, count, c->tail_count, c, err);
+    enum gm_status status = token_sets_read(samples, rest, count, c->tail_count, c, err);
     if (status == GM_OK)
-        status = sets_read(samples, 0, rest, gm_u64_min(rest, REST_MAX), c, err);
-    *out = status == GM_OK && tail_differs(c);
+        status = token_sets_read(samples, 0, rest, gm_u64_min(rest, REST_MAX), c, err);
+    *out = status == GM_OK && held_out_rows_differ(c);
     gm_mem_free(c);
     return status;
 }

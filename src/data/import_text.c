@@ -42,7 +42,7 @@ struct import {
 
 /* ---- counting ---- */
 
-static void marks_note(struct import *import, const struct gm_sample_tokens *tokens)
+static void added_tokens_note(struct import *import, const struct gm_sample_tokens *tokens)
 {
     const struct gm_tokenizer *tokenizer = import->rules->model->tokenizer;
     struct gm_text_facts *facts = import->facts;
@@ -66,7 +66,7 @@ static void marks_note(struct import *import, const struct gm_sample_tokens *tok
 
 /* ---- documents ---- */
 
-static bool joins(const struct import *import, enum gm_record_kind kind)
+static bool kind_is_joined(const struct import *import, enum gm_record_kind kind)
 {
     return import->rules->join == GM_JOIN_TEXTS ? kind == GM_RECORD_TEXT
                                                 : import->rules->join == GM_JOIN_ALL;
@@ -75,10 +75,10 @@ static bool joins(const struct import *import, enum gm_record_kind kind)
 static enum gm_status tokens_take(struct import *import, const struct gm_sample_tokens *tokens,
                                   enum gm_record_kind kind, struct gm_error *err)
 {
-    const bool alone = !joins(import, kind);
+    const bool alone = !kind_is_joined(import, kind);
     import->facts->tokens += tokens->learned.size_bytes;
     import->facts->joined |= !alone;
-    marks_note(import, tokens);
+    added_tokens_note(import, tokens);
     GM_TRY(gm_documents_add(import->documents, tokens, alone, err));
     return import->rows != NULL ? gm_text_rows_add(import->rows, tokens, alone, err) : GM_OK;
 }
@@ -91,7 +91,7 @@ static enum gm_status pair_take(struct import *import, const struct gm_text_reco
     GM_TRY(gm_documents_add_pair(import->documents, pair, &kept, err));
     if (!kept)
         return GM_OK;
-    marks_note(import, &pair->tokens);
+    added_tokens_note(import, &pair->tokens);
     return import->rows != NULL
                ? gm_text_rows_add_pair(import->rows, &pair->tokens, &pair->rejected, err)
                : GM_OK;
@@ -146,22 +146,22 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
 
 /* ---- plain text ---- */
 
-static enum gm_status lesson_take(struct import *import, struct gm_error *err)
+static enum gm_status plain_tokens_flush(struct import *import, struct gm_error *err)
 {
     GM_TRY(tokens_take(import, &import->lesson, GM_RECORD_TEXT, err));
     gm_sample_tokens_clear(&import->lesson);
     return GM_OK;
 }
 
-static void first_add(struct import *import)
+static void start_token_add(struct import *import)
 {
-    const uint32_t first = gm_tokenizer_first(import->rules->model->tokenizer);
+    const uint32_t first = gm_tokenizer_bos_token(import->rules->model->tokenizer);
     if (first != GM_TOKEN_NONE)
         gm_sample_tokens_add(&import->lesson, first, false);
 }
 
 /* Appends the end-of-text token, unless the text already ends with it. */
-static void end_add(struct import *import)
+static void end_token_add(struct import *import)
 {
     const struct gm_buf *ids = &import->lesson.ids;
     const uint32_t end = import->rules->model->end;
@@ -176,15 +176,15 @@ static enum gm_status part_take(struct import *import, const struct gm_text_item
 {
     struct gm_sample_tokens *lesson = &import->lesson;
     if (part->begins)
-        first_add(import);
+        start_token_add(import);
     for (size_t at = 0; at < part->ids.size_bytes; at += sizeof(uint32_t))
         gm_sample_tokens_add(lesson, gm_load_u32(part->ids.data + at), true);
     if (part->ends)
-        end_add(import);
+        end_token_add(import);
     if (lesson->ids.status != GM_OK || lesson->learned.status != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    if (part->ends || (joins(import, GM_RECORD_TEXT) && part->ids.size_bytes > 0))
-        GM_TRY(lesson_take(import, err));
+    if (part->ends || (kind_is_joined(import, GM_RECORD_TEXT) && part->ids.size_bytes > 0))
+        GM_TRY(plain_tokens_flush(import, err));
     if (!part->ends)
         return GM_OK;
     gm_text_facts_length_add(import->facts, import->documents->open.length);
@@ -199,7 +199,7 @@ static enum gm_status part_import(struct import *import, bool begins, bool ends,
     struct gm_buf *text = &import->text;
     struct gm_bytes part = gm_buf_view(text);
     if (!ends)
-        part.size_bytes = gm_tokenizer_part(import->rules->model->tokenizer, part);
+        part.size_bytes = gm_tokenizer_split_point(import->rules->model->tokenizer, part);
     GM_TRY(gm_text_queue_put(import->queue, &(struct gm_text_item){.begins = begins, .ends = ends},
                              part, err));
     memmove(text->data, text->data + part.size_bytes, text->size_bytes - part.size_bytes);
@@ -207,7 +207,7 @@ static enum gm_status part_import(struct import *import, bool begins, bool ends,
     return GM_OK;
 }
 
-static void plain_note(struct import *import, const char *path)
+static void plain_file_note(struct import *import, const char *path)
 {
     const char *name = gm_path_name(path);
     const bool readme = strncasecmp(name, "README", 6) == 0 || strncasecmp(name, "LICENSE", 7) == 0;
@@ -238,7 +238,7 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
                             file->file.path);
     if (!import->rules->as_released)
         GM_TRY(gm_plain_name_check(file->file.path, err));
-    plain_note(import, file->file.path);
+    plain_file_note(import, file->file.path);
     import->text.size_bytes = 0;
     for (;;) {
         const size_t before = import->text.size_bytes;
@@ -332,14 +332,14 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
     return status;
 }
 
-static enum gm_status blank_add(struct import *import, struct gm_error *err)
+static enum gm_status blank_sample_add(struct import *import, struct gm_error *err)
 {
     gm_sample_tokens_add(&import->lesson, 0, false);
     gm_sample_tokens_add(&import->lesson, 0, true);
     return gm_text_rows_add(import->rows, &import->lesson, true, err);
 }
 
-static enum gm_status notes_take(struct import *import, struct gm_error *err)
+static enum gm_status reader_notes_collect(struct import *import, struct gm_error *err)
 {
     struct gm_buf notes;
     char *rest;
@@ -382,9 +382,9 @@ static enum gm_status import_run(struct import *import, struct gm_blob_store *st
     if (status == GM_OK)
         status = files_import(import, pattern, err);
     if (status == GM_OK && rules->discreet)
-        status = blank_add(import, err);
+        status = blank_sample_add(import, err);
     if (status == GM_OK)
-        status = notes_take(import, err);
+        status = reader_notes_collect(import, err);
     if (!rules->validation)
         gm_prompting_tally_end(&import->prompting, rules->defaults.system,
                                rules->defaults.variables, &import->facts->prompting);
@@ -418,7 +418,7 @@ enum gm_status gm_documents_import(struct gm_blob_store *store, const char *patt
     GM_TRY(gm_text_rows_open(&rows, store, rules->seq * (rules->pairs ? 2 : 1), err));
     enum gm_status status = import_run(&import, store, pattern, err);
     const uint64_t dropped =
-        status == GM_OK ? gm_documents_count(&documents, rules->seq, facts) : 0;
+        status == GM_OK ? gm_documents_truncations_count(&documents, rules->seq, facts) : 0;
     if (status == GM_OK && rows.row_count + rows.targets_open == 0)
         status = gm_text_facts_refuse(facts, pattern, rules->seq, dropped, err);
     if (status == GM_OK && rules->sizes != NULL)

@@ -18,8 +18,8 @@ void gm_json_records_fini(struct gm_json_records *records)
     gm_buf_fini(&records->buffer);
 }
 
-static enum gm_status fault(const struct gm_json_records *records, uint64_t line, const char *what,
-                            struct gm_error *err)
+static enum gm_status syntax_error(const struct gm_json_records *records, uint64_t line,
+                                   const char *what, struct gm_error *err)
 {
     return gm_error_set(err, GM_INVALID, "%s:%" PRIu64 ": %s", records->text->file.path, line,
                         what);
@@ -36,15 +36,16 @@ static enum gm_status buffer_fill(struct gm_json_records *records, bool *more, s
     const size_t before = buffer->size_bytes;
     enum gm_status status = gm_text_file_read(records->text, buffer, err);
     if (buffer->status == GM_LIMIT)
-        return fault(records, records->line, "an object that begins here does not end in 256 MiB",
-                     err);
+        return syntax_error(records, records->line,
+                            "an object that begins here does not end in 256 MiB", err);
     *more = buffer->size_bytes > before;
     return status;
 }
 
 /* Skips white space, and sets *mark to the next character without consuming it, or to 0 at the end
    of the file. */
-static enum gm_status mark_find(struct gm_json_records *records, char *mark, struct gm_error *err)
+static enum gm_status nonspace_peek(struct gm_json_records *records, char *mark,
+                                    struct gm_error *err)
 {
     bool more = true;
     while (more) {
@@ -79,7 +80,7 @@ static bool quoted_scan(struct scan *scan, uint8_t c)
 }
 
 /* Scans one byte outside strings. Returns true if it closes the object. */
-static bool mark_scan(struct scan *scan, uint8_t c)
+static bool unquoted_scan(struct scan *scan, uint8_t c)
 {
     scan->quoted = c == '"';
     scan->depth += c == '{' || c == '[';
@@ -96,7 +97,7 @@ static bool object_scan(const struct gm_json_records *records, struct scan *scan
     while (scan->size < size) {
         const uint8_t c = text[scan->size++];
         scan->line += c == '\n';
-        if (scan->quoted ? quoted_scan(scan, c) : mark_scan(scan, c))
+        if (scan->quoted ? quoted_scan(scan, c) : unquoted_scan(scan, c))
             return true;
     }
     return false;
@@ -115,7 +116,7 @@ static size_t nonfinite_size(const uint8_t *text, size_t size)
 
 /* Returns whether `name` begins with the quoted key of a message's or tool's field whose value chat
    templates print verbatim. */
-static bool is_printed(const uint8_t *name, size_t size)
+static bool is_verbatim_key(const uint8_t *name, size_t size)
 {
     static const char *const names[] = {"\"arguments\"", "\"parameters\"", "\"content\""};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
@@ -141,9 +142,9 @@ static bool nonfinite_replace(struct gm_bytes text, struct gm_buf *out)
         if (!scan.quoted && scan.depth <= printed && (*here == ',' || *here == '}'))
             printed = 0;
         if (!scan.quoted && printed == 0 && scan.depth >= MESSAGE_DEPTH &&
-            is_printed(here, text.size_bytes - at))
+            is_verbatim_key(here, text.size_bytes - at))
             printed = scan.depth;
-        (void)(scan.quoted ? quoted_scan(&scan, *here) : mark_scan(&scan, *here));
+        (void)(scan.quoted ? quoted_scan(&scan, *here) : unquoted_scan(&scan, *here));
         gm_buf_append(out, size > 0 ? (const void *)"null" : here, size > 0 ? strlen("null") : 1);
         at += size > 0 ? size : 1;
     }
@@ -197,7 +198,8 @@ static enum gm_status object_read(struct gm_json_records *records, json_t **out,
     while (!object_scan(records, &scan)) {
         GM_TRY(buffer_fill(records, &more, err));
         if (!more)
-            return fault(records, records->line, "the object that begins here does not end", err);
+            return syntax_error(records, records->line, "the object that begins here does not end",
+                                err);
     }
     *line = records->line;
     const struct gm_bytes text = {records->buffer.data + records->at, scan.size};
@@ -216,11 +218,11 @@ enum gm_status gm_json_records_next(struct gm_json_records *records, json_t **ou
     char mark;
     *out = NULL;
     for (;;) {
-        GM_TRY(mark_find(records, &mark, err));
+        GM_TRY(nonspace_peek(records, &mark, err));
         if (mark == '{' && !records->ended)
             return object_read(records, out, line, err);
         if (mark == '\0' && records->array)
-            return fault(records, records->line, "the array does not end", err);
+            return syntax_error(records, records->line, "the array does not end", err);
         if (mark == '\0')
             return GM_OK;
         if (mark == '[' && !records->array && !records->ended)
@@ -228,7 +230,7 @@ enum gm_status gm_json_records_next(struct gm_json_records *records, json_t **ou
         else if (mark == ']' && records->array)
             records->array = !(records->ended = true);
         else if (mark != ',' || !records->array)
-            return fault(records, records->line, "expected an object: { ... }", err);
+            return syntax_error(records, records->line, "expected an object: { ... }", err);
         records->at++;
     }
 }

@@ -46,7 +46,7 @@ static json_t *records_read(const struct surveying *s, const json_t *columns, si
 /* Returns whether the record is a prompt without an answer. A text prompt beside an unknown column
    is not, since that column may be the answer. Messages beside one are, since GRPO prompts are
    published that way. */
-static bool only_asks(const json_t *record)
+static bool is_prompt_only(const json_t *record)
 {
     static const char *const beside[] = {"system", "solution", "ground_truth", "id"};
     const json_t *prompt = gm_json_field(record, "prompt");
@@ -60,7 +60,7 @@ static bool only_asks(const json_t *record)
     return known > 0 && known == json_object_size(record);
 }
 
-static bool teaches(const struct gm_sample_tokens *tokens)
+static bool has_loss_tokens(const struct gm_sample_tokens *tokens)
 {
     const struct gm_buf *learned = &tokens->learned;
     return learned->size_bytes > 0 && memchr(learned->data, 1, learned->size_bytes) != NULL;
@@ -93,8 +93,8 @@ static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind
         const struct gm_text_record *read;
         struct gm_error why;
         if (gm_record_reader_encode(reader, record, &read, &why) == GM_OK &&
-            (kind == GM_SURVEY_PROMPTS ? s->wanted == kind || only_asks(record)
-                                       : teaches(&read->tokens)))
+            (kind == GM_SURVEY_PROMPTS ? s->wanted == kind || is_prompt_only(record)
+                                       : has_loss_tokens(&read->tokens)))
             *out = json_incref(record);
     }
     json_decref(records);
@@ -124,8 +124,8 @@ static bool is_identifier(const char *column)
            (size > 3 && strcasecmp(column + size - 3, "_id") == 0);
 }
 
-static int left_out_note(const json_t *record, const json_t *columns, const json_t *unread,
-                         json_t *out)
+static int ignored_columns_note(const json_t *record, const json_t *columns, const json_t *unread,
+                                json_t *out)
 {
     const char *field;
     json_t *value;
@@ -153,8 +153,8 @@ static enum gm_status samples_describe(const struct surveying *s, struct gm_surv
         const struct gm_text_record *read;
         struct gm_error why;
         if (gm_record_reader_encode(reader, record, &read, &why) == GM_OK)
-            failed |=
-                left_out_note(record, columns, gm_record_reader_unread(reader), out->left_out);
+            failed |= ignored_columns_note(record, columns, gm_record_reader_unread(reader),
+                                           out->left_out);
     }
     out->chats = gm_record_reader_turn_end(reader) != GM_TOKEN_NONE;
     json_decref(records);
@@ -178,7 +178,7 @@ bool gm_templates_mention(const struct gm_model_files *model, const char *name)
 
 /* Returns whether the text has a non-empty <think> block, or the /think switch of SmolLM3 and
    Qwen3. */
-static bool text_reasons(const char *text)
+static bool text_has_reasoning(const char *text)
 {
     for (const char *end = text; (end = strstr(end, "</think>")) != NULL; end++) {
         const char *last = end;
@@ -192,22 +192,23 @@ static bool text_reasons(const char *text)
            strstr(text, "\n/think") != NULL;
 }
 
-static bool reasons(const char *key, const json_t *value)
+static bool value_has_reasoning(const char *key, const json_t *value)
 {
     static const char *const keys[] = {"reasoning", "reasoning_content", "thinking", "thought"};
     const char *inner;
     json_t *member;
     size_t i;
-    bool found = (json_is_string(value) && text_reasons(json_string_value(value))) ||
+    bool found = (json_is_string(value) && text_has_reasoning(json_string_value(value))) ||
                  (strcmp(key, "enable_thinking") == 0 && json_is_true(value));
     for (i = 0; i < sizeof keys / sizeof *keys; i++)
         found = found || (strcmp(key, keys[i]) == 0 && json_string_length(value) > 0);
-    json_object_foreach((json_t *)value, inner, member) found = found || reasons(inner, member);
-    json_array_foreach(value, i, member) found = found || reasons("", member);
+    json_object_foreach((json_t *)value, inner, member) found =
+        found || value_has_reasoning(inner, member);
+    json_array_foreach(value, i, member) found = found || value_has_reasoning("", member);
     return found;
 }
 
-static bool file_reasons(const char *path, const json_t *columns, const atomic_bool *stop)
+static bool file_has_reasoning(const char *path, const json_t *columns, const atomic_bool *stop)
 {
     const enum gm_text_format format = gm_text_format_of(path, columns, stop);
     struct gm_text_file file;
@@ -220,7 +221,7 @@ static bool file_reasons(const char *path, const json_t *columns, const atomic_b
     file.stop = stop;
     gm_records_init(&records, &file, format, columns);
     while (!found && gm_records_next(&records, &record, &line, NULL) == GM_OK && record != NULL) {
-        found = reasons("", record);
+        found = value_has_reasoning("", record);
         json_decref(record);
     }
     gm_records_fini(&records);
@@ -235,7 +236,7 @@ bool gm_records_have_reasoning(const char *pattern, const json_t *columns, const
     if (gm_files_find(pattern, &files, NULL) != GM_OK)
         return false;
     for (size_t i = 0; i < files.count && !found; i++)
-        found = file_reasons(files.paths[i], columns, stop);
+        found = file_has_reasoning(files.paths[i], columns, stop);
     gm_files_fini(&files);
     return found;
 }
@@ -247,7 +248,7 @@ bool gm_records_have_reasoning(const char *pattern, const json_t *columns, const
 static json_t *columns_propose(const struct surveying *s, const json_t *first, bool answered)
 {
     const char *thought = gm_record_reasoning_column(first);
-    json_t *columns = gm_record_columns_plain(first, answered);
+    json_t *columns = gm_record_columns_infer(first, answered);
     if (columns != NULL && answered && thought != NULL &&
         gm_templates_mention(s->rules->model, "reasoning_content"))
         (void)json_object_set_new(columns, "reasoning", json_string(thought));
@@ -292,7 +293,7 @@ static enum gm_status file_survey(const struct surveying *s, const json_t *first
     }
     if (record == NULL && s->wanted == GM_SURVEY_ANY)
         out->kind = gm_json_field(first, "rejected") != NULL ? GM_SURVEY_PAIRS
-                    : only_asks(first)                       ? GM_SURVEY_PROMPTS
+                    : is_prompt_only(first)                  ? GM_SURVEY_PROMPTS
                                                              : GM_SURVEY_SAMPLES;
     if (out->kind == GM_SURVEY_SAMPLES && given == NULL && (record == NULL || is_document(record)))
         out->labels = gm_record_columns_labelled(first);

@@ -17,7 +17,7 @@ static bool ends_with(const char *path, size_t size, const char *end)
     return size >= end_size && strncasecmp(path + size - end_size, end, end_size) == 0;
 }
 
-static bool is_named(const char *path, const char *extension)
+static bool has_extension(const char *path, const char *extension)
 {
     const size_t size = strlen(path);
     return ends_with(path, size - (ends_with(path, size, ".gz") ? strlen(".gz") : 0), extension);
@@ -53,19 +53,20 @@ bool gm_dataset_has_texts(const char *path)
     return begins_with_object(path, false, NULL);
 }
 
-enum gm_text_format gm_text_format_named(const char *path)
+enum gm_text_format gm_text_format_from_extension(const char *path)
 {
-    if (is_named(path, ".jsonl") || is_named(path, ".json") || is_named(path, ".ndjson"))
+    if (has_extension(path, ".jsonl") || has_extension(path, ".json") ||
+        has_extension(path, ".ndjson"))
         return GM_FORMAT_JSON;
-    if (is_named(path, ".tsv"))
+    if (has_extension(path, ".tsv"))
         return GM_FORMAT_TSV;
-    return is_named(path, ".csv") ? GM_FORMAT_CSV : GM_FORMAT_PLAIN;
+    return has_extension(path, ".csv") ? GM_FORMAT_CSV : GM_FORMAT_PLAIN;
 }
 
 enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
                                       const atomic_bool *stop)
 {
-    const enum gm_text_format named = gm_text_format_named(path);
+    const enum gm_text_format named = gm_text_format_from_extension(path);
     if (named == GM_FORMAT_JSON || begins_with_object(path, columns != NULL, stop))
         return GM_FORMAT_JSON;
     return named == GM_FORMAT_PLAIN && columns != NULL ? GM_FORMAT_CSV : named;
@@ -78,7 +79,7 @@ enum gm_status gm_plain_name_check(const char *path, struct gm_error *err)
                                          ".zst",     ".xz",  ".bz2",   ".7z",      ".tar",
                                          ".tgz",     ".npy", ".npz",   ".pkl",     ".sqlite"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        if (is_named(path, others[i]))
+        if (has_extension(path, others[i]))
             return gm_error_set(
                 err, GM_INVALID,
                 "%s: is not a %s file, but plain text, such as a pointer of Git LFS "
@@ -101,7 +102,7 @@ bool gm_plain_is_table(const char *path, const atomic_bool *stop)
     gm_csv_records_init(&table, &file, none, '\t');
     const bool has_row =
         gm_csv_records_next(&table, &row, &line, NULL) == GM_OK && json_object_size(row) > 1;
-    json_t *columns = has_row ? gm_record_columns_plain(row, true) : NULL;
+    json_t *columns = has_row ? gm_record_columns_infer(row, true) : NULL;
     const bool found = columns != NULL || (has_row && gm_text_record_known(row));
     json_decref(columns);
     json_decref(row);
@@ -202,8 +203,9 @@ enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_
 
 /* Counts the file's records by decrementing draw->left. The draw selects none, so a single read
    passes over the whole file. */
-static enum gm_status file_count(const char *path, const json_t *columns, const atomic_bool *stop,
-                                 struct gm_subset_draw *draw, struct gm_error *err)
+static enum gm_status file_records_count(const char *path, const json_t *columns,
+                                         const atomic_bool *stop, struct gm_subset_draw *draw,
+                                         struct gm_error *err)
 {
     const enum gm_text_format format = gm_text_format_of(path, columns, stop);
     struct gm_text_file file;
@@ -231,7 +233,7 @@ enum gm_status gm_records_draw_begin(const struct gm_files *files, const json_t 
 {
     struct gm_subset_draw counting = {.left = UINT64_MAX};
     for (size_t i = 0; i < files->count && subset.count > 0; i++)
-        GM_TRY(file_count(files->paths[i], columns, stop, &counting, err));
+        GM_TRY(file_records_count(files->paths[i], columns, stop, &counting, err));
     *out = (struct gm_subset_draw){UINT64_MAX - counting.left, subset.count, subset.seed};
     return GM_OK;
 }
@@ -251,7 +253,7 @@ static const char *field_missing(const struct gm_records *records)
     return NULL;
 }
 
-enum gm_status gm_records_check(struct gm_records *records, struct gm_error *err)
+enum gm_status gm_records_columns_check(struct gm_records *records, struct gm_error *err)
 {
     enum { LOOK_AHEAD = 10000 };
     json_t *record;

@@ -11,7 +11,7 @@
 enum gm_text_format { GM_FORMAT_PLAIN, GM_FORMAT_JSON, GM_FORMAT_CSV, GM_FORMAT_TSV };
 
 /* Returns the format that the file's extension implies, ignoring a final ".gz". */
-enum gm_text_format gm_text_format_named(const char *path);
+enum gm_text_format gm_text_format_from_extension(const char *path);
 /* Detects a file's format from its name and its first bytes. If `columns` is given, the result is
    never plain text. `stop` may be NULL. */
 enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
@@ -53,6 +53,7 @@ enum gm_status gm_records_draw_begin(const struct gm_files *files, const json_t 
                                      struct gm_subset_draw *out, struct gm_error *err) GM_MUST_USE;
 /* Call this after reading the last wanted record. It returns GM_INVALID if `columns` names a field
    that no record had, but first looks for that field in some of the unread records. */
-enum gm_status gm_records_check(struct gm_records *records, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_records_columns_check(struct gm_records *records,
+                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

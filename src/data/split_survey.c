@@ -47,7 +47,7 @@ static size_t stem_size(const char *word, size_t size)
     return size;
 }
 
-static enum gm_file_use word_split(const char *word, size_t size)
+static enum gm_file_use split_from_word(const char *word, size_t size)
 {
     static const struct {
         const char *word;
@@ -85,7 +85,7 @@ static size_t word_size(const char *at)
     size_t size = 0;
     while (is_letter(at[size]))
         size++;
-    if (word_split(at, size) != GM_USE_NONE)
+    if (split_from_word(at, size) != GM_USE_NONE)
         return size;
     for (size_t i = 1; i < size; i++) {
         if (isupper((unsigned char)at[i]) &&
@@ -103,7 +103,7 @@ static void split_find(struct file *file)
     enum gm_file_use here = GM_USE_NONE;
     for (const char *at = file->name; *at != '\0';) {
         const size_t size = word_size(at);
-        const enum gm_file_use split = word_split(at, size);
+        const enum gm_file_use split = split_from_word(at, size);
         if (split > here) {
             file->split = here = split;
             file->word = (size_t)(at - file->name);
@@ -138,7 +138,7 @@ static void format_find(struct file *file)
 
 /* ---- telling a folder's data from its other files ---- */
 
-static bool describes_data(const char *name)
+static bool is_metadata_file(const char *name)
 {
     static const char *const starts[] = {
         "README.",      "LICENSE",      "LICENCE",    "NOTICE.",  "CITATION.", "CHANGELOG.",
@@ -161,7 +161,7 @@ static bool is_below(const char *name, const json_t *folders)
 
 /* Excludes dataset cards, licences, hidden files and model folders. A .json file that names no
    split counts as data only if nothing else does. Returns false if out of memory. */
-static bool extras_drop(struct listing *list)
+static bool non_data_files_drop(struct listing *list)
 {
     json_t *models = json_object();
     bool done = true, others = false;
@@ -172,7 +172,7 @@ static bool extras_drop(struct listing *list)
                                              json_null()) == 0;
     }
     for (struct file *file = list->files; file < list->files + list->count; file++) {
-        if (describes_data(file->name) || is_below(file->name, models))
+        if (is_metadata_file(file->name) || is_below(file->name, models))
             file->format = FORMAT_OTHER;
         others |= kind_of(file) != OTHER && strcasecmp(file->extension, ".json") != 0;
     }
@@ -186,7 +186,7 @@ static bool extras_drop(struct listing *list)
 
 /* Excludes files that repeat another file's data in a different format. Returns false if out of
    memory. */
-static bool copies_drop(struct listing *list)
+static bool duplicate_formats_drop(struct listing *list)
 {
     json_t *stems = json_object();
     bool done = true;
@@ -210,12 +210,12 @@ static bool copies_drop(struct listing *list)
 static enum gm_file_use folder_split(const struct file *file)
 {
     const size_t size = strcspn(file->name, "/");
-    return file->name[size] == '/' ? word_split(file->name, size) : GM_USE_NONE;
+    return file->name[size] == '/' ? split_from_word(file->name, size) : GM_USE_NONE;
 }
 
 /* Where there are folders for both training and the test, a title such as "train/blood_test.csv"
    does not move a file from one of these splits to the other. */
-static void folders_prefer(struct listing *list)
+static void folder_splits_prefer(struct listing *list)
 {
     bool has[GM_USE_COUNT] = {false};
     for (const struct file *file = list->files; file < list->files + list->count; file++)
@@ -237,7 +237,7 @@ static void folders_prefer(struct listing *list)
 
 /* Text documents may have any word in their titles. So unless most of them name a split, such words
    are ignored, except for a "test" that stands alone. */
-static void titles_discount(struct listing *list)
+static void title_splits_ignore(struct listing *list)
 {
     size_t count = 0, named = 0;
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
@@ -360,7 +360,7 @@ static enum gm_status patterns_make(const struct listing *list, enum gm_file_use
 /* ---- the survey ---- */
 
 /* Returns the length of the leading folders that all the sorted paths share. */
-static size_t shared_size(const struct gm_files *found)
+static size_t common_folder_length(const struct gm_files *found)
 {
     const char *first = found->paths[0], *last = found->paths[found->count - 1];
     size_t size = 0;
@@ -372,10 +372,10 @@ static size_t shared_size(const struct gm_files *found)
 static enum gm_status listing_survey(struct listing *list, struct gm_split_survey *out,
                                      struct gm_error *err)
 {
-    if (list->folder && !(extras_drop(list) && copies_drop(list)))
+    if (list->folder && !(non_data_files_drop(list) && duplicate_formats_drop(list)))
         return gm_error_no_memory(err);
-    folders_prefer(list);
-    titles_discount(list);
+    folder_splits_prefer(list);
+    title_splits_ignore(list);
     for (struct file *file = list->files; file < list->files + list->count; file++)
         file->has_records = kind_of(file) == RECORDS || kind_of(file) == TABLES;
     uses_assign(list);
@@ -403,7 +403,7 @@ static enum gm_status files_survey(struct listing list, const struct gm_files *f
                                    const char *root, struct gm_split_survey *out,
                                    struct gm_error *err)
 {
-    const size_t size = root != NULL ? strlen(root) + 1 : shared_size(found);
+    const size_t size = root != NULL ? strlen(root) + 1 : common_folder_length(found);
     list.files = gm_mem_new(found->count, sizeof *list.files);
     list.count = found->count;
     list.folder = root != NULL;
@@ -437,7 +437,7 @@ static enum gm_status pattern_survey(struct listing list, const char *pattern, c
 
 /* Returns whether the path passes through `folder`. A path such as "set/main/train.jsonl" already
    selects the config "main". */
-static bool leads_through(const char *path, const char *folder)
+static bool path_contains_folder(const char *path, const char *folder)
 {
     for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {
         if (strncmp(at + 1, folder, strlen(folder)) == 0 && at[1 + strlen(folder)] == '/')
@@ -454,7 +454,7 @@ enum gm_status gm_splits_survey(const char *data, const struct gm_split_choice *
     struct gm_file_info info;
     const bool exists = gm_path_info(data, &info, NULL) == GM_OK;
     const bool folder = exists && info.kind == GM_KIND_FOLDER;
-    if (exists && !folder && open.config != NULL && leads_through(data, open.config))
+    if (exists && !folder && open.config != NULL && path_contains_folder(data, open.config))
         open.config = NULL;
     *out = (struct gm_split_survey){0};
     if (!exists)

@@ -47,7 +47,7 @@ static const struct gm_sample_size *size_of(const struct gm_trading *e, uint32_t
     return piece == NONE ? &nothing : &e->request->sizes[e->plan.pieces == 2 ? piece / 2 : piece];
 }
 
-static uint32_t mate_of(uint32_t piece)
+static uint32_t pair_other_piece(uint32_t piece)
 {
     return piece == NONE ? NONE : piece ^ 1;
 }
@@ -79,7 +79,7 @@ void gm_trading_fini(struct gm_trading *e)
 }
 
 /* Knuth's linear congruential generator, of which only the upper half is used. */
-static uint32_t state_draw(uint64_t *state, uint64_t limit)
+static uint32_t lcg_next_below(uint64_t *state, uint64_t limit)
 {
     *state = *state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
     return (uint32_t)((*state >> 32) * limit >> 32);
@@ -90,12 +90,12 @@ static uint32_t state_draw(uint64_t *state, uint64_t limit)
    pieces, and then their rows' loads. The results are not affected. */
 static uint32_t random_below(struct gm_trading *e, uint64_t limit)
 {
-    const uint32_t sooner = state_draw(&e->ahead[0], piece_count(e));
-    const uint32_t later = state_draw(&e->ahead[1], piece_count(e));
+    const uint32_t sooner = lcg_next_below(&e->ahead[0], piece_count(e));
+    const uint32_t later = lcg_next_below(&e->ahead[1], piece_count(e));
     __builtin_prefetch(size_of(e, later));
     __builtin_prefetch(&e->rows[later]);
     __builtin_prefetch(&e->tokens[e->rows[sooner]]);
-    return state_draw(&e->random, limit);
+    return lcg_next_below(&e->random, limit);
 }
 
 /* Adds a piece to its row's and task's loads, or removes it if `sign` is -1. A pair counts towards
@@ -116,7 +116,7 @@ void gm_trading_resume(struct gm_trading *e, uint32_t number)
     e->random = e->request->seed ^ (uint64_t)number << 32;
     e->ahead[0] = e->ahead[1] = e->random;
     for (int i = 0; i < 3 * DRAWS_AHEAD; i++)
-        (void)state_draw(&e->ahead[i >= DRAWS_AHEAD], 1);
+        (void)lcg_next_below(&e->ahead[i >= DRAWS_AHEAD], 1);
     assert(row_count(e) <= e->rows_max);
     memset(e->tokens, 0, 3 * e->rows_max * sizeof *e->tokens);
     for (uint32_t i = 0; i < piece_count(e); i++)
@@ -125,7 +125,7 @@ void gm_trading_resume(struct gm_trading *e, uint32_t number)
 
 /* Shuffled samples go round-robin to steps, tasks and rows. A pair's two sides swap order in every
    other pass over the rows, since longer sides would otherwise share rows only with each other. */
-void gm_trading_deal(struct gm_trading *e, uint32_t number)
+void gm_trading_samples_assign(struct gm_trading *e, uint32_t number)
 {
     const struct gm_batching *plan = &e->plan;
     const struct gm_feistel order = gm_feistel_begin(e->request->seed, number, e->request->count);
@@ -166,27 +166,28 @@ static void trade_make(struct gm_trading *e, struct trade trade)
    second move. If there is no piece to swap with, it goes to the row after `trade.to`. */
 static struct trade trade_of_mates(const struct gm_trading *e, struct trade trade)
 {
-    const uint32_t rows = e->plan.shape.rows, other = mate_of(trade.other);
+    const uint32_t rows = e->plan.shape.rows, other = pair_other_piece(trade.other);
     const uint32_t next = task_of(e, trade.to) * rows + (trade.to + 1) % rows;
-    return (struct trade){mate_of(trade.piece), other, other != NONE ? e->rows[other] : next};
+    return (struct trade){pair_other_piece(trade.piece), other,
+                          other != NONE ? e->rows[other] : next};
 }
 
 /* Returns the square of the load above the limit. Squaring makes a large excess spread over full
    rows until it reaches free space. */
-static wide excess(int64_t load, uint32_t limit)
+static wide excess_squared(int64_t load, uint32_t limit)
 {
     const int64_t over = limit > 0 && load > limit ? load - limit : 0;
     return (wide)over * over;
 }
 
 /* Returns how much the total squared excess grows if `amount` moves from one load to the other. */
-static inline wide shift_harm(const int64_t *from, const int64_t *to, int64_t amount,
-                              uint32_t limit)
+static inline wide excess_change(const int64_t *from, const int64_t *to, int64_t amount,
+                                 uint32_t limit)
 {
     if (from == to)
         return 0;
-    return excess(*from - amount, limit) + excess(*to + amount, limit) - excess(*from, limit) -
-           excess(*to, limit);
+    return excess_squared(*from - amount, limit) + excess_squared(*to + amount, limit) -
+           excess_squared(*from, limit) - excess_squared(*to, limit);
 }
 
 static inline int64_t tokens_shifted(const struct gm_trading *e, struct trade trade)
@@ -194,22 +195,22 @@ static inline int64_t tokens_shifted(const struct gm_trading *e, struct trade tr
     return tokens_of(e, trade.piece) - tokens_of(e, trade.other);
 }
 
-static inline wide rows_harm(const struct gm_trading *e, struct trade trade)
+static inline wide row_excess_change(const struct gm_trading *e, struct trade trade)
 {
-    return shift_harm(&e->tokens[e->rows[trade.piece]], &e->tokens[trade.to],
-                      tokens_shifted(e, trade), e->plan.shape.length);
+    return excess_change(&e->tokens[e->rows[trade.piece]], &e->tokens[trade.to],
+                         tokens_shifted(e, trade), e->plan.shape.length);
 }
 
 /* Returns the growth in the rows' excess when both sides of a pair move. They may involve the same
    rows, so the second move is judged by the loads after the first. */
-static wide rows_harm_with_mates(struct gm_trading *e, struct trade trade)
+static wide pair_row_excess_change(struct gm_trading *e, struct trade trade)
 {
     const int64_t amount = tokens_shifted(e, trade);
     int64_t *from = &e->tokens[e->rows[trade.piece]], *to = &e->tokens[trade.to];
-    wide harm = rows_harm(e, trade);
+    wide harm = row_excess_change(e, trade);
     *from -= amount;
     *to += amount;
-    harm += rows_harm(e, trade_of_mates(e, trade));
+    harm += row_excess_change(e, trade_of_mates(e, trade));
     *from += amount;
     *to -= amount;
     return harm;
@@ -220,7 +221,7 @@ static int64_t targets_shifted(const struct gm_trading *e, struct trade trade)
     return (int64_t)size_of(e, trade.piece)->targets - size_of(e, trade.other)->targets;
 }
 
-static int64_t own_shifted(const struct gm_trading *e, struct trade trade)
+static int64_t unshared_tokens_shifted(const struct gm_trading *e, struct trade trade)
 {
     return (int64_t)gm_sample_size_own(size_of(e, trade.piece)) -
            gm_sample_size_own(size_of(e, trade.other));
@@ -228,19 +229,20 @@ static int64_t own_shifted(const struct gm_trading *e, struct trade trade)
 
 /* Returns whether the swap lowers the load that is currently being balanced (targets, unshared
    tokens or all tokens) in the piece's row or task. */
-static inline bool trade_relieves(const struct gm_trading *e, struct trade trade)
+static inline bool trade_lowers_load(const struct gm_trading *e, struct trade trade)
 {
     if (e->plan.shape.head > 0)
         return targets_shifted(e, trade) > 0;
-    return (e->own_max > 0 ? own_shifted(e, trade) : tokens_shifted(e, trade)) > 0;
+    return (e->own_max > 0 ? unshared_tokens_shifted(e, trade) : tokens_shifted(e, trade)) > 0;
 }
 
 static bool trade_harms_tasks(const struct gm_trading *e, struct trade trade)
 {
     const uint32_t from = task_of(e, e->rows[trade.piece]), to = task_of(e, trade.to);
-    return shift_harm(&e->targets[from], &e->targets[to], targets_shifted(e, trade),
-                      e->plan.shape.head) > 0 ||
-           shift_harm(&e->own[from], &e->own[to], own_shifted(e, trade), e->own_max) > 0;
+    return excess_change(&e->targets[from], &e->targets[to], targets_shifted(e, trade),
+                         e->plan.shape.head) > 0 ||
+           excess_change(&e->own[from], &e->own[to], unshared_tokens_shifted(e, trade),
+                         e->own_max) > 0;
 }
 
 /* Makes the swap if it lowers the piece's load and increases no excess, and returns whether it did.
@@ -248,10 +250,10 @@ static bool trade_harms_tasks(const struct gm_trading *e, struct trade trade)
 static inline bool trade_try(struct gm_trading *e, struct trade trade)
 {
     const uint32_t row = e->rows[trade.piece];
-    if (row == trade.to || !trade_relieves(e, trade))
+    if (row == trade.to || !trade_lowers_load(e, trade))
         return false;
     const bool mates = e->plan.pieces == 2 && task_of(e, row) != task_of(e, trade.to);
-    if ((mates ? rows_harm_with_mates(e, trade) : rows_harm(e, trade)) > 0 ||
+    if ((mates ? pair_row_excess_change(e, trade) : row_excess_change(e, trade)) > 0 ||
         trade_harms_tasks(e, trade))
         return false;
     if (mates)
@@ -284,11 +286,12 @@ static void piece_trade(struct gm_trading *e, uint32_t piece, uint64_t partners)
 static wide row_excess(const struct gm_trading *e, uint32_t row)
 {
     const uint32_t task = task_of(e, row);
-    return excess(e->tokens[row], e->plan.shape.length) +
-           excess(e->targets[task], e->plan.shape.head) + excess(e->own[task], e->own_max);
+    return excess_squared(e->tokens[row], e->plan.shape.length) +
+           excess_squared(e->targets[task], e->plan.shape.head) +
+           excess_squared(e->own[task], e->own_max);
 }
 
-bool gm_trading_settle(struct gm_trading *e, uint32_t patience)
+bool gm_trading_swap_until_fit(struct gm_trading *e, uint32_t patience)
 {
     /* Getting the total excess below this counts as progress. It is 0 before the first sweep. */
     wide goal = 0;

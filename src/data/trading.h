@@ -24,13 +24,13 @@ bool gm_trading_init(struct gm_trading *e, const struct gm_batching_request *req
 void gm_trading_fini(struct gm_trading *e);
 
 /* Assigns the samples to random rows for epoch `number`. */
-void gm_trading_deal(struct gm_trading *e, uint32_t number);
+void gm_trading_samples_assign(struct gm_trading *e, uint32_t number);
 /* Resumes work on epoch `number`, recomputing the loads from the assignment in `rows`. */
 void gm_trading_resume(struct gm_trading *e, uint32_t number);
 /* Swaps samples until all limits hold, and returns true, or gives up after `patience` sweeps
    without progress. The rows must fit their length before `own_max` is set, and both limits must
    hold before shape.head is set. */
-bool gm_trading_settle(struct gm_trading *e, uint32_t patience);
+bool gm_trading_swap_until_fit(struct gm_trading *e, uint32_t patience);
 
 /* These return the most samples, and the most distinct tokens, in any task. Both overwrite the load
    arrays, so call gm_trading_resume before swapping again. */

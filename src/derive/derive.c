@@ -47,7 +47,7 @@ static void folder_name(const struct gm_deriver *deriver, const struct gm_hash *
     (void)snprintf(out, GM_PATH_MAX, "%s/%s", deriver->hub.folder, gm_hash_hex(hex, name));
 }
 
-uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct gm_hash *name)
+uint64_t gm_deriver_downloaded_bytes(const struct gm_deriver *deriver, const struct gm_hash *name)
 {
     char folder[GM_PATH_MAX];
     folder_name(deriver, name, folder);
@@ -67,7 +67,7 @@ static enum gm_status files_reserve(struct gm_deriver *deriver, uint64_t more_by
 }
 
 /* Counts the downloaded files against the store's quota, and deletes them if they do not fit. */
-static void files_count(struct gm_deriver *deriver)
+static void files_quota_update(struct gm_deriver *deriver)
 {
     (void)gm_dir_remove(deriver->hub.folder, NULL); /* This succeeds only if the folder is empty. */
     if (files_reserve(deriver, 0, NULL) != GM_OK)
@@ -75,7 +75,7 @@ static void files_count(struct gm_deriver *deriver)
 }
 
 /* Removes the partial downloads of all other manifests. */
-static void others_remove(const struct derivation *derivation)
+static void other_downloads_remove(const struct derivation *derivation)
 {
     char path[GM_PATH_MAX];
     struct gm_names all;
@@ -86,7 +86,7 @@ static void others_remove(const struct derivation *derivation)
             gm_tree_remove(path);
     }
     gm_names_fini(&all);
-    files_count(derivation->deriver);
+    files_quota_update(derivation->deriver);
 }
 
 void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
@@ -94,7 +94,7 @@ void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
 {
     *deriver = (struct gm_deriver){.hub = hub, .store = store, .used_ms = now_ms};
     if (hub.folder != NULL && store != NULL)
-        files_count(deriver);
+        files_quota_update(deriver);
 }
 
 void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
@@ -107,7 +107,7 @@ void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
         gm_blob_store_used_bytes(deriver->store) <= room_bytes / 2)
         return;
     gm_tree_remove(deriver->hub.folder);
-    files_count(deriver);
+    files_quota_update(deriver);
 }
 
 /* ---- making room in the store ---- */
@@ -153,7 +153,7 @@ static enum gm_status room_make(const struct derivation *derivation, uint64_t do
         if (blobs_bytes + download_bytes <= room_bytes)
             return GM_OK;
         if (!alone)
-            others_remove(derivation);
+            other_downloads_remove(derivation);
         else if (!may_evict(derivation, blobs_bytes <= room_bytes) ||
                  !derivation->calls->evict(derivation->calls->ctx))
             return room_refuse(download_bytes + wanted, err);
@@ -163,8 +163,8 @@ static enum gm_status room_make(const struct derivation *derivation, uint64_t do
 /* ---- the download ---- */
 
 /* A job must not make us download or hash a large model for a few small tensors. */
-static enum gm_status use_check(const struct derivation *derivation, uint64_t files_bytes,
-                                struct gm_error *err)
+static enum gm_status download_size_check(const struct derivation *derivation, uint64_t files_bytes,
+                                          struct gm_error *err)
 {
     char sizes[2][GM_TEXT_SIZE_CHARS];
     const uint64_t useful_bytes = gm_u64_min(wanted_bytes(derivation), derivation->useful_bytes);
@@ -178,7 +178,7 @@ static enum gm_status use_check(const struct derivation *derivation, uint64_t fi
 static enum gm_status cache_admit(void *ctx, uint64_t size_bytes, struct gm_error *err)
 {
     const struct derivation *derivation = ctx;
-    GM_TRY(use_check(derivation, size_bytes, err));
+    GM_TRY(download_size_check(derivation, size_bytes, err));
     return derivation->calls->reuse(derivation->calls->ctx, size_bytes, err);
 }
 
@@ -190,7 +190,7 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct 
     const struct gm_derive_calls *calls = derivation->calls;
     uint64_t room_bytes;
     const uint64_t files_bytes = gm_tree_bytes(derivation->folder) + download_bytes;
-    GM_TRY(use_check(derivation, download_bytes, err));
+    GM_TRY(download_size_check(derivation, download_bytes, err));
     GM_TRY(gm_blob_store_room(derivation->deriver->store, &room_bytes, err));
     room_bytes -= room_bytes / ROOM_SPARE_PART;
     const uint64_t needed_bytes = files_bytes + gm_base_manifest_bytes(derivation->manifest);
@@ -356,7 +356,7 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
         gm_tree_remove(derivation.folder);
         deriver->waited_ms = 0;
     }
-    files_count(deriver);
+    files_quota_update(deriver);
     return status;
 }
 

@@ -54,7 +54,7 @@ void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
    one base model, and those may be hours apart. */
 void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms);
 /* Returns the bytes downloaded so far for the manifest whose hash is `name`. Thread-safe. */
-uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct gm_hash *name);
+uint64_t gm_deriver_downloaded_bytes(const struct gm_deriver *deriver, const struct gm_hash *name);
 
 /* Downloads the model and converts the tensors that calls->wanted selects into blobs. Refuses if
    the files are many times larger than those tensors or than `useful_bytes`. After GM_CANCELLED the

@@ -71,14 +71,14 @@ static bool is_inhibited(void *bus, const char *service, const char *object, con
     return reply_take(result, &reply, "b", &inhibited) && inhibited != 0;
 }
 
-bool gm_desktop_is_watched(struct gm_desktop_buses *buses)
+bool gm_desktop_screen_is_kept_on(struct gm_desktop_buses *buses)
 {
     return bus_is_ready(&buses->session, gm_sdbus_session_open) &&
            (is_inhibited(buses->session, GNOME, "IsInhibited", GNOME_IDLE) ||
             is_inhibited(buses->session, KDE, "HasInhibition", KDE_CHANGE_SCREEN_SETTINGS));
 }
 
-static bool worker_blocks(void *bus)
+static bool worker_blocks_sleep(void *bus)
 {
     const struct gm_sdbus *sd = gm_sdbus();
     void *reply = NULL;
@@ -96,14 +96,14 @@ static bool worker_blocks(void *bus)
     return blocks;
 }
 
-void gm_desktop_block_relay(struct gm_desktop_buses *buses)
+void gm_desktop_sleep_lock_relay(struct gm_desktop_buses *buses)
 {
     void *reply = NULL;
     if (!bus_is_ready(&buses->session, gm_sdbus_session_open))
         return;
     const struct gm_sdbus *sd = gm_sdbus();
     const bool blocks =
-        bus_is_ready(&buses->system, gm_sdbus_system_open) && worker_blocks(buses->system);
+        bus_is_ready(&buses->system, gm_sdbus_system_open) && worker_blocks_sleep(buses->system);
     if (blocks && buses->cookie == 0) {
         const int result = sd->sd_bus_call_method(
             buses->session, GNOME, "Inhibit", NULL, &reply, "susu", "gradmill", (uint32_t)0,

@@ -20,7 +20,7 @@ struct posting {
     struct gm_file *file;
 };
 
-static const char *variable(const char *name)
+static const char *env_or_empty(const char *name)
 {
     const char *value = getenv(name);
     return value != NULL ? value : "";
@@ -29,8 +29,8 @@ static const char *variable(const char *name)
 /* Under Wayland, X11 is not tried, because DISPLAY leads to XWayland, which misses most input. */
 static bool source_open(struct gm_desktop_source *out)
 {
-    if (variable("WAYLAND_DISPLAY")[0] != '\0' ||
-        strcmp(variable("XDG_SESSION_TYPE"), "wayland") == 0)
+    if (env_or_empty("WAYLAND_DISPLAY")[0] != '\0' ||
+        strcmp(env_or_empty("XDG_SESSION_TYPE"), "wayland") == 0)
         return gm_desktop_wayland_open(out) || gm_desktop_mutter_open(out);
     return gm_desktop_x11_open(out) || gm_desktop_mutter_open(out);
 }
@@ -40,9 +40,10 @@ static bool source_open(struct gm_desktop_source *out)
 static bool session_is_taken(struct gm_file **lock)
 {
     char path[GM_PATH_MAX];
-    const char *folder = variable("XDG_RUNTIME_DIR"), *wayland = variable("WAYLAND_DISPLAY");
+    const char *folder = env_or_empty("XDG_RUNTIME_DIR"),
+               *wayland = env_or_empty("WAYLAND_DISPLAY");
     (void)snprintf(path, sizeof path, "%s/gradmill-desktop-%s.lock", folder,
-                   gm_path_name(wayland[0] != '\0' ? wayland : variable("DISPLAY")));
+                   gm_path_name(wayland[0] != '\0' ? wayland : env_or_empty("DISPLAY")));
     return folder[0] != '\0' &&
            gm_file_open(path, GM_FILE_WRITE | GM_FILE_CREATE | GM_FILE_PRIVATE, lock, NULL) ==
                GM_OK &&
@@ -94,8 +95,8 @@ static void reports_post(const struct gm_desktop_source *source, const atomic_bo
         const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
         if (now_ms - asked_ms >= BUSES_EVERY_MS) {
             asked_ms = now_ms;
-            watched_ms = gm_desktop_is_watched(&buses) ? now_ms : watched_ms;
-            gm_desktop_block_relay(&buses);
+            watched_ms = gm_desktop_screen_is_kept_on(&buses) ? now_ms : watched_ms;
+            gm_desktop_sleep_lock_relay(&buses);
         }
         const enum gm_status status = source->read(source->state, &quiet_ms);
         if (status == GM_UNAVAILABLE)

@@ -27,11 +27,11 @@ struct gm_desktop_buses {
 };
 
 /* Whether GNOME or KDE says that a program keeps the screen on, as a video player does. */
-bool gm_desktop_is_watched(struct gm_desktop_buses *buses);
+bool gm_desktop_screen_is_kept_on(struct gm_desktop_buses *buses);
 /* Asks GNOME not to suspend an idle machine for as long as a worker holds a logind sleep lock.
    GNOME's timer heeds only its own inhibitors, and before version 257 logind lets users override
    their own locks. */
-void gm_desktop_block_relay(struct gm_desktop_buses *buses);
+void gm_desktop_sleep_lock_relay(struct gm_desktop_buses *buses);
 void gm_desktop_buses_close(struct gm_desktop_buses *buses);
 
 #endif

@@ -67,7 +67,7 @@ static struct gm_device_notes notices_of(struct gm_device_notes notes)
     return notes.tell == note_log ? gm_call_device_notices(notes.ctx) : notes;
 }
 
-void gm_device_missing_tell(struct gm_device_notes notes, const struct gm_device_list *list)
+void gm_device_missing_gpu_warn(struct gm_device_notes notes, const struct gm_device_list *list)
 {
     struct gm_error why;
     if (gm_gpu_is_missing("", list, &why))
@@ -140,7 +140,7 @@ static enum gm_status choice_add_all(struct choice *choice, struct gm_error *err
     return GM_OK;
 }
 
-enum gm_status gm_device_no_gpu(struct gm_error *err)
+enum gm_status gm_device_no_gpu_error(struct gm_error *err)
 {
     struct gm_device_list none = {0};
     struct gm_error why = {.text = "gradmill devices lists what this machine has"};
@@ -159,7 +159,7 @@ static enum gm_status choice_add_gpus(struct choice *choice, struct gm_error *er
             GM_TRY(choice_add_optional(choice, all[i], err));
     }
     return choice->count > before ? GM_OK
-                                  : gm_error_at(err, gm_device_no_gpu(err), "--device gpus");
+                                  : gm_error_at(err, gm_device_no_gpu_error(err), "--device gpus");
 }
 
 /* Selects the devices of a comma-separated list, such as "cuda:0,cuda:1". */
@@ -209,7 +209,7 @@ static enum gm_status choice_read(const struct gm_args *args, struct choice *cho
     if (!flags)
         GM_TRY(choice_add_names(choice, device, err));
     if (backend == NULL && (choice->all || choice->gpus))
-        gm_device_missing_tell(choice->notes, &choice->list);
+        gm_device_missing_gpu_warn(choice->notes, &choice->list);
     return GM_OK;
 }
 
@@ -217,8 +217,8 @@ static enum gm_status choice_read(const struct gm_args *args, struct choice *cho
 
 /* Clamps a memory limit to what exists, so that a worker does not advertise more. A larger limit is
    not an error, since scripts pass one to mean "unlimited". */
-static void excess_cut(const struct choice *choice, const char *option, const char *owner,
-                       uint64_t has_bytes, uint64_t *limit_bytes)
+static void memory_limit_clamp(const struct choice *choice, const char *option, const char *owner,
+                               uint64_t has_bytes, uint64_t *limit_bytes)
 {
     char limit[GM_TEXT_SIZE_CHARS], has[GM_TEXT_SIZE_CHARS];
     if (choice->training || has_bytes == 0 || *limit_bytes <= has_bytes)
@@ -238,8 +238,8 @@ static enum gm_status host_memory_read(const struct gm_args *args, const struct 
         return GM_OK;
     GM_TRY(gm_backend_probe("cpu", &host, err));
     GM_TRY(gm_args_size(args, "--host-memory", &out->all.host_memory_bytes, err));
-    excess_cut(choice, "--host-memory", "this machine", host.devices[0].memory_bytes,
-               &out->all.host_memory_bytes);
+    memory_limit_clamp(choice, "--host-memory", "this machine", host.devices[0].memory_bytes,
+                       &out->all.host_memory_bytes);
     return GM_OK;
 }
 
@@ -262,11 +262,11 @@ static enum gm_status limits_read(const struct gm_args *args, const struct choic
     return gm_error_set(err, GM_USAGE, "--threads is for the CPU, which is not among the devices");
 }
 
-static enum gm_status no_room(const struct gm_devices *devices, uint32_t index,
-                              struct gm_room_free is_free, struct gm_error *err)
+static enum gm_status no_memory_error(const struct gm_devices *devices, uint32_t index,
+                                      struct gm_room_free is_free, struct gm_error *err)
 {
     char has[GM_TEXT_SIZE_CHARS];
-    const bool ram = gm_room_is_ram(&devices->infos[index]);
+    const bool ram = gm_room_device_uses_ram(&devices->infos[index]);
     (void)gm_text_from_size(has, ram ? is_free.ram_bytes : is_free.own_bytes);
     if (devices->limits.reserve_bytes != 0)
         return gm_error_set(err, GM_NO_MEMORY,
@@ -279,8 +279,8 @@ static enum gm_status no_room(const struct gm_devices *devices, uint32_t index,
 
 /* Computes a device's limits from the memory that is free now. Whatever other programs allocate
    later must fit into what these limits leave. */
-static enum gm_status options_find(struct gm_devices *devices, uint32_t index, uint64_t ram_bytes,
-                                   struct gm_error *err)
+static enum gm_status device_limits_compute(struct gm_devices *devices, uint32_t index,
+                                            uint64_t ram_bytes, struct gm_error *err)
 {
     const struct gm_device_info *infos[GM_DEVICES_MAX];
     struct gm_device_options *options = &devices->options[index];
@@ -288,13 +288,13 @@ static enum gm_status options_find(struct gm_devices *devices, uint32_t index, u
     assert(index < devices->count);
     for (uint32_t i = 0; i < devices->count; i++)
         infos[i] = &devices->infos[i];
-    const struct gm_room_free is_free = {ram_bytes,
-                                         gm_room_own_free_bytes(infos[index], &devices->limits),
-                                         gm_gpu_memory_is_paged()};
+    const struct gm_room_free is_free = {
+        ram_bytes, gm_room_dedicated_free_bytes(infos[index], &devices->limits),
+        gm_gpu_memory_is_paged()};
     /* A GPU that did not respond reports no memory; opening it will give the real error. */
-    if (!gm_room_share(infos, devices->count, index, &devices->limits, is_free, options) &&
+    if (!gm_room_share_compute(infos, devices->count, index, &devices->limits, is_free, options) &&
         infos[index]->memory_bytes != 0)
-        return no_room(devices, index, is_free, err);
+        return no_memory_error(devices, index, is_free, err);
     if (cap->memory_bytes <
         (options->memory_bytes_max != 0 ? options->memory_bytes_max : infos[index]->memory_bytes))
         options->memory_bytes_max = cap->memory_bytes;
@@ -306,8 +306,8 @@ static enum gm_status options_find(struct gm_devices *devices, uint32_t index, u
 
 /* Tells the user which device was opened, unless it is the default CPU and has no restrictions, or
    is a GPU that gpu_choice.c announces. */
-static void device_tell(const struct gm_args *args, const struct choice *choice,
-                        const struct gm_device *device, uint32_t index)
+static void device_announce(const struct gm_args *args, const struct choice *choice,
+                            const struct gm_device *device, uint32_t index)
 {
     char label[GM_DEVICE_LABEL_CHARS];
     struct gm_device_info info;
@@ -339,7 +339,7 @@ static enum gm_status device_open(struct choice *choice, uint32_t index,
 }
 
 /* A device must also support the exact profile, since optimizer updates always run under it. */
-static bool is_offered(const struct gm_device *device, enum gm_profile profile)
+static bool supports_profile(const struct gm_device *device, enum gm_profile profile)
 {
     return device->profiles[GM_PROFILE_EXACT] && device->profiles[gm_profile_offer(profile)];
 }
@@ -358,8 +358,8 @@ static enum gm_status choice_list(const struct gm_args *args, const struct choic
         out->infos[i] = *info;
         gm_device_label(out->labels[i], &choice->list, info);
         out->options[i] = gm_device_share(choice->infos, choice->count, i, &out->limits.all);
-        excess_cut(choice, "--memory", out->labels[i], info->memory_bytes,
-                   &out->options[i].memory_bytes_max);
+        memory_limit_clamp(choice, "--memory", out->labels[i], info->memory_bytes,
+                           &out->options[i].memory_bytes_max);
         out->caps[i] =
             (struct gm_device_cap){choice->training ? UINT64_MAX : info->memory_bytes, UINT64_MAX};
     }
@@ -371,17 +371,18 @@ static enum gm_status device_start(const struct gm_args *args, struct choice *ch
                                    uint32_t index, struct gm_devices *out, struct gm_error *err)
 {
     struct gm_device *device;
-    GM_TRY(options_find(out, index, choice->ram_bytes, err));
+    GM_TRY(device_limits_compute(out, index, choice->ram_bytes, err));
     GM_TRY(device_open(choice, index, &out->options[index], &device, err));
     if (choice->training && choice->optional[index] &&
-        !gm_device_is_processor(choice->infos[index]) && !is_offered(device, choice->profile)) {
+        !gm_device_is_processor(choice->infos[index]) &&
+        !supports_profile(device, choice->profile)) {
         (void)gm_error_set(err, GM_UNSUPPORTED, "it is not offered for %s", device->reason);
         device->ops->close(device);
         return GM_UNSUPPORTED;
     }
     out->infos[index] = *choice->infos[index];
     out->devices[index] = device;
-    device_tell(args, choice, device, index);
+    device_announce(args, choice, device, index);
     return GM_OK;
 }
 
@@ -443,15 +444,15 @@ static enum gm_status choice_open(const struct gm_args *args, struct choice *cho
 }
 
 /* Reports that no device opened. The count is 0, but slot 0 still describes a skipped device. */
-static enum gm_status none_opened(const struct gm_devices *devices, struct gm_error *err)
+static enum gm_status no_device_error(const struct gm_devices *devices, struct gm_error *err)
 {
     return gm_error_set(err, GM_UNAVAILABLE, "--device: no device can be used; %s: %s",
                         devices->labels[0], devices->failures[0]);
 }
 
-enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_device_notes notes,
-                                       enum gm_profile profile, struct gm_devices *out,
-                                       struct gm_error *err)
+enum gm_status gm_devices_open_for_training(const struct gm_args *args,
+                                            struct gm_device_notes notes, enum gm_profile profile,
+                                            struct gm_devices *out, struct gm_error *err)
 {
     struct choice choice = {.notes = notes, .training = true, .profile = profile};
     out->count = 0;
@@ -460,7 +461,7 @@ enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_dev
     if (out->count > 0)
         return GM_OK;
     if (!choice.all)
-        return none_opened(out, err);
+        return no_device_error(out, err);
     if (gm_args_value(args, "--backend") != NULL)
         return gm_error_set(err, GM_UNSUPPORTED, "--device all: no device can run the job");
     choice.count = 0;
@@ -475,7 +476,7 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
     out->count = 0;
     GM_TRY(choice_read(args, &choice, err));
     GM_TRY(choice_open(args, &choice, out, err));
-    return out->count > 0 ? GM_OK : none_opened(out, err);
+    return out->count > 0 ? GM_OK : no_device_error(out, err);
 }
 
 static void note_drop(void *ctx, const char *text)
@@ -492,8 +493,8 @@ enum gm_status gm_devices_check(const struct gm_args *args, uint32_t *count, str
     return limits_read(args, &choice, &limits, err);
 }
 
-enum gm_status gm_devices_for_worker(const struct gm_args *args, struct gm_device_notes notes,
-                                     struct gm_devices *out, struct gm_error *err)
+enum gm_status gm_devices_open_for_worker(const struct gm_args *args, struct gm_device_notes notes,
+                                          struct gm_devices *out, struct gm_error *err)
 {
     struct choice choice = {.notes = notes, .patient = true, .offered = true};
     out->count = 0;
@@ -501,9 +502,10 @@ enum gm_status gm_devices_for_worker(const struct gm_args *args, struct gm_devic
     return choice_open(args, &choice, out, err);
 }
 
-enum gm_status gm_devices_one(const struct gm_args *args, struct gm_device_notes notes,
-                              const struct gm_device_list *list, const struct gm_device_info *info,
-                              struct gm_devices *out, struct gm_error *err)
+enum gm_status gm_devices_open_one(const struct gm_args *args, struct gm_device_notes notes,
+                                   const struct gm_device_list *list,
+                                   const struct gm_device_info *info, struct gm_devices *out,
+                                   struct gm_error *err)
 {
     struct choice choice = {
         .notes = notes, .list = *list, .count = 1, .by_backend = {true}, .unnamed = true};
@@ -525,7 +527,7 @@ enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index, str
     struct gm_device *device = NULL;
     struct gm_error why;
     gm_devices_release(devices, index);
-    enum gm_status status = options_find(devices, index, gm_room_ram_free_bytes(), &why);
+    enum gm_status status = device_limits_compute(devices, index, gm_room_ram_free_bytes(), &why);
     if (status == GM_OK)
         status =
             gm_device_open_info(&devices->infos[index], &devices->options[index], &device, &why);
@@ -577,7 +579,7 @@ enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device_
         count = one.count;
     }
     if (count == 0)
-        return none_opened(&one, err);
+        return no_device_error(&one, err);
     if (count == 1) {
         *out = one.devices[0];
         return GM_OK;

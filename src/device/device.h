@@ -46,7 +46,7 @@ struct gm_device_notes {
 void gm_device_note(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
 /* Tells the user why a GPU of this machine is missing from `list`, if one is. `list` holds the
    devices of all backends. */
-void gm_device_missing_tell(struct gm_device_notes notes, const struct gm_device_list *list);
+void gm_device_missing_gpu_warn(struct gm_device_notes notes, const struct gm_device_list *list);
 /* Returns a callback that emits device messages as "log" events of the library call. */
 struct gm_device_notes gm_call_device_notes(struct gm_call *call);
 /* Like gm_call_device_notes, but marks the events as notices, for callers that hide the level
@@ -93,18 +93,20 @@ enum gm_status gm_devices_check(const struct gm_args *args, uint32_t *count,
                                 struct gm_error *err) GM_MUST_USE;
 /* Like gm_devices_from_args, but a GPU that would be skipped keeps its slot, closed and with the
    reason in `failures`, so that gm_devices_reopen can retry it. Succeeds even if no GPU opens. */
-enum gm_status gm_devices_for_worker(const struct gm_args *args, struct gm_device_notes notes,
-                                     struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_devices_open_for_worker(const struct gm_args *args, struct gm_device_notes notes,
+                                          struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
 /* Like gm_devices_from_args, for a job with this numerics profile. Here "all" means the GPUs that
    open and support the profile, or the CPU if there is none. `notes` is told which GPUs are
    skipped. */
-enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_device_notes notes,
-                                       enum gm_profile profile, struct gm_devices *out,
-                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_devices_open_for_training(const struct gm_args *args,
+                                            struct gm_device_notes notes, enum gm_profile profile,
+                                            struct gm_devices *out,
+                                            struct gm_error *err) GM_MUST_USE;
 /* Opens only the device `info`, which must be an entry of `list`, with the limits in `args`. */
-enum gm_status gm_devices_one(const struct gm_args *args, struct gm_device_notes notes,
-                              const struct gm_device_list *list, const struct gm_device_info *info,
-                              struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_devices_open_one(const struct gm_args *args, struct gm_device_notes notes,
+                                   const struct gm_device_list *list,
+                                   const struct gm_device_info *info, struct gm_devices *out,
+                                   struct gm_error *err) GM_MUST_USE;
 /* Closes a device temporarily, which frees its driver's context. It may be closed already. */
 void gm_devices_release(struct gm_devices *devices, uint32_t index);
 /* Closes a device if it is open, and reopens it with the memory that is free now. On failure its
@@ -120,6 +122,6 @@ enum gm_status gm_devices_drop_failed(struct gm_devices *devices, struct gm_devi
 void gm_devices_close(struct gm_devices *devices);
 
 /* Returns GM_UNAVAILABLE, with the reason why this machine shows no GPU. */
-enum gm_status gm_device_no_gpu(struct gm_error *err);
+enum gm_status gm_device_no_gpu_error(struct gm_error *err);
 
 #endif

@@ -9,7 +9,7 @@
 
 enum { PIECE_BYTES = 64 << 20, PIECES_MAX = 4096 };
 
-static bool choice_is_open(const struct gm_args *args)
+static bool device_options_are_default(const struct gm_args *args)
 {
     static const struct gm_option options[] = {GM_DEVICE_OPTIONS};
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
@@ -41,7 +41,7 @@ static uint32_t gpus_find(struct gm_device_notes notes, struct gm_device_list *l
     /* Loading OpenCL's drivers takes a moment, which a machine without any GPU is spared. */
     if (gm_gpu_node_exists(""))
         (void)!gm_backend_probe("opencl", list, NULL);
-    gm_device_missing_tell(notes, list);
+    gm_device_missing_gpu_warn(notes, list);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct gm_device_info *info = &list->devices[i];
         if (gm_device_is_processor(info))
@@ -72,7 +72,7 @@ static void idle_note(struct gm_device_notes notes, const struct gm_device_list 
 
 /* Returns whether a failure may be the GPU's fault. Other failures are caused by the job or the
    model, and would occur on the CPU too. */
-static bool is_the_devices(enum gm_status status)
+static bool is_device_failure(enum gm_status status)
 {
     return status == GM_NO_MEMORY || status == GM_LIMIT || status == GM_UNAVAILABLE ||
            status == GM_UNSUPPORTED || status == GM_INTERNAL;
@@ -84,7 +84,7 @@ static enum gm_status gpu_try(const struct gm_args *args, struct gm_device_notes
 {
     if (info->speed_rank == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "an integrated GPU is seldom faster than the CPU");
-    GM_TRY(gm_devices_one(args, notes, list, info, out, err));
+    GM_TRY(gm_devices_open_one(args, notes, list, info, out, err));
     if (out->devices[0]->profiles[GM_PROFILE_EXACT])
         return GM_OK;
     const char *reason = out->devices[0]->reason;
@@ -100,7 +100,7 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
     struct gm_device_list list = {0};
     const struct gm_device_info *gpus[GM_DEVICES_MAX];
     out->count = 0;
-    if (!choice_is_open(args)) {
+    if (!device_options_are_default(args)) {
         const char *why = "options for threads or memory make the CPU the default";
         gm_gpu_idle_tell(args, notes, (struct gm_gpu_idle){.why = why});
         return GM_OK;
@@ -128,7 +128,7 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
             return GM_OK;
         }
         gm_devices_close(out);
-        if (status == GM_CANCELLED || (tried && !is_the_devices(status)))
+        if (status == GM_CANCELLED || (tried && !is_device_failure(status)))
             return gm_error_set(err, status, "%s", why.text);
         gm_device_note(notes, "%s, %s, is not used: %s%s", label, gpus[i]->name, why.text,
                        i + 1 == count ? "; the CPU takes its place" : "");
@@ -148,8 +148,8 @@ void gm_gpu_idle_tell(const struct gm_args *args, struct gm_device_notes notes,
         idle_note(notes, &list, gpus, i, idle);
 }
 
-static bool opens(const struct gm_device_list *list, const struct gm_device_info *info,
-                  struct gm_device_notes notes)
+static bool device_can_open(const struct gm_device_list *list, const struct gm_device_info *info,
+                            struct gm_device_notes notes)
 {
     char label[GM_DEVICE_LABEL_CHARS];
     struct gm_device *device;
@@ -172,7 +172,7 @@ bool gm_gpu_group_add(const struct gm_device_list *list, const char *name,
         return false;
     const uint32_t all_count = gm_device_select_all(list, all);
     for (uint32_t i = 0; i < all_count && *count < GM_DEVICES_MAX; i++) {
-        if (gm_device_is_processor(all[i]) ? with_cpu : opens(list, all[i], notes))
+        if (gm_device_is_processor(all[i]) ? with_cpu : device_can_open(list, all[i], notes))
             out[(*count)++] = all[i];
     }
     return true;

@@ -20,14 +20,14 @@ static bool is_cuda(const struct gm_device_info *device)
     return strcmp(device->backend, "cuda") == 0;
 }
 
-static uint64_t rest_of(uint64_t bytes, uint64_t taken_bytes)
+static uint64_t saturating_subtract(uint64_t bytes, uint64_t taken_bytes)
 {
     return bytes > taken_bytes ? bytes - taken_bytes : 0;
 }
 
 /* Under OpenCL, a dedicated GPU that cannot use pinned memory is not marked `discrete`, so it is
    recognized by its nonzero speed rank. */
-bool gm_room_is_ram(const struct gm_device_info *device)
+bool gm_room_device_uses_ram(const struct gm_device_info *device)
 {
     return gm_device_is_processor(device) ||
            (!device->discrete && (is_cuda(device) || device->speed_rank == 0));
@@ -49,21 +49,21 @@ static uint64_t ram_part_bytes(const struct gm_device_info *const *devices, uint
     bool pins = false;
     for (uint32_t i = 0; i < count; i++) {
         gpu_count += !gm_device_is_processor(devices[i]);
-        sharer_count += gm_room_is_ram(devices[i]);
+        sharer_count += gm_room_device_uses_ram(devices[i]);
         pins |= devices[i]->discrete;
     }
     const uint64_t usable_bytes = gm_room_ram_usable_bytes(ram_bytes, gpu_count);
     /* Without a discrete GPU, --host-memory is the same RAM again, and must not take all of it. */
     if (!pins)
         pinned_bytes = gm_u64_min(pinned_bytes, usable_bytes / 2);
-    return rest_of(usable_bytes, pinned_bytes) / gm_u64_max(sharer_count, 1);
+    return saturating_subtract(usable_bytes, pinned_bytes) / gm_u64_max(sharer_count, 1);
 }
 
 /* Returns whether the device is limited to its share of the available RAM. An integrated CUDA
    device always is, because its driver hangs the machine rather than refuse memory. */
 static bool takes_ram_part(const struct gm_device_info *device, const struct gm_room_limits *limits)
 {
-    if (!gm_room_is_ram(device))
+    if (!gm_room_device_uses_ram(device))
         return false;
     return is_cuda(device) || (limits->all.memory_bytes_max == 0 &&
                                (limits->offered || !gm_device_is_processor(device)));
@@ -73,13 +73,13 @@ static bool takes_ram_part(const struct gm_device_info *device, const struct gm_
    GPU is full, so a sixteenth of it stays free beside the driver's context, even with --memory. */
 static uint64_t unpaged_bytes(const struct gm_device_info *device, uint64_t free_bytes)
 {
-    return rest_of(gm_u64_min(free_bytes, device->memory_bytes),
-                   CONTEXT_BYTES + device->memory_bytes / 16);
+    return saturating_subtract(gm_u64_min(free_bytes, device->memory_bytes),
+                               CONTEXT_BYTES + device->memory_bytes / 16);
 }
 
-bool gm_room_share(const struct gm_device_info *const *devices, uint32_t count, uint32_t index,
-                   const struct gm_room_limits *limits, struct gm_room_free is_free,
-                   struct gm_device_options *out)
+bool gm_room_share_compute(const struct gm_device_info *const *devices, uint32_t count,
+                           uint32_t index, const struct gm_room_limits *limits,
+                           struct gm_room_free is_free, struct gm_device_options *out)
 {
     const struct gm_device_info *device = devices[index];
     const uint64_t reserve_bytes = limits->reserve_bytes;
@@ -90,23 +90,24 @@ bool gm_room_share(const struct gm_device_info *const *devices, uint32_t count, 
     *out = gm_device_share(devices, count, index, &all);
     const uint64_t given_bytes = out->memory_bytes_max;
     if (takes_ram_part(device, limits)) {
-        const uint64_t part_bytes = ram_part_bytes(
-            devices, count, rest_of(is_free.ram_bytes, reserve_bytes), all.host_memory_bytes);
+        const uint64_t part_bytes =
+            ram_part_bytes(devices, count, saturating_subtract(is_free.ram_bytes, reserve_bytes),
+                           all.host_memory_bytes);
         /* The firmware may have set aside more for an integrated GPU than the system has left. */
         const uint64_t own_bytes =
-            rest_of(gm_device_usable_bytes(is_free.own_bytes), reserve_bytes);
+            saturating_subtract(gm_device_usable_bytes(is_free.own_bytes), reserve_bytes);
         out->memory_bytes_max = gm_u64_min(given_bytes != 0 ? given_bytes : device->memory_bytes,
                                            gm_u64_max(part_bytes, own_bytes));
-    } else if (is_free.paged && !gm_room_is_ram(device)) {
+    } else if (is_free.paged && !gm_room_device_uses_ram(device)) {
         out->memory_bytes_max =
             gm_device_leave_free(devices, count, index, given_bytes,
                                  unpaged_bytes(device, is_free.own_bytes), reserve_bytes);
     } else if (reserve_bytes != 0) {
         const uint64_t free_bytes =
-            gm_u64_max(is_free.own_bytes, gm_room_is_ram(device) ? is_free.ram_bytes : 0);
+            gm_u64_max(is_free.own_bytes, gm_room_device_uses_ram(device) ? is_free.ram_bytes : 0);
         out->memory_bytes_max =
             gm_device_leave_free(devices, count, index, given_bytes, free_bytes, reserve_bytes);
-    } else if (given_bytes == 0 && !gm_room_is_ram(device) && !is_cuda(device)) {
+    } else if (given_bytes == 0 && !gm_room_device_uses_ram(device) && !is_cuda(device)) {
         out->memory_bytes_max =
             gm_device_usable_bytes(gm_u64_min(is_free.own_bytes, device->memory_bytes));
     } else {
@@ -125,8 +126,8 @@ uint64_t gm_room_ram_free_bytes(void)
                       gm_cpu_memory_groups_free_bytes("/proc/self/cgroup", "/sys/fs/cgroup"));
 }
 
-uint64_t gm_room_own_free_bytes(const struct gm_device_info *device,
-                                const struct gm_room_limits *limits)
+uint64_t gm_room_dedicated_free_bytes(const struct gm_device_info *device,
+                                      const struct gm_room_limits *limits)
 {
     struct gm_device_info asked = *device;
     struct gm_device *opened;
@@ -141,7 +142,7 @@ uint64_t gm_room_own_free_bytes(const struct gm_device_info *device,
         opened->ops->close(opened);
         return asked.memory_bytes;
     }
-    if (gm_room_is_ram(device))
+    if (gm_room_device_uses_ram(device))
         /* An integrated GPU has no dedicated memory unless its driver reports some. */
         asked.memory_bytes = 0;
     return gm_hw_memory_free(&asked, "/proc", "/sys");

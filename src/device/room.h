@@ -24,7 +24,7 @@ struct gm_room_free {
 };
 
 /* Whether the device's tensors are in the machine's RAM: the CPU, or an integrated GPU. */
-bool gm_room_is_ram(const struct gm_device_info *device);
+bool gm_room_device_uses_ram(const struct gm_device_info *device);
 
 /* Returns how much of `ram_bytes` tensors may use. The rest is kept for the process itself and for
    the drivers of `gpu_count` GPUs. */
@@ -32,13 +32,13 @@ uint64_t gm_room_ram_usable_bytes(uint64_t ram_bytes, uint32_t gpu_count);
 
 /* Computes the share of memory and threads for device `index` of `count`. Returns false if no
    memory is left for it. */
-bool gm_room_share(const struct gm_device_info *const *devices, uint32_t count, uint32_t index,
-                   const struct gm_room_limits *limits, struct gm_room_free is_free,
-                   struct gm_device_options *out) GM_MUST_USE;
+bool gm_room_share_compute(const struct gm_device_info *const *devices, uint32_t count,
+                           uint32_t index, const struct gm_room_limits *limits,
+                           struct gm_room_free is_free, struct gm_device_options *out) GM_MUST_USE;
 
 /* These two ask the system for the fields of struct gm_room_free. */
 uint64_t gm_room_ram_free_bytes(void);
-uint64_t gm_room_own_free_bytes(const struct gm_device_info *device,
-                                const struct gm_room_limits *limits);
+uint64_t gm_room_dedicated_free_bytes(const struct gm_device_info *device,
+                                      const struct gm_room_limits *limits);
 
 #endif

@@ -43,7 +43,7 @@ struct bench {
 
 /* Checks that an output file can be created, so that a bad path fails before minutes of
    measuring. */
-static enum gm_status place_check(const char *path, struct gm_error *err)
+static enum gm_status output_path_check(const char *path, struct gm_error *err)
 {
     if (path == NULL)
         return GM_OK;
@@ -108,8 +108,8 @@ static enum gm_status options_read(struct bench *bench, struct gm_error *err)
     if (bench->out != NULL)
         GM_TRY(gm_key_load(&bench->key, key, err));
     bench->has_key = bench->out != NULL;
-    GM_TRY(place_check(bench->out, err));
-    GM_TRY(place_check(bench->svg, err));
+    GM_TRY(output_path_check(bench->out, err));
+    GM_TRY(output_path_check(bench->svg, err));
     return bench->compare != NULL ? gm_bench_load(bench->compare, &bench->old, err) : GM_OK;
 }
 
@@ -121,7 +121,7 @@ static bool on_stop(void *ctx)
     return atomic_load(bench->call->cancelled);
 }
 
-static void programs_look(struct bench *bench)
+static void other_programs_poll(struct bench *bench)
 {
     struct gm_sensors_reading reading;
     struct gm_sensors_programs programs;
@@ -137,7 +137,7 @@ static void on_next(void *ctx, const char *what)
 {
     struct bench *bench = ctx;
     if (bench->sensors != NULL && gm_clock_monotonic_ns() - bench->watch.last_ns >= LOOK_NS)
-        programs_look(bench);
+        other_programs_poll(bench);
     gm_call_event(bench->call, json_pack("{s:s, s:s, s:s}", "event", "measuring", "device",
                                          bench->measuring, "what", what));
 }
@@ -169,7 +169,7 @@ static enum gm_status device_measure(struct bench *bench, const struct gm_bench_
     GM_TRY(gm_sensors_open(&info, bench->options.sys, &bench->sensors, err));
     bench->watch = (struct gm_conditions_watch){.last_ns = gm_clock_monotonic_ns()};
     enum gm_status status = gm_bench_device(device, &bench->options, calls, out, err);
-    programs_look(bench);
+    other_programs_poll(bench);
     gm_sensors_close(bench->sensors);
     bench->sensors = NULL;
     if (bench->watch.known_ns > 0)
@@ -251,7 +251,7 @@ static enum gm_status measure(struct bench *bench, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status opened_measure(struct bench *bench, struct gm_error *err)
+static enum gm_status devices_open_and_measure(struct bench *bench, struct gm_error *err)
 {
     GM_TRY(
         gm_devices_from_args(bench->args, gm_call_device_notes(bench->call), &bench->devices, err));
@@ -327,7 +327,8 @@ static enum gm_status bench_do(struct bench *bench, struct gm_error *err)
 {
     const char *show = gm_args_value(bench->args, "--show");
     GM_TRY(options_read(bench, err));
-    GM_TRY(show != NULL ? gm_bench_load(show, &bench->report, err) : opened_measure(bench, err));
+    GM_TRY(show != NULL ? gm_bench_load(show, &bench->report, err)
+                        : devices_open_and_measure(bench, err));
     json_t *result = gm_bench_json(bench->report, bench->old);
     (void)json_object_set_new(result, "warnings", warnings_json(bench));
     GM_TRY(gm_call_result(bench->call, result, err));

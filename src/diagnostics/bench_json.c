@@ -152,7 +152,7 @@ static json_t *compared_json(const struct gm_report *report, const struct gm_rep
 
 static json_t *share_json(const struct gm_report *report, uint32_t subject)
 {
-    const double share = gm_conditions_share(report, subject);
+    const double share = gm_conditions_others_share(report, subject);
     return number_or_null(share >= 0, share);
 }
 

@@ -35,7 +35,7 @@ static void figure_add(struct way *way, const struct gm_figure *figure)
 
 /* ---- the round trip ---- */
 
-static enum gm_status question_ask(struct way *way, struct gm_error *err)
+static enum gm_status round_trip_make(struct way *way, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_JOB_LIST};
     struct gm_reply reply;
@@ -45,18 +45,19 @@ static enum gm_status question_ask(struct way *way, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status questions_measure(struct way *way, struct gm_error *err)
+static enum gm_status latency_measure(struct way *way, struct gm_error *err)
 {
     struct gm_figure figure = {.kind = GM_FIGURE_NETWORK,
                                .profile = GM_PROFILE_END,
                                .work = QUESTIONS,
                                .sample_count = SAMPLES};
     way->calls->next(way->calls->ctx, gm_figure_kind_name(figure.kind));
-    GM_TRY(question_ask(way, err)); /* The first request opens the session, so it is not timed. */
+    GM_TRY(
+        round_trip_make(way, err)); /* The first request opens the session, so it is not timed. */
     for (uint32_t i = 0; i < figure.sample_count; i++) {
         uint64_t start_ns = gm_clock_monotonic_ns();
         for (int q = 0; q < QUESTIONS; q++)
-            GM_TRY(question_ask(way, err));
+            GM_TRY(round_trip_make(way, err));
         figure.samples_ns[i] = gm_clock_monotonic_ns() - start_ns;
     }
     figure_add(way, &figure);
@@ -65,7 +66,7 @@ static enum gm_status questions_measure(struct way *way, struct gm_error *err)
 
 /* ---- bandwidth: large messages are sent one after another, as in a blob transfer ---- */
 
-static enum gm_status pieces_time(struct way *way, const struct gm_message *request, uint64_t count,
+static enum gm_status echoes_time(struct way *way, const struct gm_message *request, uint64_t count,
                                   uint64_t *ns, struct gm_error *err)
 {
     uint64_t start_ns = gm_clock_monotonic_ns();
@@ -80,8 +81,8 @@ static enum gm_status pieces_time(struct way *way, const struct gm_message *requ
     return GM_OK;
 }
 
-static void piece_set(struct gm_message *request, enum gm_figure_kind kind, const uint8_t *zeros,
-                      uint64_t steps)
+static void echo_request_init(struct gm_message *request, enum gm_figure_kind kind,
+                              const uint8_t *zeros, uint64_t steps)
 {
     *request = (struct gm_message){.type = GM_MESSAGE_ECHO_ASK};
     if (kind == GM_FIGURE_UPLINK)
@@ -100,20 +101,21 @@ static enum gm_status pieces_measure(struct way *way, const uint8_t *zeros,
     struct gm_message request;
     while (once_ns < sample_ns && steps < GM_ECHO_STEPS_MAX) {
         steps = steps == 0 ? 1 : 2 * steps;
-        piece_set(&request, figure->kind, zeros, steps);
-        GM_TRY(pieces_time(way, &request, 1, &once_ns, err));
+        echo_request_init(&request, figure->kind, zeros, steps);
+        GM_TRY(echoes_time(way, &request, 1, &once_ns, err));
     }
     uint64_t count = once_ns < sample_ns ? sample_ns / (once_ns + 1) : 1;
     count = count < PIECES_MAX ? count : PIECES_MAX;
     figure->work = count * steps * GM_ECHO_STEP_BYTES;
     for (uint32_t i = 0; i < figure->sample_count; i++)
-        GM_TRY(pieces_time(way, &request, count, &figure->samples_ns[i], err));
+        GM_TRY(echoes_time(way, &request, count, &figure->samples_ns[i], err));
     return GM_OK;
 }
 
 /* Measures the bandwidth in one direction. If the broker rate-limits the test with GM_BUSY, the
    measurement is omitted. */
-static enum gm_status line_measure(struct way *way, enum gm_figure_kind kind, struct gm_error *err)
+static enum gm_status bandwidth_measure(struct way *way, enum gm_figure_kind kind,
+                                        struct gm_error *err)
 {
     struct gm_figure figure = {.kind = kind, .profile = GM_PROFILE_END, .sample_count = SAMPLES};
     struct gm_error fault = {.text = ""};
@@ -133,11 +135,11 @@ static enum gm_status line_measure(struct way *way, enum gm_figure_kind kind, st
     return GM_OK;
 }
 
-static enum gm_status way_measure(struct way *way, struct gm_error *err)
+static enum gm_status link_measure(struct way *way, struct gm_error *err)
 {
-    GM_TRY(questions_measure(way, err));
-    GM_TRY(line_measure(way, GM_FIGURE_UPLINK, err));
-    return line_measure(way, GM_FIGURE_DOWNLINK, err);
+    GM_TRY(latency_measure(way, err));
+    GM_TRY(bandwidth_measure(way, GM_FIGURE_UPLINK, err));
+    return bandwidth_measure(way, GM_FIGURE_DOWNLINK, err);
 }
 
 static void trouble_log(void *call, const char *text)
@@ -168,10 +170,10 @@ enum gm_status gm_bench_network(struct gm_call *call, const struct gm_bench_call
     if (gm_args_value(&call->args, "--broker") == NULL)
         return GM_OK;
     GM_TRY(gm_bench_dial(call, &way.settings, &way.market, err));
-    enum gm_status status = gm_call_wake_begin(call, client_stop, way.market.client, err);
+    enum gm_status status = gm_call_cancel_hook_add(call, client_stop, way.market.client, err);
     if (status == GM_OK)
-        status = way_measure(&way, err);
-    gm_call_wake_end(call);
+        status = link_measure(&way, err);
+    gm_call_cancel_hook_remove(call);
     gm_market_close(&way.market);
     GM_TRY(stop_check(&way, err));
     return status;

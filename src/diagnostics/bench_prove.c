@@ -78,7 +78,7 @@ static enum gm_status proof_verify(struct prover *p, struct gm_error *err)
                                    err);
 }
 
-static void rate_tell(const struct prover *p)
+static void proven_rate_log(const struct prover *p)
 {
     const bool native = p->proven.profile != GM_PROFILE_EXACT;
     gm_call_log(p->call, GM_LOG_INFO,
@@ -90,7 +90,7 @@ static void rate_tell(const struct prover *p)
                 p->proven.tile_count);
 }
 
-static void memory_tell(const struct prover *p)
+static void proven_memory_log(const struct prover *p)
 {
     const struct gm_capacity_shape *chain = &p->asked.chain;
     const uint64_t all = (uint64_t)4 * chain->size * chain->size * chain->steps;
@@ -180,7 +180,7 @@ static enum gm_status rate_prepare(struct prover *p, struct gm_error *err)
 }
 
 /* Logs why no memory was proven. This is not an error, since the rate is still proven. */
-static enum gm_status nothing_tell(const struct prover *p, const char *why)
+static enum gm_status unproven_memory_log(const struct prover *p, const char *why)
 {
     gm_call_log(p->call, GM_LOG_INFO, "no memory is proven: %s", why);
     return GM_OK;
@@ -191,26 +191,27 @@ static enum gm_status prove(struct prover *p, struct gm_error *err)
     if (p->runner == NULL)
         return GM_OK;
     GM_TRY(challenge_meet(p, err));
-    rate_tell(p);
+    proven_rate_log(p);
     p->proof_count++;
     const uint64_t flops_per_s = p->proven.flops_per_s;
     if (!chain_choose(p, GM_CAPACITY_MEMORY))
-        return nothing_tell(p, "the memory is filled faster than a challenge can be answered");
+        return unproven_memory_log(p,
+                                   "the memory is filled faster than a challenge can be answered");
     GM_TRY(prover_open(p, err));
     GM_TRY(challenge_meet(p, err));
     if (p->proven.memory_bytes == 0)
-        return nothing_tell(p, "there was enough time to recompute the answer");
+        return unproven_memory_log(p, "there was enough time to recompute the answer");
     if (!gm_capacity_memory_counts(p->proven.flops_per_s, flops_per_s))
-        return nothing_tell(
+        return unproven_memory_log(
             p, "the device was less than half as fast as when it proved its throughput");
-    memory_tell(p);
+    proven_memory_log(p);
     p->proof_count++;
     return GM_OK;
 }
 
 /* Prepares the proof of the tensor core rate. A device without tensor cores proves its f32 rate
    again, since only rates that were proven at the same time may be added up. */
-static enum gm_status cores_prepare(struct prover *p, struct gm_error *err)
+static enum gm_status tensor_rate_prepare(struct prover *p, struct gm_error *err)
 {
     const enum gm_profile native = p->slot.device->native;
     const struct gm_price_facts claims = gm_price_claims(&p->report->devices[p->index]);
@@ -222,12 +223,12 @@ static enum gm_status cores_prepare(struct prover *p, struct gm_error *err)
     return prover_open(p, err);
 }
 
-static enum gm_status cores_prove(struct prover *p, struct gm_error *err)
+static enum gm_status tensor_rate_prove(struct prover *p, struct gm_error *err)
 {
     if (p->runner == NULL)
         return GM_OK;
     GM_TRY(challenge_meet(p, err));
-    rate_tell(p);
+    proven_rate_log(p);
     p->proof_count++;
     return GM_OK;
 }
@@ -242,9 +243,10 @@ static void *prover_main(void *ctx)
 }
 
 /* Runs `work` for each device in its own thread, waits for all, and returns the first error. */
-static enum gm_status all_do(struct prover *provers, uint32_t count,
-                             enum gm_status (*work)(struct prover *p, struct gm_error *err),
-                             struct gm_error *err)
+static enum gm_status provers_run_parallel(struct prover *provers, uint32_t count,
+                                           enum gm_status (*work)(struct prover *p,
+                                                                  struct gm_error *err),
+                                           struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     uint32_t started = 0;
@@ -263,7 +265,8 @@ static enum gm_status all_do(struct prover *provers, uint32_t count,
                : status;
 }
 
-static enum gm_status natives_prove(struct prover *provers, uint32_t count, struct gm_error *err)
+static enum gm_status tensor_rates_prove(struct prover *provers, uint32_t count,
+                                         struct gm_error *err)
 {
     uint32_t i = 0;
     while (i < count && !gm_profile_is_tensor(provers[i].slot.device->native))
@@ -276,8 +279,8 @@ static enum gm_status natives_prove(struct prover *provers, uint32_t count, stru
                                            : "the broker is too old for that");
         return GM_OK;
     }
-    GM_TRY(all_do(provers, count, cores_prepare, err));
-    return all_do(provers, count, cores_prove, err);
+    GM_TRY(provers_run_parallel(provers, count, tensor_rate_prepare, err));
+    return provers_run_parallel(provers, count, tensor_rate_prove, err);
 }
 
 static void prover_init(struct prover *p, struct gm_device *device)
@@ -307,11 +310,11 @@ enum gm_status gm_bench_prove(struct gm_call *call, const struct gm_devices *dev
         provers[i] = (struct prover){.call = call, .report = report, .index = i};
         prover_init(&provers[i], devices->devices[i]);
     }
-    enum gm_status status = all_do(provers, count, rate_prepare, err);
+    enum gm_status status = provers_run_parallel(provers, count, rate_prepare, err);
     if (status == GM_OK)
-        status = all_do(provers, count, prove, err);
+        status = provers_run_parallel(provers, count, prove, err);
     if (status == GM_OK)
-        status = natives_prove(provers, count, err);
+        status = tensor_rates_prove(provers, count, err);
     for (uint32_t i = 0; i < count; i++) {
         prover_close(&provers[i]);
         if (status == GM_OK)

@@ -39,7 +39,7 @@ struct inventory {
 
 /* ---- probing ---- */
 
-static void backends_ask(struct inventory *all)
+static void backends_probe(struct inventory *all)
 {
     const struct gm_backend *backend;
     for (uint32_t i = 0; i < BACKENDS_MAX && (backend = gm_backend_at(i)) != NULL; i++) {
@@ -53,7 +53,8 @@ static void backends_ask(struct inventory *all)
     }
 }
 
-static const char *int8_way_name(const struct gm_device *device, const struct gm_device_info *info)
+static const char *int8_hardware_name(const struct gm_device *device,
+                                      const struct gm_device_info *info)
 {
     const bool cpu = strcmp(info->backend, "cpu") == 0;
     if (device->int8 == GM_INT8_MMA)
@@ -63,7 +64,7 @@ static const char *int8_way_name(const struct gm_device *device, const struct gm
                : "ordinary multiplication";
 }
 
-static void device_ask(const struct gm_device_info *info, bool test, struct row *out)
+static void device_inspect(const struct gm_device_info *info, bool test, struct row *out)
 {
     struct gm_error fault = {0};
     struct gm_device *device;
@@ -79,7 +80,7 @@ static void device_ask(const struct gm_device_info *info, bool test, struct row 
     memcpy(out->profiles, device->profiles, sizeof out->profiles);
     memcpy(out->reason, device->reason, sizeof device->reason);
     out->native = device->native;
-    out->int8 = device->profiles[GM_PROFILE_EXACT] ? int8_way_name(device, info) : NULL;
+    out->int8 = device->profiles[GM_PROFILE_EXACT] ? int8_hardware_name(device, info) : NULL;
     device->ops->close(device);
 }
 
@@ -96,7 +97,7 @@ static json_t *text_or_null(const char *text)
     return text[0] != '\0' ? gm_json_text(text, strlen(text)) : json_null();
 }
 
-static json_t *place_or_null(int32_t place)
+static json_t *index_or_null(int32_t place)
 {
     return place >= 0 ? json_integer(place) : json_null();
 }
@@ -124,7 +125,7 @@ static json_t *row_json(const struct inventory *all, uint32_t index)
         "memory_bytes", (json_int_t)info->memory_bytes,
         gm_device_is_processor(info) ? "threads" : "compute_units", (json_int_t)info->thread_count,
         "driver", text_or_null(info->driver), "pci", text_or_null(info->pci), "package",
-        place_or_null(place.package), "numa_node", place_or_null(place.numa_node), "cpu_again",
+        index_or_null(place.package), "numa_node", index_or_null(place.numa_node), "cpu_again",
         (int)info->cpu_again, "tested", (int)row->tested, "profiles", profiles_json(row), "native",
         text_or_null(cores_text(row)), "int8", row->int8, "reason", text_or_null(row->reason));
 }
@@ -149,11 +150,12 @@ static enum gm_status inventory_take(struct gm_call *call, struct inventory *all
                                      struct gm_error *err)
 {
     GM_TRY(gm_hw_machine_new(&all->machine, err));
-    backends_ask(all);
+    backends_probe(all);
     for (uint32_t i = 0; i < all->list.count; i++) {
         if (atomic_load(call->cancelled))
             return GM_CANCELLED;
-        device_ask(&all->list.devices[i], !gm_args_has(&call->args, "--no-test"), &all->rows[i]);
+        device_inspect(&all->list.devices[i], !gm_args_has(&call->args, "--no-test"),
+                       &all->rows[i]);
     }
     return gm_call_result(call, inventory_json(all), err);
 }

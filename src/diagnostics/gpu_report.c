@@ -58,7 +58,7 @@ void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...)
 
 /* Re-enables the features that the start-up test has disabled, so that the report can find which
    kernels are at fault. */
-static void gpu_report_insist(struct gm_device *device)
+static void disabled_features_enable(struct gm_device *device)
 {
     device->profiles[GM_PROFILE_EXACT] = true;
     device->profiles[GM_PROFILE_FAST] |= device->fast_apart;
@@ -68,8 +68,8 @@ static void gpu_report_insist(struct gm_device *device)
         device->warpgroups = GM_WARPGROUPS_WHERE_FASTER;
 }
 
-static enum gm_status opened_report(struct gm_gpu_report *report, struct gm_device *device,
-                                    struct gm_error *err)
+static enum gm_status open_device_test(struct gm_gpu_report *report, struct gm_device *device,
+                                       struct gm_error *err)
 {
     if (!device->profiles[GM_PROFILE_EXACT] || device->native != device->cores ||
         strstr(device->reason, gm_profile_name(GM_PROFILE_INT8)) != NULL ||
@@ -81,9 +81,10 @@ static enum gm_status opened_report(struct gm_gpu_report *report, struct gm_devi
         json_pack("{s:o, s:s?, s:s?}", "notes", text_json(device->reason), "tensor_cores",
                   gm_profile_is_tensor(device->cores) ? gm_profile_name(device->cores) : NULL,
                   "compiler", device->compiler));
-    gpu_report_insist(device);
-    GM_TRY(gm_gpu_report_cases(report, device, err));
-    return report->options->suite.only == NULL ? gm_gpu_report_times(report, device, err) : GM_OK;
+    disabled_features_enable(device);
+    GM_TRY(gm_gpu_report_cases_run(report, device, err));
+    return report->options->suite.only == NULL ? gm_gpu_report_times_measure(report, device, err)
+                                               : GM_OK;
 }
 
 static enum gm_status device_report(struct gm_gpu_report *report, bool *opened,
@@ -105,7 +106,7 @@ static enum gm_status device_report(struct gm_gpu_report *report, bool *opened,
         gm_gpu_report_fail(report, "it cannot be used: %s", fault.text);
         return GM_OK;
     }
-    const enum gm_status status = opened_report(report, device, err);
+    const enum gm_status status = open_device_test(report, device, err);
     device->ops->close(device);
     return status;
 }
@@ -119,8 +120,8 @@ static bool is_alike(const struct gm_device_info *a, const struct gm_device_info
 
 /* Counts the devices from `first` up to `end` that still need a test, because no tested device and
    no earlier one in that range is of the same model. */
-static uint32_t due_count(const struct gm_device_info *const *infos, const bool *tested,
-                          uint32_t first, uint32_t end)
+static uint32_t untested_models_count(const struct gm_device_info *const *infos, const bool *tested,
+                                      uint32_t first, uint32_t end)
 {
     uint32_t count = 0;
     for (uint32_t i = first; i < end; i++) {
@@ -150,11 +151,12 @@ static enum gm_status devices_report(struct gm_gpu_report *report, struct gm_err
         gm_gpu_report_fail(report, "no GPU was found; --device names another device\n%s",
                            options->probe_notes);
     for (uint32_t i = 0; i < count; i++) {
-        if (!named && due_count(infos, tested, i, i + 1) == 0)
+        if (!named && untested_models_count(infos, tested, i, i + 1) == 0)
             continue;
         const uint64_t now_ns = gm_clock_monotonic_ns();
-        const uint64_t share_ns = (end_ns > now_ns ? end_ns - now_ns : 0) /
-                                  (named ? count - i : due_count(infos, tested, i, count));
+        const uint64_t share_ns =
+            (end_ns > now_ns ? end_ns - now_ns : 0) /
+            (named ? count - i : untested_models_count(infos, tested, i, count));
         report->info = infos[i];
         report->until_ns = options->limit_ms == 0 ? 0 : now_ns + share_ns / 100 * CASES_PERCENT;
         GM_TRY(device_report(report, &tested[i], err));

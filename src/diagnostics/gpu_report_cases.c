@@ -79,7 +79,7 @@ static void result_note(void *ctx, uint32_t subject, const struct gm_conformance
         gm_conformance_result_text(run->failure, result);
 }
 
-static bool is_over(void *ctx)
+static bool should_stop(void *ctx)
 {
     const struct gm_gpu_report *report = ((const struct run *)ctx)->report;
     return atomic_load(report->options->stop) ||
@@ -91,7 +91,7 @@ static enum gm_profile profile_of(const struct pass *pass, const struct gm_devic
     return pass->profile == NATIVE ? device->cores : (enum gm_profile)pass->profile;
 }
 
-static bool is_due(const struct pass *pass, const struct gm_device *device)
+static bool pass_applies(const struct pass *pass, const struct gm_device *device)
 {
     if (pass->profile == NATIVE)
         return gm_profile_is_tensor(device->cores) &&
@@ -112,7 +112,7 @@ static enum gm_status suite_run(struct run *run, const struct pass *pass, struct
     device->watch = device->kernel_at != NULL ? &watch : NULL;
     const enum gm_status status =
         gm_conformance_run(run->reference, &subject, 1, &options,
-                           &(struct gm_conformance_calls){result_note, is_over, run}, err);
+                           &(struct gm_conformance_calls){result_note, should_stop, run}, err);
     device->watch = NULL;
     run->lost = subject.lost;
     return status;
@@ -169,7 +169,7 @@ static enum gm_status passes_run(struct run *run, struct gm_device *device, stru
         start_up_run(run, device);
     for (size_t i = 0; i < sizeof PASSES / sizeof *PASSES && !run->lost; i++) {
         const enum gm_status status =
-            is_due(&PASSES[i], device) ? pass_run(run, &PASSES[i], device, err) : GM_OK;
+            pass_applies(&PASSES[i], device) ? pass_run(run, &PASSES[i], device, err) : GM_OK;
         if (status == GM_CANCELLED && !atomic_load(run->report->options->stop)) {
             gm_gpu_report_fail(run->report, "the time ran out in %s; --full has no limit",
                                run->setting);
@@ -223,8 +223,8 @@ static void verdicts_report(struct run *run, const struct gm_device *device)
                                            kernels));
 }
 
-enum gm_status gm_gpu_report_cases(struct gm_gpu_report *report, struct gm_device *device,
-                                   struct gm_error *err)
+enum gm_status gm_gpu_report_cases_run(struct gm_gpu_report *report, struct gm_device *device,
+                                       struct gm_error *err)
 {
     /* The reference CPU keeps its SIMD, since emulating tensor cores without it would take most of
        the report's ten minutes. */

@@ -23,9 +23,9 @@ void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...) G
 
 /* These run the test cases and the timings, and add the results to the device's entry. A fault of
    the device is recorded in the report, and is not returned as an error. */
-enum gm_status gm_gpu_report_cases(struct gm_gpu_report *report, struct gm_device *device,
-                                   struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_gpu_report_times(struct gm_gpu_report *report, struct gm_device *device,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_gpu_report_cases_run(struct gm_gpu_report *report, struct gm_device *device,
+                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_gpu_report_times_measure(struct gm_gpu_report *report, struct gm_device *device,
+                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -78,12 +78,13 @@ static enum gm_status steps_time(struct gm_gpu_report *report, struct gm_device 
     return GM_OK;
 }
 
-static enum gm_status largest_time(struct gm_gpu_report *report, struct gm_device *device,
-                                   json_t *out, struct gm_error *err)
+static enum gm_status largest_fitting_model_time(struct gm_gpu_report *report,
+                                                 struct gm_device *device, json_t *out,
+                                                 struct gm_error *err)
 {
     uint64_t flops_per_s;
     GM_TRY(gm_hw_rate_measure(device, GM_PROFILE_EXACT, &flops_per_s, err));
-    struct gm_lora_cut cut = gm_kernel_times_cut((double)flops_per_s * STEP_S);
+    struct gm_lora_cut cut = gm_kernel_times_size_choose((double)flops_per_s * STEP_S);
     enum gm_status status;
     double flops;
     do {
@@ -92,13 +93,13 @@ static enum gm_status largest_time(struct gm_gpu_report *report, struct gm_devic
                                                     (int)cut.shape.layers, "hidden",
                                                     (int)cut.shape.hidden, "tokens", (int)cut.seq));
         status = steps_time(report, device, &cut, out, err);
-        cut = gm_kernel_times_cut(0.6 * flops);
+        cut = gm_kernel_times_size_choose(0.6 * flops);
     } while ((status == GM_NO_MEMORY || status == GM_LIMIT) && gm_lora_cut_flops(&cut) < flops);
     return status;
 }
 
-enum gm_status gm_gpu_report_times(struct gm_gpu_report *report, struct gm_device *device,
-                                   struct gm_error *err)
+enum gm_status gm_gpu_report_times_measure(struct gm_gpu_report *report, struct gm_device *device,
+                                           struct gm_error *err)
 {
     struct gm_error fault;
     GM_TRY(gm_gpu_report_stage(report, "the times of QLoRA layers of 8B", err));
@@ -106,7 +107,7 @@ enum gm_status gm_gpu_report_times(struct gm_gpu_report *report, struct gm_devic
     if (json_object_set_new(report->entry, "times", times) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the report");
     device->graphs = (struct gm_graph_counts){0};
-    if (largest_time(report, device, times, &fault) != GM_OK)
+    if (largest_fitting_model_time(report, device, times, &fault) != GM_OK)
         gm_gpu_report_fail(report, "it could not be timed: %s", fault.text);
     if (device->graph_node_bytes == 0)
         return GM_OK;

@@ -45,8 +45,8 @@ struct run {
 
 /* Creates an operand with random signs and mantissas, since a chip draws the most power when all
    its bits toggle. */
-static enum gm_status factor_make(struct gm_device *device, uint64_t count, uint32_t state,
-                                  struct gm_buffer **out, struct gm_error *err)
+static enum gm_status operand_make(struct gm_device *device, uint64_t count, uint32_t state,
+                                   struct gm_buffer **out, struct gm_error *err)
 {
     GM_TRY(device->ops->buffer_new(device, count * sizeof(float), out, err));
     uint32_t *words = gm_mem_new(count, sizeof *words);
@@ -79,8 +79,8 @@ static enum gm_status product_make(struct product *product, struct gm_device *de
     GM_TRY(gm_builder_finish(b, &product->program, err));
     gm_program_profile_set(product->program, profile);
     GM_TRY(gm_exec_new(device, product->program, profile, GM_TRACE_ROOTS, &product->exec, err));
-    GM_TRY(factor_make(device, rows * side, 0x9e3779b9u, &product->left, err));
-    GM_TRY(factor_make(device, side * side, 0x85ebca6bu, &product->right, err));
+    GM_TRY(operand_make(device, rows * side, 0x9e3779b9u, &product->left, err));
+    GM_TRY(operand_make(device, side * side, 0x85ebca6bu, &product->right, err));
     return device->ops->buffer_new(device, rows * side * sizeof(float), &product->result, err);
 }
 
@@ -143,7 +143,8 @@ static enum gm_status rows_compare(struct run *run, struct product *product,
 
 /* Doubles the matrix size until a matmul takes PRODUCT_NS, within an eighth of the memory. Each
    size runs twice, since the first run builds the kernels. */
-static enum gm_status side_choose(struct run *run, uint64_t memory_bytes, struct gm_error *err)
+static enum gm_status matrix_size_choose(struct run *run, uint64_t memory_bytes,
+                                         struct gm_error *err)
 {
     struct product *product = &run->products[0];
     for (run->side = SIDE_FIRST;; run->side *= 2) {
@@ -167,7 +168,7 @@ static enum gm_status run_prepare(struct run *run, struct gm_error *err)
     device->ops->info(device, &info);
     if (!device->profiles[GM_PROFILE_EXACT])
         return gm_error_set(err, GM_UNAVAILABLE, "%s", device->reason);
-    GM_TRY(side_choose(run, info.memory_bytes, err));
+    GM_TRY(matrix_size_choose(run, info.memory_bytes, err));
     GM_TRY(rows_compare(run, &run->products[0], GM_PROFILE_EXACT, err));
     /* Leave some of a GPU's memory to the desktop, and most of the RAM to other programs. */
     const uint64_t ring_bytes = info.memory_bytes / 8 * (info.discrete ? 7 : 3);

@@ -41,8 +41,8 @@ const char *gm_baseline_moved_base(const struct gm_args *args, const char *model
 
 /* Opens an adapter on the given base model. Fails if that is not the base that the adapter was
    trained on, since the combination would be a different model. */
-static enum gm_status adapter_put(const char *adapter, const char *base, struct gm_pretrained *out,
-                                  struct gm_error *err)
+static enum gm_status adapter_open_on_base(const char *adapter, const char *base,
+                                           struct gm_pretrained *out, struct gm_error *err)
 {
     struct gm_warnings misfit = {{0}};
     GM_TRY(gm_result_open(adapter, base, out, err));
@@ -70,7 +70,7 @@ enum gm_status gm_baseline_result_open(struct gm_call *call, const char *model,
                             "--base and --against both name a model to compare with; give one");
     if (base == NULL)
         return gm_result_open(model, NULL, out, err);
-    const enum gm_status status = adapter_put(model, base, out, err);
+    const enum gm_status status = adapter_open_on_base(model, base, out, err);
     if (status == GM_INVALID)
         gm_text_append(err->text, sizeof err->text,
                        "; --base says where an adapter's own base is, and --against names a model "
@@ -78,8 +78,8 @@ enum gm_status gm_baseline_result_open(struct gm_call *call, const char *model,
     return status;
 }
 
-enum gm_status gm_eval_speech_open(const struct gm_pretrained *source, const char *name,
-                                   struct gm_token_io *out, struct gm_error *err)
+enum gm_status gm_eval_tokenizer_open(const struct gm_pretrained *source, const char *name,
+                                      struct gm_token_io *out, struct gm_error *err)
 {
     if (!source->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", name);
@@ -99,7 +99,7 @@ static enum gm_status tokens_check(const struct choice *choice, const struct gm_
 {
     struct gm_example_source *source = &choice->eval->source;
     struct gm_token_io speech = {0};
-    enum gm_status status = gm_eval_speech_open(other, path, &speech, err);
+    enum gm_status status = gm_eval_tokenizer_open(other, path, &speech, err);
     if (status == GM_OK &&
         (speech.kind != source->speech->kind ||
          (speech.kind == GM_TOKEN_IO_WORDS &&
@@ -116,12 +116,12 @@ static enum gm_status tokens_check(const struct choice *choice, const struct gm_
 
 /* Makes the model at `path`, which will be loaded separately from the result, the baseline. `base`
    is NULL unless that model is an adapter. */
-static enum gm_status model_take(const struct choice *choice, enum gm_baseline_kind kind,
-                                 const char *path, const char *base, struct gm_error *err)
+static enum gm_status baseline_select(const struct choice *choice, enum gm_baseline_kind kind,
+                                      const char *path, const char *base, struct gm_error *err)
 {
     struct gm_pretrained other;
     struct gm_baseline taken = {.kind = kind};
-    GM_TRY(base != NULL ? adapter_put(path, base, &other, err)
+    GM_TRY(base != NULL ? adapter_open_on_base(path, base, &other, err)
                         : gm_result_open(path, NULL, &other, err));
     gm_call_warn(choice->eval->call, &other.warnings);
     const enum gm_status status = tokens_check(choice, &other, path, err);
@@ -183,15 +183,15 @@ static bool base_guess(const struct gm_eval *eval, const char *named, char out[s
 
 /* Takes a base model from the Hub cache as the baseline, preferring the commit that the job
    recorded. */
-static enum gm_status pulled_take(const struct choice *choice, const char *named,
-                                  struct gm_error *err)
+static enum gm_status hub_base_select(const struct choice *choice, const char *named,
+                                      struct gm_error *err)
 {
     const char *pinned = choice->eval->made.pinned;
     if (gm_path_is_same(named, choice->eval->folder))
         return gm_error_set(err, GM_NOT_FOUND, "it had the same name as the result");
-    if (pinned[0] != '\0' && model_take(choice, GM_BASELINE_BASE, pinned, NULL, err) == GM_OK)
+    if (pinned[0] != '\0' && baseline_select(choice, GM_BASELINE_BASE, pinned, NULL, err) == GM_OK)
         return GM_OK;
-    GM_TRY(model_take(choice, GM_BASELINE_BASE, named, NULL, err));
+    GM_TRY(baseline_select(choice, GM_BASELINE_BASE, named, NULL, err));
     if (pinned[0] != '\0')
         gm_call_log(choice->eval->call, GM_LOG_WARN,
                     "the result was trained from another commit of its base than the one that is "
@@ -209,8 +209,8 @@ static void base_find(const struct choice *choice, const char *named)
     char path[GM_PATH_MAX];
     const bool certain = input_find(eval, "base", named, path);
     const bool local = certain || base_guess(eval, named, path);
-    if ((local ? model_take(choice, GM_BASELINE_BASE, path, NULL, &why)
-               : pulled_take(choice, named, &why)) != GM_OK)
+    if ((local ? baseline_select(choice, GM_BASELINE_BASE, path, NULL, &why)
+               : hub_base_select(choice, named, &why)) != GM_OK)
         gm_call_log(eval->call, GM_LOG_WARN, "the base is left out (--base names its place): %s",
                     why.text);
     else if (local)
@@ -235,12 +235,12 @@ static enum gm_status parent_open(const struct gm_model *adapted, const char *pa
 
 /* Makes the adapter that the job continued the baseline. It has the same shape as the result, so
    its weights can be put on the result's own base, quantized as in the job. */
-static bool parent_take(const struct choice *choice, const char *parent)
+static bool parent_adapter_select(const struct choice *choice, const char *parent)
 {
     struct gm_baseline *out = choice->out;
     struct gm_weights *weights = NULL;
     if (choice->result->adapted == NULL)
-        return model_take(choice, GM_BASELINE_PARENT, parent, out->path, NULL) == GM_OK;
+        return baseline_select(choice, GM_BASELINE_PARENT, parent, out->path, NULL) == GM_OK;
     if (parent_open(choice->result->adapted, parent, &weights, NULL) != GM_OK)
         return false;
     gm_weights_close(weights);
@@ -256,7 +256,7 @@ static void parent_find(const struct choice *choice, const char *named)
     struct gm_eval *eval = choice->eval;
     char path[GM_PATH_MAX];
     const bool keeps = gm_args_has(&eval->call->args, "--base");
-    if (!keeps && input_find(eval, "parent", named, path) && parent_take(choice, path))
+    if (!keeps && input_find(eval, "parent", named, path) && parent_adapter_select(choice, path))
         return;
     choice->out->misses_start = true;
     gm_call_log(eval->call, GM_LOG_WARN,
@@ -267,13 +267,13 @@ static void parent_find(const struct choice *choice, const char *named)
                       : "which was not found with its recorded digests");
 }
 
-static void start_find(const struct choice *choice)
+static void starting_weights_find(const struct choice *choice)
 {
     struct gm_eval *eval = choice->eval;
     const char *named = json_string_value(gm_result_job_field(&eval->made, "model", "weights"));
     char path[GM_PATH_MAX];
     if (named == NULL || !input_find(eval, "weights", named, path) ||
-        model_take(choice, GM_BASELINE_START, path, NULL, NULL) != GM_OK)
+        baseline_select(choice, GM_BASELINE_START, path, NULL, NULL) != GM_OK)
         gm_call_log(eval->call, GM_LOG_INFO,
                     "%s is evaluated alone; --against or --base names a model to compare it with",
                     eval->folder);
@@ -281,18 +281,18 @@ static void start_find(const struct choice *choice)
 
 /* Takes the model that the user named as the baseline. If it is an adapter whose base is not found,
    the result's base is tried, since both may have moved together. */
-static enum gm_status named_take(const struct choice *choice, const char *path,
-                                 struct gm_error *err)
+static enum gm_status named_baseline_select(const struct choice *choice, const char *path,
+                                            struct gm_error *err)
 {
-    const enum gm_status status = model_take(choice, GM_BASELINE_NAMED, path, NULL, err);
+    const enum gm_status status = baseline_select(choice, GM_BASELINE_NAMED, path, NULL, err);
     if (status != GM_NOT_FOUND || choice->result->adapted == NULL || !is_adapter(path))
         return status;
-    return model_take(choice, GM_BASELINE_NAMED, path, choice->result->folder, err);
+    return baseline_select(choice, GM_BASELINE_NAMED, path, choice->result->folder, err);
 }
 
 /* Sets how the verdict refers to the baseline. The verdict goes into JSON, so a path that is not
    UTF-8 is sanitized. */
-static void words_write(struct gm_baseline *baseline)
+static void baseline_description_set(struct gm_baseline *baseline)
 {
     static const char *const roles[] = {[GM_BASELINE_PARENT] = "the adapter that it began with",
                                         [GM_BASELINE_START] = "the weights that it began with",
@@ -318,19 +318,19 @@ enum gm_status gm_baseline_choose(struct gm_eval *eval, const struct gm_pretrain
     if (against == NULL && gm_baseline_moved_base(args, eval->folder) == NULL)
         against = gm_args_value(args, "--base");
     if (against != NULL) {
-        GM_TRY(named_take(&choice, against, err));
+        GM_TRY(named_baseline_select(&choice, against, err));
     } else if (result->adapted != NULL) {
         *out = (struct gm_baseline){.kind = GM_BASELINE_BASE, .shares_base = true};
         path_set(out->path, result->folder);
     } else if (base != NULL) {
         base_find(&choice, base);
     } else {
-        start_find(&choice);
+        starting_weights_find(&choice);
     }
     if (out->kind == GM_BASELINE_BASE && parent != NULL)
         parent_find(&choice, parent);
     if (!gm_args_has(args, "--base") || gm_args_has(args, "--against"))
-        words_write(out);
+        baseline_description_set(out);
     return GM_OK;
 }
 

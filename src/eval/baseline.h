@@ -43,7 +43,7 @@ enum gm_status gm_baseline_load(const struct gm_baseline *baseline, struct gm_wr
 const char *gm_baseline_kind_name(const struct gm_baseline *baseline);
 
 /* Opens the tokenizer and the template of a model that was opened from `name`. */
-enum gm_status gm_eval_speech_open(const struct gm_pretrained *source, const char *name,
-                                   struct gm_token_io *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_eval_tokenizer_open(const struct gm_pretrained *source, const char *name,
+                                      struct gm_token_io *out, struct gm_error *err) GM_MUST_USE;
 
 #endif

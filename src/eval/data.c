@@ -18,7 +18,7 @@ static enum gm_status columns_read(struct gm_eval *eval, struct gm_error *misfit
     const char *given = gm_args_value(&eval->call->args, "--columns");
     json_t *trained = gm_result_job_field(&eval->made, "data", "columns");
     if (given == NULL) {
-        if (trained != NULL && !gm_examples_are_columns(trained))
+        if (trained != NULL && !gm_examples_columns_are_valid(trained))
             (void)gm_error_set(misfit, GM_INVALID, "they are malformed");
         else if (trained != NULL &&
                  gm_examples_columns_check(eval->pattern, trained, misfit) == GM_OK)
@@ -26,7 +26,7 @@ static enum gm_status columns_read(struct gm_eval *eval, struct gm_error *misfit
         return GM_OK;
     }
     eval->columns = json_loads(given, 0, NULL);
-    if (gm_examples_are_columns(eval->columns))
+    if (gm_examples_columns_are_valid(eval->columns))
         return GM_OK;
     return gm_error_set(err, GM_USAGE,
                         "--columns: expected fields of a record with their columns, such as "
@@ -94,7 +94,7 @@ static bool has_placeholder(const struct gm_eval *eval, const struct gm_example 
         gm_answer_text_add(&text, answer.tokens[i]);
     }
     json_t *message = gm_answer_text_end(&text);
-    json_t *value = gm_matching_value(&(struct gm_matching){0}, message, true);
+    json_t *value = gm_matching_answer_normalize(&(struct gm_matching){0}, message, true);
     const bool found = specials <= 1 && is_placeholder(value);
     gm_answer_text_fini(&text);
     json_decref(message);
@@ -178,7 +178,7 @@ static enum gm_status example_count(void *ctx, const struct gm_example *example,
     json_t *value;
     if (gm_toolset_exists(&eval->toolset))
         GM_TRY(episode_check(eval, example, err));
-    GM_TRY(gm_eval_mark_add(eval, example, err));
+    GM_TRY(gm_eval_example_hash_add(eval, example, err));
     if (counts->placeholders == counts->examples++)
         counts->placeholders += has_placeholder(eval, example);
     counts->unanswered += eval->matches && !gm_example_is_answered(example);

@@ -120,7 +120,7 @@ static enum gm_status models_check(struct run *run, const struct gm_pretrained *
     if (eval->folder == NULL)
         return gm_error_no_memory(err);
     job_read(eval);
-    GM_TRY(gm_eval_speech_open(source, run->model, &run->speech, err));
+    GM_TRY(gm_eval_tokenizer_open(source, run->model, &run->speech, err));
     GM_TRY(gm_eval_files_choose(eval, run->data, err));
     GM_TRY(out_open(run, err));
     GM_TRY(gm_baseline_choose(eval, source, &positions, &run->baseline, err));
@@ -138,12 +138,12 @@ static enum gm_status inputs_check(struct run *run, struct gm_error *err)
     return gm_eval_data_check(&run->eval, err);
 }
 
-static bool compares(const struct run *run)
+static bool has_baseline(const struct run *run)
 {
     return run->baseline.kind != GM_BASELINE_NONE;
 }
 
-static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
+static enum gm_status model_load_on_device(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     struct run *run = ctx;
     return gm_writer_open_apart(run->model,
@@ -155,11 +155,12 @@ static enum gm_status result_load(struct run *run, struct gm_error *err)
 {
     struct gm_call *call = run->eval.call;
     struct gm_devices one = {.count = 0};
-    GM_TRY(gm_gpu_choose(&call->args, gm_call_device_notices(call), gpu_trial, run, &one, err));
+    GM_TRY(gm_gpu_choose(&call->args, gm_call_device_notices(call), model_load_on_device, run, &one,
+                         err));
     if (one.count == 0)
         GM_TRY(gm_device_from_args(&call->args, gm_call_device_notes(call), &one.devices[0], err));
     run->device = one.devices[0];
-    return one.count == 0 ? gpu_trial(run, &one, err) : GM_OK;
+    return one.count == 0 ? model_load_on_device(run, &one, err) : GM_OK;
 }
 
 /* ---- the records ---- */
@@ -195,11 +196,11 @@ static enum gm_status result_take(void *ctx, json_t *about, json_t *figures, str
     struct run *run = ctx;
     if (json_object_set(about, "result", figures) != 0)
         return gm_error_no_memory(err);
-    return compares(run) ? gm_json_lines_append(&run->waiting, about, F64_DIGITS, err)
-                         : line_finish(run, about, err);
+    return has_baseline(run) ? gm_json_lines_append(&run->waiting, about, F64_DIGITS, err)
+                             : line_finish(run, about, err);
 }
 
-static enum gm_status change_refuse(const struct run *run, struct gm_error *err)
+static enum gm_status data_changed_error(const struct run *run, struct gm_error *err)
 {
     return gm_error_set(err, GM_STALE, "%s has changed during the evaluation", run->data);
 }
@@ -213,7 +214,7 @@ static enum gm_status base_take(void *ctx, json_t *about, json_t *figures, struc
     const bool same = json_equal(about, line);
     json_decref(line);
     if (!same)
-        return change_refuse(run, err);
+        return data_changed_error(run, err);
     return json_object_set(about, "base", figures) == 0 ? line_finish(run, about, err)
                                                         : gm_error_no_memory(err);
 }
@@ -224,24 +225,25 @@ static enum gm_status base_pass(struct run *run, struct gm_scoring scoring, stru
     GM_TRY(gm_baseline_load(&run->baseline, &run->writer, &scoring, err));
     gm_json_lines_close(&run->waiting);
     GM_TRY(gm_json_lines_open(&run->waiting, run->waiting_path, NULL, err));
-    GM_TRY(gm_eval_pass(&run->eval, &scoring, "base", base_take, run, &run->computed_tokens, err));
-    return run->waiting.count == count ? GM_OK : change_refuse(run, err);
+    GM_TRY(
+        gm_eval_pass_run(&run->eval, &scoring, "base", base_take, run, &run->computed_tokens, err));
+    return run->waiting.count == count ? GM_OK : data_changed_error(run, err);
 }
 
 static enum gm_status passes_run(struct run *run, struct gm_error *err)
 {
     const struct gm_scoring result = {run->device, run->writer.model, run->writer.weights,
                                       run->profile, run->eval.call->cancelled};
-    if (compares(run)) {
+    if (has_baseline(run)) {
         GM_TRY(gm_scratch_make(&run->scratch, err));
         run->waiting_path = gm_path_join(run->scratch, "figures.jsonl");
         if (run->waiting_path == NULL)
             return gm_error_no_memory(err);
         GM_TRY(gm_json_lines_open(&run->waiting, run->waiting_path, "{\"index\":", err));
     }
-    GM_TRY(
-        gm_eval_pass(&run->eval, &result, "result", result_take, run, &run->computed_tokens, err));
-    return compares(run) ? base_pass(run, result, err) : GM_OK;
+    GM_TRY(gm_eval_pass_run(&run->eval, &result, "result", result_take, run, &run->computed_tokens,
+                            err));
+    return has_baseline(run) ? base_pass(run, result, err) : GM_OK;
 }
 
 /* ---- the call ---- */
@@ -302,7 +304,7 @@ static json_t *facts_json(const struct run *run, uint64_t start_ns)
     const struct gm_eval *eval = &run->eval;
     return json_pack(
         "{s:o, s:o, s:s?, s:s, s:f, s:I, s:I, s:o, s:O*}", "model", name_json(run->model), "base",
-        name_json(compares(run) ? run->baseline.path : NULL), "baseline",
+        name_json(has_baseline(run) ? run->baseline.path : NULL), "baseline",
         gm_baseline_kind_name(&run->baseline), "profile", gm_profile_name(run->profile), "seconds",
         (double)(gm_clock_monotonic_ns() - start_ns) * 1e-9, "computed_tokens",
         (json_int_t)run->computed_tokens, "repeated", (json_int_t)eval->counts.repeated,
@@ -378,7 +380,7 @@ static void run_fini(struct run *run)
 
 /* Rewrites an error about the temporary copy of piped input to use the name that the caller
    gave. */
-static void pipe_rename(const struct run *run, struct gm_error *err)
+static void error_pipe_name_restore(const struct run *run, struct gm_error *err)
 {
     const struct gm_error given = *err;
     const char *copy = strstr(given.text, run->eval.spool);
@@ -402,7 +404,7 @@ static enum gm_status eval_run(struct gm_call *call, struct run *run, struct gm_
     if (status == GM_INVALID && strstr(err->text, "\"columns\"") != NULL)
         gm_text_append(err->text, sizeof err->text, "; give that as --columns '{...}'");
     if (status != GM_OK && run->eval.spool != NULL)
-        pipe_rename(run, err);
+        error_pipe_name_restore(run, err);
     run_fini(run);
     return status;
 }

@@ -96,8 +96,8 @@ enum gm_status gm_eval_data_check(struct gm_eval *eval, struct gm_error *err) GM
 
 /* ---- overlap.c ---- */
 
-enum gm_status gm_eval_mark_add(struct gm_eval *eval, const struct gm_example *example,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_eval_example_hash_add(struct gm_eval *eval, const struct gm_example *example,
+                                        struct gm_error *err) GM_MUST_USE;
 /* Finds the examples that are duplicates or occur in the training data, records that in their
    marks, and counts and warns of them. */
 enum gm_status gm_eval_overlap_find(struct gm_eval *eval, struct gm_error *err) GM_MUST_USE;
@@ -113,8 +113,8 @@ typedef enum gm_status gm_eval_take(void *ctx, json_t *about, json_t *figures,
 
 /* Runs one model over all data; `name` labels it in progress events. Adds the number of tokens that
    were computed for the losses to *computed_tokens. */
-enum gm_status gm_eval_pass(const struct gm_eval *eval, const struct gm_scoring *model,
-                            const char *name, gm_eval_take *take, void *ctx,
-                            uint64_t *computed_tokens, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_eval_pass_run(const struct gm_eval *eval, const struct gm_scoring *model,
+                                const char *name, gm_eval_take *take, void *ctx,
+                                uint64_t *computed_tokens, struct gm_error *err) GM_MUST_USE;
 
 #endif

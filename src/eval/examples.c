@@ -48,7 +48,7 @@ static enum gm_status example_check(const struct reading *r, const struct gm_exa
     return vocab_check(r, example->prompt != NULL ? &example->prompt->tokens : NULL, err);
 }
 
-static enum gm_status example_give(struct reading *r, const struct gm_example *example,
+static enum gm_status example_emit(struct reading *r, const struct gm_example *example,
                                    struct gm_error *err)
 {
     const enum gm_status status = example_check(r, example, err);
@@ -67,7 +67,7 @@ static enum gm_status example_give(struct reading *r, const struct gm_example *e
 /* ---- windows ---- */
 
 /* Emits the current window as an example. Its last token begins the next window. */
-static enum gm_status window_give(struct reading *r, const char *path, struct gm_error *err)
+static enum gm_status window_emit(struct reading *r, const char *path, struct gm_error *err)
 {
     struct gm_sample_tokens *window = &r->window;
     const size_t count = window->learned.size_bytes;
@@ -76,7 +76,7 @@ static enum gm_status window_give(struct reading *r, const char *path, struct gm
     if (count < 2)
         return GM_OK;
     const uint32_t last = gm_load_u32(window->ids.data + (count - 1) * ID_BYTES);
-    GM_TRY(example_give(r, &(struct gm_example){.path = path, .sides = {window}, .document = true},
+    GM_TRY(example_emit(r, &(struct gm_example){.path = path, .sides = {window}, .document = true},
                         err));
     gm_sample_tokens_clear(window);
     gm_sample_tokens_add(window, last, false);
@@ -87,7 +87,7 @@ static enum gm_status window_add(struct reading *r, const char *path, uint32_t i
                                  struct gm_error *err)
 {
     gm_sample_tokens_add(&r->window, id, r->window.learned.size_bytes > 0);
-    return r->window.learned.size_bytes > r->source->document_seq ? window_give(r, path, err)
+    return r->window.learned.size_bytes > r->source->document_seq ? window_emit(r, path, err)
                                                                   : GM_OK;
 }
 
@@ -99,11 +99,11 @@ static enum gm_status part_add(struct reading *r, const char *path, struct gm_bu
     struct gm_bytes part = gm_buf_view(text);
     struct gm_buf ids;
     if (!ends)
-        part.size_bytes = gm_tokenizer_part(tokenizer, part);
+        part.size_bytes = gm_tokenizer_split_point(tokenizer, part);
     if (part.size_bytes == 0)
         return GM_OK;
-    if (begins && gm_tokenizer_first(tokenizer) != GM_TOKEN_NONE)
-        gm_sample_tokens_add(&r->window, gm_tokenizer_first(tokenizer), false);
+    if (begins && gm_tokenizer_bos_token(tokenizer) != GM_TOKEN_NONE)
+        gm_sample_tokens_add(&r->window, gm_tokenizer_bos_token(tokenizer), false);
     gm_buf_init(&ids, SIZE_MAX);
     enum gm_status status = gm_tokenizer_encode(tokenizer, part, begins, &ids, err);
     for (size_t at = 0; status == GM_OK && at < ids.size_bytes; at += ID_BYTES)
@@ -135,12 +135,12 @@ static enum gm_status plain_read(struct reading *r, struct gm_text_file *file, s
     if (ids->size_bytes > 0 && end != GM_TOKEN_NONE &&
         gm_load_u32(ids->data + ids->size_bytes - ID_BYTES) != end)
         GM_TRY(window_add(r, path, end, err));
-    return window_give(r, path, err);
+    return window_emit(r, path, err);
 }
 
 /* ---- bytes and token ids ---- */
 
-static bool names_tokens(const char *pattern)
+static bool pattern_is_token_files(const char *pattern)
 {
     struct gm_files files;
     if (gm_files_find(pattern, &files, NULL) != GM_OK)
@@ -153,7 +153,7 @@ static bool names_tokens(const char *pattern)
 
 bool gm_examples_are_ids(const struct gm_example_source *source)
 {
-    return source->speech->kind != GM_TOKEN_IO_WORDS || names_tokens(source->pattern);
+    return source->speech->kind != GM_TOKEN_IO_WORDS || pattern_is_token_files(source->pattern);
 }
 
 static enum gm_status field_read(struct reading *r, const struct gm_dataset *data,
@@ -172,7 +172,7 @@ static enum gm_status field_read(struct reading *r, const struct gm_dataset *dat
             GM_TRY(window_add(r, r->source->pattern, gm_load_u32(id), err));
         }
     }
-    return window_give(r, r->source->pattern, err);
+    return window_emit(r, r->source->pattern, err);
 }
 
 static enum gm_status ids_import(struct reading *r, struct gm_blob_store *store,
@@ -182,7 +182,7 @@ static enum gm_status ids_import(struct reading *r, struct gm_blob_store *store,
     const struct gm_dataset_needs needs = {.vocab = source->vocab};
     struct gm_dataset data;
     gm_blob_store_cancel_on(store, source->stop);
-    if (names_tokens(source->pattern))
+    if (pattern_is_token_files(source->pattern))
         GM_TRY(gm_dataset_import_tokens(store, source->pattern, &needs, &data, err));
     else if (source->speech->kind == GM_TOKEN_IO_BYTES)
         GM_TRY(gm_dataset_import_bytes(store, source->pattern, &data, err));
@@ -280,7 +280,7 @@ static bool is_usable(const struct reading *r, const struct gm_example *example,
     return example->prompt == NULL || (asked > 0 && asked < seq);
 }
 
-static enum gm_status record_give(struct reading *r, struct gm_example *example,
+static enum gm_status record_emit(struct reading *r, struct gm_example *example,
                                   struct gm_error *err)
 {
     bool truncated = false;
@@ -292,7 +292,7 @@ static enum gm_status record_give(struct reading *r, struct gm_example *example,
     const bool usable = is_usable(r, example, &truncated);
     r->left_out += !usable;
     r->truncated += usable && truncated;
-    return usable ? example_give(r, example, err) : GM_OK;
+    return usable ? example_emit(r, example, err) : GM_OK;
 }
 
 static enum gm_status records_read(struct reading *r, struct gm_records *records, const char *path,
@@ -306,18 +306,18 @@ static enum gm_status records_read(struct reading *r, struct gm_records *records
         GM_TRY(gm_records_next(records, &example.record, &example.line, err));
         if (example.record == NULL)
             break;
-        status = record_give(r, &example, err);
+        status = record_emit(r, &example, err);
         json_decref(example.record);
     }
     /* A misspelled name in "columns" is reported first, since it would cause any other error. */
     if (status != GM_CANCELLED)
-        GM_TRY(gm_records_check(records, err));
+        GM_TRY(gm_records_columns_check(records, err));
     return status;
 }
 
 /* ---- columns ---- */
 
-bool gm_examples_are_columns(const json_t *columns)
+bool gm_examples_columns_are_valid(const json_t *columns)
 {
     const char *field;
     json_t *column;
@@ -344,7 +344,7 @@ static enum gm_status first_record_read(const char *pattern, const json_t *colum
         gm_records_init(&records, &file, gm_text_format_of(files.paths[0], columns, NULL), columns);
         status = gm_records_next(&records, record, &line, err);
         if (status == GM_OK)
-            status = gm_records_check(&records, err);
+            status = gm_records_columns_check(&records, err);
         gm_records_fini(&records);
         gm_text_file_close(&file);
     }

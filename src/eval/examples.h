@@ -58,7 +58,7 @@ typedef enum gm_status gm_example_take(void *ctx, const struct gm_example *examp
 /* Whether the files hold bytes or token ids, for which no tokenizer is needed. */
 bool gm_examples_are_ids(const struct gm_example_source *source);
 /* Returns whether `columns` is valid as the "columns" field of a job file. */
-bool gm_examples_are_columns(const json_t *columns);
+bool gm_examples_columns_are_valid(const json_t *columns);
 /* Fails unless the first file has every column that `columns` names. */
 enum gm_status gm_examples_columns_check(const char *pattern, const json_t *columns,
                                          struct gm_error *err) GM_MUST_USE;

@@ -112,8 +112,8 @@ static enum gm_status job_read(const struct arrays *a, const char *path, char **
 
 /* Returns whether the model was trained with a different input in this role (such as "weights")
    from the file at `path`. */
-static bool had_another(const struct arrays *a, const struct gm_result_job *made, const char *role,
-                        const char *path)
+static bool trained_input_differs(const struct arrays *a, const struct gm_result_job *made,
+                                  const char *role, const char *path)
 {
     if (made->source != GM_RESULT_RECORD)
         return false;
@@ -133,7 +133,7 @@ static bool are_same(const json_t *a, const json_t *b)
 
 /* Returns whether the model of `made` was trained with the same validation split as this job's.
    Other data or settings would hold out other samples. This job has the settings of `a->made`. */
-static bool held_out_the_share(const struct arrays *a, const struct gm_result_job *made)
+static bool has_same_validation_split(const struct arrays *a, const struct gm_result_job *made)
 {
     const struct gm_job *job = a->composed->job;
     return made->source != GM_RESULT_UNKNOWN &&
@@ -143,7 +143,8 @@ static bool held_out_the_share(const struct arrays *a, const struct gm_result_jo
                     gm_result_job_field(&a->made, "train", "seed")) &&
            are_same(gm_result_job_field(made, "data", "validation"),
                     gm_result_job_field(&a->made, "data", "validation")) &&
-           !had_another(a, made, "x", job->data.x) && !had_another(a, made, "y", job->data.y);
+           !trained_input_differs(a, made, "x", job->data.x) &&
+           !trained_input_differs(a, made, "y", job->data.y);
 }
 
 static void caveat_add(struct arrays *a, const char *before, const char *name, const char *after)
@@ -159,13 +160,13 @@ static void model_caveats_add(struct arrays *a, const struct gm_result_job *made
     const struct gm_job *job = a->composed->job;
     const bool lends = gm_exported_of(a->composed->model)->frozen.param_count > 0;
     const bool starts = made == &a->made && a->against == NULL;
-    if ((lends || starts) && had_another(a, made, "weights", job->model.weights))
+    if ((lends || starts) && trained_input_differs(a, made, "weights", job->model.weights))
         caveat_add(a, "This job has other starting weights than ", name,
                    lends ? "'s had, and its frozen ones were used." : "'s had.");
-    if (had_another(a, made, "config", job->model.config))
+    if (trained_input_differs(a, made, "config", job->model.config))
         caveat_add(a, "This job has another graph than ", name, "'s had.");
     if (job->data.validation_path == NULL && job->data.kind != GM_DATA_PRIVATE &&
-        !held_out_the_share(a, made))
+        !has_same_validation_split(a, made))
         caveat_add(a, "These samples are a share of the job's rows, and ", name,
                    " may have been trained on them.");
 }
@@ -245,7 +246,7 @@ static enum gm_status device_try(void *ctx, struct gm_devices *one, struct gm_er
     if (status == GM_OK)
         status = gm_exported_run_load(&a->run, a->weights[RESULT], err);
     if (status == GM_OK)
-        status = gm_exported_run_do(&a->run, a->slices, 0, err);
+        status = gm_exported_run_batch(&a->run, a->slices, 0, err);
     if (status != GM_OK) {
         gm_exported_run_fini(&a->run);
         a->run = (struct gm_exported_run){0};
@@ -268,7 +269,7 @@ static enum gm_status group_score(struct arrays *a, uint64_t index, struct score
                                   struct gm_error *err)
 {
     uint32_t *predictions = a->words, *labels = a->words + a->label_count;
-    GM_TRY(gm_exported_run_do(&a->run, a->slices, index * a->group, err));
+    GM_TRY(gm_exported_run_batch(&a->run, a->slices, index * a->group, err));
     GM_TRY(gm_exported_run_read(&a->run, LOSS, &out->loss, err));
     GM_TRY(gm_exported_run_read(&a->run, COUNT, &out->count, err));
     if (a->label_count == 0)
@@ -364,8 +365,8 @@ static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
                : gm_error_no_memory(err);
 }
 
-static enum gm_status outline_use(void *ctx, const struct gm_composed *composed,
-                                  struct gm_error *err)
+static enum gm_status composed_job_evaluate(void *ctx, const struct gm_composed *composed,
+                                            struct gm_error *err)
 {
     struct arrays *a = ctx;
     a->composed = composed;
@@ -386,13 +387,13 @@ static enum gm_status outline_use(void *ctx, const struct gm_composed *composed,
     return status;
 }
 
-static enum gm_status job_use(struct arrays *a, const char *path, struct gm_error *err)
+static enum gm_status job_evaluate(struct arrays *a, const char *path, struct gm_error *err)
 {
     struct gm_job_source source = gm_args_job(&a->call->args, path);
     char *text = NULL;
     GM_TRY(job_read(a, path, &text, err));
     source.text = text;
-    const enum gm_status status = gm_outline_use(a->call, &source, outline_use, a, err);
+    const enum gm_status status = gm_outline_use(a->call, &source, composed_job_evaluate, a, err);
     gm_mem_free(text);
     return status;
 }
@@ -413,7 +414,8 @@ enum gm_status gm_eval_exported(struct gm_call *call, const struct gm_eval_opera
     gm_call_warn(call, &a.made.warnings);
     char *path = gm_pretrained_has(given->data, "job.json") ? gm_path_join(given->data, "job.json")
                                                             : gm_mem_copy_text(given->data);
-    const enum gm_status status = path != NULL ? job_use(&a, path, err) : gm_error_no_memory(err);
+    const enum gm_status status =
+        path != NULL ? job_evaluate(&a, path, err) : gm_error_no_memory(err);
     (void)json_object_set_new(a.result, "seconds",
                               json_real((double)(gm_clock_monotonic_ns() - start_ns) * 1e-9));
     *out = a.result;

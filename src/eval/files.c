@@ -69,7 +69,7 @@ static enum gm_status pipe_copy(const struct gm_eval *eval, const char *data, co
 
 /* Copies piped input to a scratch file, since the data is read several times. The extension decides
    a file's format, so a pipe without one is read as JSON Lines. */
-static enum gm_status pipe_take(struct gm_eval *eval, const char *data, struct gm_error *err)
+static enum gm_status pipe_spool(struct gm_eval *eval, const char *data, struct gm_error *err)
 {
     const char *name = gm_path_name(data);
     GM_TRY(gm_scratch_make(&eval->spool, err));
@@ -84,7 +84,8 @@ static enum gm_status pipe_take(struct gm_eval *eval, const char *data, struct g
 
 /* ---- splits ---- */
 
-static enum gm_status conversion_ask(struct gm_eval *eval, const char *data, struct gm_error *err)
+static enum gm_status needs_conversion_error(struct gm_eval *eval, const char *data,
+                                             struct gm_error *err)
 {
     GM_TRY(gm_call_result(eval->call, json_pack("{s:b}", "needs_conversion", true), err));
     return gm_error_set(
@@ -122,7 +123,7 @@ static enum gm_status split_choose(struct gm_eval *eval, const char *data,
     const size_t count = splits->of[use].count;
     const char *named = gm_args_value(&eval->call->args, "--split");
     if (splits->tables)
-        return conversion_ask(eval, data, err);
+        return needs_conversion_error(eval, data, err);
     if (!splits->as_given && count == 0)
         return gm_error_set(err, GM_NOT_FOUND, "%.200s: the folder has no data; name its files",
                             data);
@@ -152,9 +153,9 @@ enum gm_status gm_eval_files_choose(struct gm_eval *eval, const char *data, stru
     const struct gm_split_choice choice = gm_args_split(&eval->call->args, GM_USE_TEST);
     GM_TRY(gm_args_subset(&eval->call->args, &eval->source.subset, err));
     if (is_pipe(data))
-        return pipe_take(eval, data, err);
+        return pipe_spool(eval, data, err);
     if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
-        return conversion_ask(eval, data, err);
+        return needs_conversion_error(eval, data, err);
     enum gm_status status = gm_splits_survey(data, &choice, &splits, err);
     if (status == GM_OK)
         status = split_choose(eval, data, &splits, err);

@@ -40,9 +40,9 @@ enum gm_status gm_labels_add(struct gm_labels *labels, const json_t *reference,
             labels->tables[i] = json_object();
         if (json_object_get(labels->tables[i], label) == NULL)
             (void)json_object_set_new(labels->tables[i], label, json_object());
-        GM_TRY(gm_json_count(json_object_get(labels->tables[i], label),
-                             may_be_label(answers[i]) ? json_string_value(answers[i]) : no_label,
-                             err));
+        GM_TRY(gm_json_counter_increment(
+            json_object_get(labels->tables[i], label),
+            may_be_label(answers[i]) ? json_string_value(answers[i]) : no_label, err));
     }
     return GM_OK;
 }

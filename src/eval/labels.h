@@ -19,8 +19,8 @@ struct gm_labels {
     json_t *tables[2];
 };
 
-/* Counts one record. The reference and the answers are normalized as by gm_matching_value.
-   answers[1] is NULL if there is no baseline. */
+/* Counts one record. The reference and the answers are normalized as by
+   gm_matching_answer_normalize. answers[1] is NULL if there is no baseline. */
 enum gm_status gm_labels_add(struct gm_labels *labels, const json_t *reference,
                              const json_t *const answers[static 2],
                              struct gm_error *err) GM_MUST_USE;

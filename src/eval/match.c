@@ -198,8 +198,8 @@ static void number_append(struct gm_buf *out, struct gm_bytes number)
 
 /* ---- case and punctuation ---- */
 
-static struct gm_bytes folded(const struct gm_matching *matching, struct gm_bytes text,
-                              struct gm_buf *room)
+static struct gm_bytes case_fold_if_ignored(const struct gm_matching *matching,
+                                            struct gm_bytes text, struct gm_buf *room)
 {
     gm_buf_init(room, SIZE_MAX);
     if (!matching->ignores_case || text.size_bytes == 0)
@@ -251,9 +251,10 @@ static bool prose_append(struct gm_matching matching, struct gm_bytes text, bool
                          struct gm_buf *out)
 {
     struct gm_buf rooms[3];
-    matching.before = folded(&matching, matching.before, &rooms[0]);
-    matching.after = folded(&matching, matching.after, &rooms[1]);
-    const bool found = folded_append(&matching, folded(&matching, text, &rooms[2]), reference, out);
+    matching.before = case_fold_if_ignored(&matching, matching.before, &rooms[0]);
+    matching.after = case_fold_if_ignored(&matching, matching.after, &rooms[1]);
+    const bool found =
+        folded_append(&matching, case_fold_if_ignored(&matching, text, &rooms[2]), reference, out);
     for (int i = 0; i < 3; i++) {
         out->status = out->status == GM_OK ? rooms[i].status : out->status;
         gm_buf_fini(&rooms[i]);
@@ -332,7 +333,8 @@ static struct gm_bytes after_reasoning(struct gm_bytes content)
 
 /* Tool calls are appended after a line feed. No trimmed text begins with one, so a text cannot be
    mistaken for a call. */
-json_t *gm_matching_value(const struct gm_matching *matching, const json_t *message, bool reference)
+json_t *gm_matching_answer_normalize(const struct gm_matching *matching, const json_t *message,
+                                     bool reference)
 {
     const json_t *parsed = json_object_get(message, "tool_calls");
     json_t *calls = parsed != NULL ? json_deep_copy(parsed) : json_array();

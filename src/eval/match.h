@@ -29,7 +29,7 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
 /* Returns an assistant's message normalized for comparison, as a new JSON string, or NULL if memory
    runs out. If the pattern is not found, an answer gives JSON null, but a `reference` is used
    whole. */
-json_t *gm_matching_value(const struct gm_matching *matching, const json_t *message,
-                          bool reference) GM_MUST_USE;
+json_t *gm_matching_answer_normalize(const struct gm_matching *matching, const json_t *message,
+                                     bool reference) GM_MUST_USE;
 
 #endif

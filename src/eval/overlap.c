@@ -50,7 +50,7 @@ static bool compares_prompts(const struct gm_eval *eval)
     return eval->source.kind == GM_SURVEY_PROMPTS || gm_eval_objective_is(eval, "grpo");
 }
 
-static uint64_t lesson_digest(const struct gm_eval *eval, const struct gm_example *example)
+static uint64_t trained_tokens_hash(const struct gm_eval *eval, const struct gm_example *example)
 {
     const struct gm_sample_tokens *sample = example->sides[0];
     if (!compares_prompts(eval))
@@ -60,10 +60,11 @@ static uint64_t lesson_digest(const struct gm_eval *eval, const struct gm_exampl
     return digest_add(0, example->prompt->tokens.ids.data, example->prompt->tokens.ids.size_bytes);
 }
 
-enum gm_status gm_eval_mark_add(struct gm_eval *eval, const struct gm_example *example,
-                                struct gm_error *err)
+enum gm_status gm_eval_example_hash_add(struct gm_eval *eval, const struct gm_example *example,
+                                        struct gm_error *err)
 {
-    struct gm_eval_mark mark = {.lesson = lesson_digest(eval, example), .index = mark_count(eval)};
+    struct gm_eval_mark mark = {.lesson = trained_tokens_hash(eval, example),
+                                .index = mark_count(eval)};
     mark.digest = mark.lesson;
     for (int i = 0; i < 2 && example->sides[i] != NULL; i++) {
         const struct gm_sample_tokens *side = example->sides[i];
@@ -85,7 +86,7 @@ static int indices_compare(const void *left, const void *right)
     return order_of(a->index, b->index);
 }
 
-static int lessons_compare(const void *left, const void *right)
+static int trained_hashes_compare(const void *left, const void *right)
 {
     const struct gm_eval_mark *a = left, *b = right;
     return order_of(a->lesson, b->lesson);
@@ -97,7 +98,7 @@ static int marks_compare(const void *left, const void *right)
 {
     const struct gm_eval_mark *a = left, *b = right;
     if (a->lesson != b->lesson)
-        return lessons_compare(a, b);
+        return trained_hashes_compare(a, b);
     return a->digest != b->digest ? order_of(a->digest, b->digest) : indices_compare(a, b);
 }
 
@@ -230,12 +231,14 @@ static char *training_files_find(const struct gm_eval *eval)
 
 /* ---- reading the training files ---- */
 
-static enum gm_status lesson_take(void *ctx, const struct gm_example *example, struct gm_error *err)
+static enum gm_status trained_example_mark(void *ctx, const struct gm_example *example,
+                                           struct gm_error *err)
 {
     struct gm_eval *eval = ctx;
-    const struct gm_eval_mark key = {.lesson = lesson_digest(eval, example)};
+    const struct gm_eval_mark key = {.lesson = trained_tokens_hash(eval, example)};
     struct gm_eval_mark *marks = marks_of(eval), *end = marks + mark_count(eval);
-    struct gm_eval_mark *at = bsearch(&key, marks, mark_count(eval), sizeof key, lessons_compare);
+    struct gm_eval_mark *at =
+        bsearch(&key, marks, mark_count(eval), sizeof key, trained_hashes_compare);
     (void)err;
     if (at == NULL || at->trained)
         return GM_OK;
@@ -261,8 +264,9 @@ static enum gm_status training_read(struct gm_eval *eval, const char *pattern, s
                                              .speech = own->speech,
                                              .vocab = own->vocab,
                                              .columns = !known ? own->columns
-                                                        : gm_examples_are_columns(columns) ? columns
-                                                                                           : NULL,
+                                                        : gm_examples_columns_are_valid(columns)
+                                                            ? columns
+                                                            : NULL,
                                              .subset = subset,
                                              .defaults = own->defaults,
                                              .kind = prompts ? GM_SURVEY_PROMPTS
@@ -273,7 +277,7 @@ static enum gm_status training_read(struct gm_eval *eval, const char *pattern, s
                                              .seq = own->seq,
                                              .document_seq = own->document_seq,
                                              .stop = own->stop};
-    GM_TRY(gm_examples_read(&source, lesson_take, eval, NULL, err));
+    GM_TRY(gm_examples_read(&source, trained_example_mark, eval, NULL, err));
     eval->counts.searched = true;
     return GM_OK;
 }

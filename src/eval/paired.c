@@ -41,7 +41,7 @@ static double student_quantile(uint64_t degrees)
 /* Returns the interval of Bonett and Price (2012) for paired proportions, which adds one
    pseudo-record that gains and one that loses. Without them, three records that all gain would
    prove a gain, since their differences do not vary. */
-static struct gm_interval shares_interval(const struct gm_paired *paired, double step)
+static struct gm_interval proportions_interval(const struct gm_paired *paired, double step)
 {
     const double count = (double)paired->count + 2;
     const double up = ((double)paired->higher + 1) / count;
@@ -56,9 +56,9 @@ struct gm_interval gm_paired_interval(const struct gm_paired *paired)
 {
     assert(paired->count >= 2);
     if (!paired->graded)
-        return shares_interval(paired, 1);
+        return proportions_interval(paired, 1);
     if (!paired->uneven && paired->step > 0)
-        return shares_interval(paired, paired->step);
+        return proportions_interval(paired, paired->step);
     const double count = (double)paired->count;
     const double mean = (paired->sums[0] - paired->sums[1]) / paired->weight;
     const double residuals =

@@ -77,12 +77,12 @@ static json_t *message_read(const struct pass *pass, uint32_t index, struct gm_t
     return message;
 }
 
-/* Decodes an answer or a reference, and normalizes it with gm_matching_value. */
-static json_t *value_read(const struct pass *pass, uint32_t index, struct gm_token_run answer,
-                          bool reference)
+/* Decodes an answer or a reference, and normalizes it with gm_matching_answer_normalize. */
+static json_t *normalized_answer_read(const struct pass *pass, uint32_t index,
+                                      struct gm_token_run answer, bool reference)
 {
     json_t *message = message_read(pass, index, answer, true);
-    json_t *value = gm_matching_value(&pass->eval->matching, message, reference);
+    json_t *value = gm_matching_answer_normalize(&pass->eval->matching, message, reference);
     json_decref(message);
     return value;
 }
@@ -104,7 +104,7 @@ static enum gm_status reference_read(struct pass *pass, struct gm_token_run answ
     json_decref(message);
     if (pass->eval->matches)
         failed |= json_object_set_new(item->about, "compared",
-                                      value_read(pass, pass->count, answer, true));
+                                      normalized_answer_read(pass, pass->count, answer, true));
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
@@ -170,8 +170,8 @@ static uint32_t tokens_allowed(const struct gm_eval *eval, size_t reference, uin
                                 eval->source.seq - prompt);
 }
 
-static enum gm_status sides_queue(struct pass *pass, const struct gm_example *example,
-                                  struct gm_error *err)
+static enum gm_status sequences_queue(struct pass *pass, const struct gm_example *example,
+                                      struct gm_error *err)
 {
     const struct gm_example_source *source = &pass->eval->source;
     const size_t seq = example->document ? source->document_seq : source->seq;
@@ -241,8 +241,8 @@ static int match_note(const struct pass *pass, const struct gm_answer *answer,
         return 0;
     json_t *value = !answer->stopped ? json_null()
                     : pass->episodes != NULL
-                        ? gm_matching_value(&pass->eval->matching, message, false)
-                        : value_read(pass, answer->number, without_end(answer), false);
+                        ? gm_matching_answer_normalize(&pass->eval->matching, message, false)
+                        : normalized_answer_read(pass, answer->number, without_end(answer), false);
     const int equal = json_equal(value, reference);
     return json_object_update_new(item->figures,
                                   json_pack("{s:o, s:i}", "compared", value, "exact_match", equal));
@@ -282,7 +282,7 @@ static enum gm_status episodes_begin(struct pass *pass, struct gm_error *err)
     pass->episodes = gm_episodes_new(&eval->toolset, 0, pass->count, gm_call_tools, eval->call);
     if (pass->episodes == NULL)
         return gm_error_no_memory(err);
-    end_add(&pass->ends[true], gm_tool_chat_call_end(eval->toolset.chat));
+    end_add(&pass->ends[true], gm_tool_chat_call_end_token(eval->toolset.chat));
     for (uint32_t i = 0; i < pass->count; i++) {
         struct gm_episode *episode = &pass->episodes->list[i];
         episode->index = pass->first + i;
@@ -403,8 +403,8 @@ static enum gm_status batch_finish(struct pass *pass, struct gm_error *err)
     return GM_OK;
 }
 
-static json_t *about_make(const struct gm_eval *eval, const struct gm_example *example,
-                          uint64_t index)
+static json_t *record_identity_json(const struct gm_eval *eval, const struct gm_example *example,
+                                    uint64_t index)
 {
     const struct gm_eval_mark *mark = gm_eval_mark_at(eval, index);
     const bool repeats = mark != NULL && mark->first != index;
@@ -425,7 +425,7 @@ static enum gm_status example_take(void *ctx, const struct gm_example *example,
     const struct gm_token_run reference =
         answered ? gm_example_answer(example) : (struct gm_token_run){NULL, 0};
     item->figures = json_object();
-    item->about = about_make(pass->eval, example, pass->first + pass->count);
+    item->about = record_identity_json(pass->eval, example, pass->first + pass->count);
     if (item->about == NULL || item->figures == NULL)
         return gm_error_no_memory(err);
     if (example->prompt != NULL)
@@ -433,14 +433,14 @@ static enum gm_status example_take(void *ctx, const struct gm_example *example,
     if (answered)
         GM_TRY(reference_read(pass, reference, err));
     request->tokens_max = tokens_allowed(pass->eval, reference.count, request->count);
-    GM_TRY(sides_queue(pass, example, err));
+    GM_TRY(sequences_queue(pass, example, err));
     return ++pass->count == BATCH || gm_scorer_is_full(&pass->scorer) ? batch_finish(pass, err)
                                                                       : GM_OK;
 }
 
-enum gm_status gm_eval_pass(const struct gm_eval *eval, const struct gm_scoring *model,
-                            const char *name, gm_eval_take *take, void *ctx,
-                            uint64_t *computed_tokens, struct gm_error *err)
+enum gm_status gm_eval_pass_run(const struct gm_eval *eval, const struct gm_scoring *model,
+                                const char *name, gm_eval_take *take, void *ctx,
+                                uint64_t *computed_tokens, struct gm_error *err)
 {
     const struct gm_model_files *voice = &eval->source.speech->voice;
     struct pass *pass = gm_mem_new(1, sizeof *pass);

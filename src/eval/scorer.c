@@ -126,7 +126,7 @@ static uint32_t common_length(const struct gm_packed_sequence *a,
     return (uint32_t)count;
 }
 
-static uint32_t multiple_up(uint32_t count, uint32_t unit)
+static uint32_t round_up_to_multiple(uint32_t count, uint32_t unit)
 {
     return (count + unit - 1) / unit * unit;
 }
@@ -138,10 +138,10 @@ static uint32_t position_choose(uint32_t position, uint32_t length, enum gm_prof
 {
     static const uint32_t parts[] = {GM_DOT_SEGMENT, GM_SUM_BLOCK};
     if (profile != GM_PROFILE_EXACT)
-        position = multiple_up(position, GM_PACKED_BLOCK);
+        position = round_up_to_multiple(position, GM_PACKED_BLOCK);
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
         if (position % parts[i] + length > parts[i])
-            position = multiple_up(position, parts[i]);
+            position = round_up_to_multiple(position, parts[i]);
     }
     return position;
 }
@@ -170,12 +170,12 @@ static struct row row_choose(const struct gm_scorer *scorer)
     }
     const bool shares =
         100 * (uint64_t)(tokens - distinct) >= GM_SHARING_PERCENT * (uint64_t)tokens;
-    row.shape =
-        (struct gm_packed_shape){.rows = 1,
-                                 .length = multiple_up(tokens, GM_PACKED_BLOCK),
-                                 .head = multiple_up(targets, GM_PACKED_BLOCK),
-                                 .longest = longest,
-                                 .distinct = shares ? multiple_up(distinct, GM_PACKED_BLOCK) : 0};
+    row.shape = (struct gm_packed_shape){
+        .rows = 1,
+        .length = round_up_to_multiple(tokens, GM_PACKED_BLOCK),
+        .head = round_up_to_multiple(targets, GM_PACKED_BLOCK),
+        .longest = longest,
+        .distinct = shares ? round_up_to_multiple(distinct, GM_PACKED_BLOCK) : 0};
     return row;
 }
 

@@ -60,7 +60,8 @@ static enum gm_status limit_read(const struct gm_eval *eval, const char *option,
 
 /* Lists the tools' schemas in the prompts although no tool can be run, so that the prompts match
    those of training. */
-static enum gm_status schemas_show(struct gm_eval *eval, json_t *schemas, struct gm_error *err)
+static enum gm_status tool_schemas_add_to_prompts(struct gm_eval *eval, json_t *schemas,
+                                                  struct gm_error *err)
 {
     if (eval->source.asks)
         gm_call_log(
@@ -82,7 +83,8 @@ static enum gm_status tools_read(struct gm_eval *eval, struct gm_error *err)
     const char *given = gm_args_value(&eval->call->args, "--tools");
     json_t *trained = job_field(eval, "objective", "tools");
     if (!gm_call_has_tools(eval->call) && given == NULL)
-        return json_array_size(trained) > 0 ? schemas_show(eval, trained, err) : GM_OK;
+        return json_array_size(trained) > 0 ? tool_schemas_add_to_prompts(eval, trained, err)
+                                            : GM_OK;
     if (!gm_call_has_tools(eval->call) || !eval->source.asks)
         return gm_error_set(err, GM_USAGE, "tools need %s",
                             eval->source.asks ? "their functions, and not only their schemas"
@@ -117,7 +119,7 @@ static enum gm_status lengths_read(struct gm_eval *eval, uint32_t positions, str
 
 /* ---- the weights of rewards ---- */
 
-static bool are_weights(const json_t *list, size_t count)
+static bool is_number_list(const json_t *list, size_t count)
 {
     bool valid = json_array_size(list) == count && count > 0;
     for (size_t i = 0; valid && i < count; i++)
@@ -127,15 +129,15 @@ static bool are_weights(const json_t *list, size_t count)
 
 /* Returns a new JSON object that maps each of the job's reward functions by name to its weight. The
    job lists only the weights; its recorded metrics have the names in the same order. */
-static json_t *weights_name(const struct gm_eval *eval, const json_t *weights)
+static json_t *reward_weights_by_name(const struct gm_eval *eval, const json_t *weights)
 {
     const json_t *figures = eval->made.record.figures;
     json_t *last = json_object_get(figures, "reward_last"), *named = json_object(), *mean;
     json_t *functions = json_object_get(
         last != NULL ? last : json_object_get(figures, "reward_validation"), "functions");
     const char *name;
-    json_object_foreach(are_weights(weights, json_object_size(functions)) ? functions : NULL, name,
-                        mean)(void)
+    json_object_foreach(is_number_list(weights, json_object_size(functions)) ? functions : NULL,
+                        name, mean)(void)
         json_object_set(named, name, json_array_get(weights, json_object_size(named)));
     return named;
 }
@@ -171,7 +173,7 @@ static enum gm_status weights_read(struct gm_eval *eval, struct gm_error *err)
     const size_t count = eval->source.rewarded ? gm_u64_max(named_count, 1) : 0;
     if (given != NULL) {
         eval->reward_weights = json_loads(given, 0, NULL);
-        return are_weights(eval->reward_weights, count)
+        return is_number_list(eval->reward_weights, count)
                    ? GM_OK
                    : gm_error_set(err, GM_USAGE,
                                   "--reward-weights: expected a list with a number for each of the "
@@ -180,13 +182,13 @@ static enum gm_status weights_read(struct gm_eval *eval, struct gm_error *err)
     }
     if (count == 0 || json_array_size(trained) == 0)
         return GM_OK;
-    json_t *named = weights_name(eval, trained);
+    json_t *named = reward_weights_by_name(eval, trained);
     const bool by_name = named_count > 0 && json_object_size(named) > 0;
     const enum gm_status status = by_name ? weights_match(eval, named, err) : GM_OK;
     json_decref(named);
     if (by_name)
         return status;
-    eval->reward_weights = are_weights(trained, count) ? json_incref(trained) : NULL;
+    eval->reward_weights = is_number_list(trained, count) ? json_incref(trained) : NULL;
     gm_call_log(eval->call, GM_LOG_WARN,
                 "the job's reward functions cannot be recognized by their names, so its "
                 "reward_weights %s; reward_weights gives others",

@@ -85,31 +85,33 @@ void gm_eval_summary_free(struct gm_eval_summary *summary)
 
 /* ---- adding records ---- */
 
-static const json_t *figure_of(const json_t *line, const char *model, const char *name)
+static const json_t *score_get(const json_t *line, const char *model, const char *name)
 {
     return json_object_get(json_object_get(line, model), name);
 }
 
 /* Returns the result's score minus the baseline's, or 0 unless both have one. */
-static double rise_of(const json_t *line, const char *name)
+static double score_difference(const json_t *line, const char *name)
 {
-    const json_t *result = figure_of(line, "result", name), *base = figure_of(line, "base", name);
+    const json_t *result = score_get(line, "result", name), *base = score_get(line, "base", name);
     return result != NULL && base != NULL ? json_number_value(result) - json_number_value(base) : 0;
 }
 
 static double gain_of(const struct gm_eval_summary *summary, const json_t *line)
 {
     const struct kind *kind = summary->deciding->kind;
-    return (kind->falls ? -1 : 1) * rise_of(line, kind->name);
+    return (kind->falls ? -1 : 1) * score_difference(line, kind->name);
 }
 
 /* Returns whether `line` changed more than `other`; `sign` is 1 to rank gains and -1 to rank
    regressions. The change in loss breaks ties. */
-static bool is_beyond(const struct gm_eval_summary *summary, double sign, const json_t *line,
-                      const json_t *other)
+static bool is_more_extreme(const struct gm_eval_summary *summary, double sign, const json_t *line,
+                            const json_t *other)
 {
     const double lead = gain_of(summary, line) - gain_of(summary, other);
-    return sign * (lead != 0 ? lead : rise_of(other, "loss") - rise_of(line, "loss")) > 0;
+    return sign * (lead != 0 ? lead
+                             : score_difference(other, "loss") - score_difference(line, "loss")) >
+           0;
 }
 
 static enum gm_status extremes_add(struct gm_eval_summary *summary, json_t *line,
@@ -120,7 +122,8 @@ static enum gm_status extremes_add(struct gm_eval_summary *summary, json_t *line
     size_t at = json_array_size(list);
     if (gain == 0)
         return GM_OK;
-    while (at > 0 && is_beyond(summary, gain < 0 ? -1 : 1, line, json_array_get(list, at - 1)))
+    while (at > 0 &&
+           is_more_extreme(summary, gain < 0 ? -1 : 1, line, json_array_get(list, at - 1)))
         at--;
     if (json_array_insert(list, at, line) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -154,20 +157,20 @@ enum gm_status gm_eval_summary_add(struct gm_eval_summary *summary, json_t *line
     summary->records++;
     summary->tokens += (uint64_t)tokens;
     for (int i = 0; i < 2; i++) {
-        const char *reason = json_string_value(figure_of(line, models[i], "finish_reason"));
+        const char *reason = json_string_value(score_get(line, models[i], "finish_reason"));
         summary->truncated[i] += reason != NULL && strcmp(reason, "length") == 0;
     }
     for (size_t i = 0; i < summary->metric_count; i++) {
         struct metric *metric = &summary->metrics[i];
         const char *name = json_string_value(metric->name);
-        const json_t *const figures[] = {figure_of(line, models[0], name),
-                                         figure_of(line, models[1], name)};
+        const json_t *const figures[] = {score_get(line, models[0], name),
+                                         score_get(line, models[1], name)};
         const json_t *labels = metric->kind->share ? json_object_get(line, "labels") : NULL;
         const double weight = labels != NULL ? json_number_value(labels) : (double)tokens;
         metric_add(metric, figures, metric->kind->by_token ? weight : 1, repeats);
     }
-    const json_t *const answers[] = {figure_of(line, "result", "compared"),
-                                     figure_of(line, "base", "compared")};
+    const json_t *const answers[] = {score_get(line, "result", "compared"),
+                                     score_get(line, "base", "compared")};
     if (reference != NULL)
         GM_TRY(gm_labels_add(&summary->labels, reference, answers, err));
     return repeats ? GM_OK : extremes_add(summary, line, err);

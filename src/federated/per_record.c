@@ -65,7 +65,7 @@ static enum gm_status data_read(void *ctx, const struct gm_hash *root, uint64_t 
         struct gm_error fault = {0};
         const enum gm_status status =
             gm_blob_store_read(data->store, &field->root, at, out, size_bytes, &fault);
-        return gm_site_fault_keep(trial->place->log, status, &fault, "records", err);
+        return gm_site_error_redact(trial->place->log, status, &fault, "records", err);
     }
     const uint64_t before = field == data->fields ? 0 : row_bytes(data->fields);
     memcpy(out, trial->record.joined + before + offset_bytes, size_bytes);
@@ -107,7 +107,7 @@ bool gm_site_per_record_is_seeded(const struct gm_site_per_record *trial)
 
 /* Local steps update the weights here, so the program must output one gradient for each weight, in
    the same order. */
-static bool weights_fit(const struct gm_site_per_record *trial)
+static bool gradients_match_weights(const struct gm_site_per_record *trial)
 {
     const struct gm_program *program = trial->program;
     uint32_t output = GM_OUTPUT_GRADIENTS;
@@ -134,7 +134,7 @@ static enum gm_status program_check(struct gm_site_per_record *trial, struct gm_
         trial->size +=
             i < GM_OUTPUT_GRADIENTS ? 0 : gm_tensor_count(gm_site_per_record_output(trial, i));
     }
-    fits = fits && (trial->task->local.count == 0 || weights_fit(trial));
+    fits = fits && (trial->task->local.count == 0 || gradients_match_weights(trial));
     return fits ? gm_task_check(trial->task, program, err)
                 : gm_error_set(err, GM_INVALID,
                                "private data: the program gives no loss, count and gradients");

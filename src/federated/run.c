@@ -38,7 +38,7 @@ static const struct gm_site_record_at nobody;
 
 /* ---- people ---- */
 
-static uint32_t joined_count(const struct run *run, uint32_t person)
+static uint32_t appended_count(const struct run *run, uint32_t person)
 {
     const uint32_t *first = run->step.joined.first;
     return first == NULL ? 0 : first[person + 1] - first[person];
@@ -49,7 +49,7 @@ static uint32_t joined_count(const struct run *run, uint32_t person)
 static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
 {
     const uint32_t first = run->first[person], count = run->first[person + 1] - first;
-    const uint64_t all = (uint64_t)count + joined_count(run, person);
+    const uint64_t all = (uint64_t)count + appended_count(run, person);
     if (all == 0)
         return nobody;
     const uint32_t pick = (uint32_t)gm_uniform_draw(&run->stream, all);
@@ -62,7 +62,7 @@ static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
 
 /* Poisson sampling of people, and one record of each. Everybody gets a seed, drawn or not, since
    one that followed the sample would let a person change the gradients of all who come later. */
-static enum gm_status people_run(struct run *run, struct gm_error *err)
+static enum gm_status sampled_records_run(struct run *run, struct gm_error *err)
 {
     const struct gm_site_dataset *set = run->set;
     const uint64_t chance =
@@ -84,7 +84,7 @@ static enum gm_status people_run(struct run *run, struct gm_error *err)
 static void noise_add(struct run *run)
 {
     for (uint64_t i = 0; i < run->trial.size; i++)
-        run->trial.gradient[i] = gm_clip_value(
+        run->trial.gradient[i] = gm_clip_sum_to_float(
             run->trial.sums[i] + gm_discrete_gaussian_draw(&run->stream, run->step.deviation),
             run->trial.task->clip);
 }
@@ -129,7 +129,7 @@ static enum gm_status weights_write(struct run *run, struct gm_error *err)
 
 /* Takes an SGD step on the noisy mean gradient, with FedProx's pull towards the starting
    weights. */
-static void weights_move(struct run *run)
+static void local_step_apply(struct run *run)
 {
     const struct gm_local_steps *local = &run->trial.task->local;
     for (uint64_t i = 0; i < run->trial.size; i++) {
@@ -141,7 +141,7 @@ static void weights_move(struct run *run)
 
 /* Turns the total change of the weights into a pseudo-gradient. It is scaled like a sum over
    people, so that the job's optimizer can treat it as an ordinary gradient. */
-static void way_sum(struct run *run)
+static void pseudo_gradient_compute(struct run *run)
 {
     for (uint64_t i = 0; i < run->trial.size; i++)
         run->trial.gradient[i] =
@@ -152,19 +152,19 @@ static enum gm_status steps_run(struct run *run, struct gm_error *err)
 {
     const uint32_t count = run->trial.task->local.count;
     if (count == 0) {
-        GM_TRY(people_run(run, err));
+        GM_TRY(sampled_records_run(run, err));
         noise_add(run);
         return GM_OK;
     }
     GM_TRY(weights_read(run, err));
     for (uint32_t i = 0; i < count; i++) {
         memset(run->trial.sums, 0, run->trial.size * sizeof *run->trial.sums);
-        GM_TRY(people_run(run, err));
+        GM_TRY(sampled_records_run(run, err));
         noise_add(run);
-        weights_move(run);
+        local_step_apply(run);
         GM_TRY(weights_write(run, err));
     }
-    way_sum(run);
+    pseudo_gradient_compute(run);
     return GM_OK;
 }
 
@@ -172,18 +172,18 @@ static enum gm_status steps_run(struct run *run, struct gm_error *err)
 
 /* Masks the result for secure aggregation, so that only its sum with the other sites' results
    reveals anything. */
-static enum gm_status result_hide(const struct gm_site *site, struct run *run, struct gm_error *err)
+static enum gm_status result_mask(const struct gm_site *site, struct run *run, struct gm_error *err)
 {
     const struct gm_task *task = run->trial.task;
-    const double unit = gm_secagg_unit(task);
+    const double unit = gm_secagg_fixed_point_unit(task);
     struct gm_blake3 hasher;
     struct gm_task_secagg sum;
-    GM_TRY(gm_secagg_bind(task, &sum, err));
+    GM_TRY(gm_secagg_round_derive(task, &sum, err));
     uint32_t *numbers = gm_mem_new(run->trial.size, sizeof *numbers);
     if (numbers == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "private data: not enough memory");
     for (uint64_t i = 0; i < run->trial.size; i++)
-        numbers[i] = gm_secagg_whole(run->trial.gradient[i], unit, task->sum.count);
+        numbers[i] = gm_secagg_to_fixed_point(run->trial.gradient[i], unit, task->sum.count);
     gm_blake3_init_keyed(&hasher, run->set->secret);
     gm_blake3_update(&hasher, run->step.name.bytes, GM_HASH_SIZE);
     gm_blake3_update(&hasher, task->sum.round.bytes, GM_HASH_SIZE);
@@ -234,7 +234,7 @@ static enum gm_status outputs_put(struct run *run, struct gm_task_result *out, s
         at += gm_tensor_count(gm_site_per_record_output(&run->trial, i));
     }
     if (!gm_u64_mul(gm_program_flops(run->trial.program),
-                    run->trial.task->iterations * gm_site_steps(run->trial.task), &out->flops))
+                    run->trial.task->iterations * gm_site_step_count(run->trial.task), &out->flops))
         out->flops = UINT64_MAX;
     GM_TRY(gm_task_inputs_root(run->trial.task, run->trial.program, &out->inputs_root));
     return gm_task_outputs_root(out->outputs, out->output_count, &out->outputs_root, err);
@@ -242,7 +242,7 @@ static enum gm_status outputs_put(struct run *run, struct gm_task_result *out, s
 
 /* Waits until the elapsed time is a multiple of `period_ns`, which was measured on blank records,
    so that the timing reveals nothing about the data. */
-static enum gm_status moment_await(const struct run *run, uint64_t start_ns, uint64_t period_ns,
+static enum gm_status duration_pad(const struct run *run, uint64_t start_ns, uint64_t period_ns,
                                    struct gm_error *err)
 {
     const uint64_t passed_ns = gm_clock_monotonic_ns() - start_ns;
@@ -267,7 +267,8 @@ static enum gm_status period_measure(struct run *run, uint64_t *out_ns, struct g
         least_ns = took_ns < least_ns ? took_ns : least_ns;
     }
     *out_ns =
-        least_ns * (run->step.slots + run->step.slots / 2) * gm_site_steps(run->trial.task) + 1;
+        least_ns * (run->step.slots + run->step.slots / 2) * gm_site_step_count(run->trial.task) +
+        1;
     return GM_OK;
 }
 
@@ -297,7 +298,7 @@ static enum gm_status rows_find(struct gm_site *site, struct run *run, struct gm
     run->order = set->order;
     if (!set->card.text)
         return GM_OK;
-    GM_TRY(gm_site_texts_take(site, set, run->trial.task, run->trial.place, &run->texts, err));
+    GM_TRY(gm_site_texts_acquire(site, set, run->trial.task, run->trial.place, &run->texts, err));
     run->trial.data = &run->texts->data;
     run->first = run->texts->first;
     run->order = run->texts->order;
@@ -332,10 +333,10 @@ static enum gm_status run_do(struct gm_site *site, struct run *run, struct gm_ta
     out->first_kernel_ns = gm_clock_monotonic_ns();
     GM_TRY(steps_run(run, err));
     if (run->shares != NULL)
-        GM_TRY(result_hide(site, run, err));
+        GM_TRY(result_mask(site, run, err));
     GM_TRY(outputs_put(run, out, err));
     GM_TRY(gm_site_witness_await(site, run->set, run->trial.place->device, err));
-    GM_TRY(moment_await(run, out->first_kernel_ns, period_ns, err));
+    GM_TRY(duration_pad(run, out->first_kernel_ns, period_ns, err));
     out->root_ns = gm_clock_monotonic_ns();
     out->busy_ns = out->root_ns - out->first_kernel_ns;
     return GM_OK;
@@ -364,7 +365,7 @@ enum gm_status gm_site_run(struct gm_site *site, const struct gm_site_place *pla
     const enum gm_status status = task->sum.part > GM_SECAGG_MASK
                                       ? gm_site_secagg_run(site, run.set, place, task, out, err)
                                       : run_do(site, &run, out, err);
-    gm_site_texts_give(site, run.texts);
+    gm_site_texts_release(site, run.texts);
     gm_site_per_record_fini(&run.trial);
     gm_site_appended_fini(&run.step.joined);
     gm_stream_wipe(&run.stream);

@@ -15,7 +15,7 @@ enum { NAP_MS = 100, WITNESS_WAIT_S = 300, READER_BYTES_MAX = 256 << 20 };
 
 /* ---- opening ---- */
 
-struct gm_budget_log *gm_site_ledger(struct gm_site *site, const char *name)
+struct gm_budget_log *gm_site_budget_log_find(struct gm_site *site, const char *name)
 {
     for (size_t i = 0; i < site->budget_count; i++) {
         if (strcmp(site->budgets[i].name, name) == 0)
@@ -26,7 +26,7 @@ struct gm_budget_log *gm_site_ledger(struct gm_site *site, const char *name)
 
 static enum gm_status ledger_open(struct gm_site *site, const char *name, struct gm_error *err)
 {
-    if (gm_site_ledger(site, name) != NULL)
+    if (gm_site_budget_log_find(site, name) != NULL)
         return GM_OK;
     struct gm_site_budget *budget = &site->budgets[site->budget_count];
     char *folder = gm_site_path(site->dir, "budgets", name);
@@ -39,7 +39,7 @@ static enum gm_status ledger_open(struct gm_site *site, const char *name, struct
 }
 
 /* Appends a line with the dataset's card and policy summary to the site's public description. */
-static void set_tell(struct gm_site *site, const struct gm_site_dataset *set)
+static void dataset_describe(struct gm_site *site, const struct gm_site_dataset *set)
 {
     char card[GM_CARD_TEXT_SIZE], policy[GM_SITE_POLICY_TEXT_SIZE];
     (void)gm_card_text(card, &set->card);
@@ -59,16 +59,16 @@ static enum gm_status set_open(void *ctx, const char *name, struct gm_error *err
     struct gm_site_dataset *set = &site->sets[site->set_count];
     GM_TRY(gm_site_dataset_open(site->dir, name, site->store, set, err));
     if (set->card.hides)
-        GM_TRY(gm_site_key(site->dir, &site->key, err));
+        GM_TRY(gm_site_key_load(site->dir, &site->key, err));
     site->roots[site->set_count++] = set->root;
-    set_tell(site, set);
+    dataset_describe(site, set);
     return ledger_open(site, set->policy.budget, err);
 }
 
-static enum gm_status retired_open(void *ctx, const char *name, struct gm_error *err)
+static enum gm_status unused_budget_open(void *ctx, const char *name, struct gm_error *err)
 {
     struct gm_site *site = ctx;
-    if (gm_site_ledger(site, name) != NULL)
+    if (gm_site_budget_log_find(site, name) != NULL)
         return GM_OK;
     struct gm_budget_log *all = gm_mem_resize(site->retired, site->retired_count + 1, sizeof *all);
     if (all == NULL)
@@ -84,7 +84,7 @@ static enum gm_status retired_open(void *ctx, const char *name, struct gm_error 
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-static bool any_hides(const struct gm_site *site)
+static bool uses_secure_aggregation(const struct gm_site *site)
 {
     bool any = false;
     for (size_t i = 0; i < site->set_count; i++)
@@ -100,10 +100,12 @@ static enum gm_status site_fill(struct gm_site *site, struct gm_error *err)
     gm_mem_free(blobs);
     GM_TRY(status);
     GM_TRY(gm_site_datasets_list(site->dir, set_open, site, err));
-    return any_hides(site) ? gm_site_budgets_list(site->dir, retired_open, site, err) : GM_OK;
+    return uses_secure_aggregation(site)
+               ? gm_site_budgets_list(site->dir, unused_budget_open, site, err)
+               : GM_OK;
 }
 
-static enum gm_status name_note(void *ctx, const char *name, struct gm_error *err)
+static enum gm_status dataset_found_note(void *ctx, const char *name, struct gm_error *err)
 {
     (void)name;
     (void)err;
@@ -118,7 +120,7 @@ enum gm_status gm_site_open(const char *dir, struct gm_site **out, struct gm_err
     *out = NULL;
     if (private_dir == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = gm_site_datasets_list(private_dir, name_note, &any, err);
+    enum gm_status status = gm_site_datasets_list(private_dir, dataset_found_note, &any, err);
     struct gm_site *site = status == GM_OK && any ? gm_mem_new(1, sizeof *site) : NULL;
     if (site == NULL) {
         gm_mem_free(private_dir);
@@ -223,9 +225,9 @@ static struct gm_site_texts *texts_find(struct gm_site *site, const struct gm_si
     return idle;
 }
 
-enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_dataset *set,
-                                  const struct gm_task *task, const struct gm_site_place *place,
-                                  struct gm_site_texts **out, struct gm_error *err)
+enum gm_status gm_site_texts_acquire(struct gm_site *site, const struct gm_site_dataset *set,
+                                     const struct gm_task *task, const struct gm_site_place *place,
+                                     struct gm_site_texts **out, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     (void)pthread_mutex_lock(&site->texts_lock);
@@ -245,7 +247,7 @@ enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_dat
     return status;
 }
 
-void gm_site_texts_give(struct gm_site *site, struct gm_site_texts *texts)
+void gm_site_texts_release(struct gm_site *site, struct gm_site_texts *texts)
 {
     if (texts == NULL)
         return;
@@ -304,8 +306,9 @@ static struct gm_hash payment_name(const struct gm_hash *step, uint64_t number)
 }
 
 /* Charges a task's steps to the privacy budget, either all or none. The caller holds the lock. */
-static enum gm_status spend(struct gm_budget_log *ledger, const struct gm_site_dataset *set,
-                            const struct gm_spending *step, uint64_t count, struct gm_error *err)
+static enum gm_status budget_charge(struct gm_budget_log *ledger, const struct gm_site_dataset *set,
+                                    const struct gm_spending *step, uint64_t count,
+                                    struct gm_error *err)
 {
     const struct gm_site_policy *policy = &set->policy;
     struct gm_rdp after = ledger->budget;
@@ -336,8 +339,8 @@ static enum gm_status spend(struct gm_budget_log *ledger, const struct gm_site_d
 
 /* Earlier releases gave every record the task's seed. If such a step came again with other seeds
    and the same noise, the difference of the two results would have none. So it is another step. */
-static bool asked_hash(const struct gm_task *task, const struct gm_site_step *step,
-                       struct gm_hash *out)
+static bool task_and_noise_hash(const struct gm_task *task, const struct gm_site_step *step,
+                                struct gm_hash *out)
 {
     struct {
         struct gm_hash task;
@@ -360,16 +363,16 @@ static enum gm_status step_pay(struct gm_budget_log *ledger, const struct gm_sit
 {
     struct gm_error fault = {0};
     struct gm_hash asked;
-    if (!asked_hash(task, step, &asked))
+    if (!task_and_noise_hash(task, step, &asked))
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     const enum gm_status status = gm_site_appended_read(
         set->folder, &set->card.commitment, set->people, set->policy.columns.count,
-        gm_site_step_appended(set, &asked, ledger), &step->joined, &fault);
-    GM_TRY(gm_site_fault_keep(log, status, &fault, "later records", err));
+        gm_site_step_appended_count(set, &asked, ledger), &step->joined, &fault);
+    GM_TRY(gm_site_error_redact(log, status, &fault, "later records", err));
     step->name = gm_site_step_name(set, &asked, &step->joined);
     const struct gm_spending spending = {
         .step = step->name, .set = set->root, .cost = step->cost, .unix_s = gm_clock_unix_s()};
-    return spend(ledger, set, &spending, gm_site_steps(task), err);
+    return budget_charge(ledger, set, &spending, gm_site_step_count(task), err);
 }
 
 enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset *set,
@@ -379,13 +382,13 @@ enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset 
     const uint64_t people = gm_card_people(&set->card);
     *out = (struct gm_site_step){.expected = task->iterations, .seeded = seeded};
     GM_TRY(gm_site_policy_check(set, task, err));
-    out->slots = gm_rdp_slots(out->expected, people, &out->cost.lost);
+    out->slots = gm_rdp_padded_batch_size(out->expected, people, &out->cost.lost);
     out->deviation = (uint64_t)(set->policy.noise * GM_CLIP_UNIT + 1);
     out->cost.rate = (double)out->expected / (double)people;
     out->cost.noise = set->policy.noise;
     (void)pthread_mutex_lock(&site->lock);
     const enum gm_status status =
-        step_pay(gm_site_ledger(site, set->policy.budget), set, task, log, out, err);
+        step_pay(gm_site_budget_log_find(site, set->policy.budget), set, task, log, out, err);
     (void)pthread_mutex_unlock(&site->lock);
     return status;
 }
@@ -396,8 +399,9 @@ enum gm_status gm_site_witness_await(struct gm_site *site, const struct gm_site_
     const struct gm_site_policy *policy = &set->policy;
     for (uint64_t ms = 0; policy->witness != NULL; ms += NAP_MS) {
         (void)pthread_mutex_lock(&site->lock);
-        const enum gm_status status = gm_budget_log_witnessed(
-            gm_site_ledger(site, policy->budget), policy->witness, policy->checkpoint, err);
+        const enum gm_status status =
+            gm_budget_log_witness_check(gm_site_budget_log_find(site, policy->budget),
+                                        policy->witness, policy->checkpoint, err);
         (void)pthread_mutex_unlock(&site->lock);
         if (status != GM_BUSY)
             return status;

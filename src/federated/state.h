@@ -48,7 +48,7 @@ struct gm_site_step {
 };
 
 /* Returns the number of DP-SGD steps in a task, each of which needs its own noise. */
-static inline uint64_t gm_site_steps(const struct gm_task *task)
+static inline uint64_t gm_site_step_count(const struct gm_task *task)
 {
     return task->local.count > 0 ? task->local.count : 1;
 }
@@ -62,7 +62,7 @@ enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset 
 enum gm_status gm_site_policy_check(const struct gm_site_dataset *set, const struct gm_task *task,
                                     struct gm_error *err) GM_MUST_USE;
 /* Returns the log of the named privacy budget, or NULL if no dataset uses that budget. */
-struct gm_budget_log *gm_site_ledger(struct gm_site *site, const char *name);
+struct gm_budget_log *gm_site_budget_log_find(struct gm_site *site, const char *name);
 /* Runs a task of secure aggregation's HELP or TAKE phase, which unmask the sum. `set` is NULL if
    the dataset is not here, and HELP then reveals no shares. */
 enum gm_status gm_site_secagg_run(struct gm_site *site, const struct gm_site_dataset *set,
@@ -72,11 +72,11 @@ enum gm_status gm_site_secagg_run(struct gm_site *site, const struct gm_site_dat
 enum gm_status gm_site_output_put(const struct gm_site_place *place, const struct gm_tensor *tensor,
                                   struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
 
-/* Returns a text dataset tokenized for the task's model. Release it with gm_site_texts_give. */
-enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_dataset *set,
-                                  const struct gm_task *task, const struct gm_site_place *place,
-                                  struct gm_site_texts **out, struct gm_error *err) GM_MUST_USE;
-void gm_site_texts_give(struct gm_site *site, struct gm_site_texts *texts); /* NULL is allowed */
+/* Returns a text dataset tokenized for the task's model. Release it with gm_site_texts_release. */
+enum gm_status gm_site_texts_acquire(struct gm_site *site, const struct gm_site_dataset *set,
+                                     const struct gm_task *task, const struct gm_site_place *place,
+                                     struct gm_site_texts **out, struct gm_error *err) GM_MUST_USE;
+void gm_site_texts_release(struct gm_site *site, struct gm_site_texts *texts); /* NULL is allowed */
 
 /* Waits until the dataset's witness, if it has one, has countersigned the budget log. */
 enum gm_status gm_site_witness_await(struct gm_site *site, const struct gm_site_dataset *set,

@@ -40,8 +40,8 @@ struct gm_hash gm_site_step_name(const struct gm_site_dataset *set, const struct
     return name;
 }
 
-uint64_t gm_site_step_appended(const struct gm_site_dataset *set, const struct gm_hash *asked,
-                               const struct gm_budget_log *ledger)
+uint64_t gm_site_step_appended_count(const struct gm_site_dataset *set, const struct gm_hash *asked,
+                                     const struct gm_budget_log *ledger)
 {
     for (size_t i = ledger->count; i-- > 0;) {
         const struct gm_hash *name = &ledger->entries[i].step;

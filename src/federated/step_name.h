@@ -17,7 +17,7 @@ struct gm_hash gm_site_step_name(const struct gm_site_dataset *set, const struct
                                  const struct gm_site_appended *joined);
 /* Returns how many records had been appended when the same task ran before, or UINT64_MAX if it
    never ran. */
-uint64_t gm_site_step_appended(const struct gm_site_dataset *set, const struct gm_hash *asked,
-                               const struct gm_budget_log *ledger);
+uint64_t gm_site_step_appended_count(const struct gm_site_dataset *set, const struct gm_hash *asked,
+                                     const struct gm_budget_log *ledger);
 
 #endif

@@ -65,12 +65,12 @@ void gm_curl_trust_set(const struct gm_curl *curl, void *handle)
         (void)curl->curl_easy_setopt(handle, GM_CURL_CAPATH, getenv("SSL_CERT_DIR"));
 }
 
-bool gm_curl_is_distrust(int code)
+bool gm_curl_is_certificate_error(int code)
 {
     return code == GM_CURL_CODE_PEER_UNVERIFIED || code == GM_CURL_CODE_CA_UNREADABLE;
 }
 
-enum gm_status gm_curl_distrust_explain(const char *why, struct gm_error *err)
+enum gm_status gm_curl_certificate_error_explain(const char *why, struct gm_error *err)
 {
     const char *name = bundle_variable();
     return gm_error_set(err, GM_PEER, "%s; %s%s", why,
@@ -88,8 +88,8 @@ static size_t answer_take(char *data, size_t one, size_t length, void *ctx)
     return answer->status == GM_OK ? length : 0;
 }
 
-static enum gm_status question_put(const struct gm_curl *curl, void *handle, const char *url,
-                                   struct gm_buf *answer, struct gm_error *err)
+static enum gm_status request_perform(const struct gm_curl *curl, void *handle, const char *url,
+                                      struct gm_buf *answer, struct gm_error *err)
 {
     long http = 0;
     const int code = curl->curl_easy_perform(handle);
@@ -123,7 +123,7 @@ enum gm_status gm_curl_post(const char *url, struct gm_bytes json, struct gm_buf
         (void)curl.curl_easy_setopt(handle, GM_CURL_POSTFIELDSIZE, (long)json.size_bytes);
         (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, answer_take);
         (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, answer);
-        status = question_put(&curl, handle, url, answer, err);
+        status = request_perform(&curl, handle, url, answer, err);
     }
     curl.curl_slist_free_all(headers);
     if (handle != NULL)

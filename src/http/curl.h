@@ -101,9 +101,9 @@ enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err) GM_MUST_
  */
 void gm_curl_trust_set(const struct gm_curl *curl, void *handle);
 /* Whether a request failed for want of a trusted certificate. */
-bool gm_curl_is_distrust(int code);
+bool gm_curl_is_certificate_error(int code);
 /* Returns GM_PEER, with the message `why` followed by advice on how to trust a certificate. */
-enum gm_status gm_curl_distrust_explain(const char *why, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_curl_certificate_error_explain(const char *why, struct gm_error *err) GM_MUST_USE;
 
 /* POSTs JSON to an http or https URL, and appends the response to `answer`, up to that buffer's
    limit. GM_PEER and GM_TIMEOUT mean that there was no response, or that it was not HTTP 200. */

@@ -21,8 +21,8 @@ static size_t body_take(char *data, size_t one, size_t length, void *ctx)
 
 /* Turns a finished request into a status. The HTTP code is checked before the size limit, since an
    error page may be longer than the expected file. */
-static enum gm_status outcome(const struct gm_curl *curl, void *handle, int code, const char *url,
-                              enum gm_status taken, struct gm_error *err)
+static enum gm_status response_check(const struct gm_curl *curl, void *handle, int code,
+                                     const char *url, enum gm_status taken, struct gm_error *err)
 {
     long http = 0;
     const char *moved = NULL;
@@ -61,7 +61,7 @@ enum gm_status gm_http_get(const char *url, struct gm_buf *out, struct gm_error 
     (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, body_take);
     (void)curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, out);
     const int code = curl.curl_easy_perform(handle);
-    const enum gm_status status = outcome(&curl, handle, code, url, out->status, err);
+    const enum gm_status status = response_check(&curl, handle, code, url, out->status, err);
     curl.curl_easy_cleanup(handle);
     if (status != GM_OK) { /* Restore the buffer, since the caller may reuse it for another file. */
         out->size_bytes = before_bytes;

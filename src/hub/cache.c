@@ -91,7 +91,7 @@ enum gm_status gm_hub_model_read(const char *text, const char *revision, struct 
 
 /* Returns an environment variable's value as an allocated path, or NULL if it is unset or empty.
    "~/" is expanded, as the other programs that share the cache do. */
-static char *path_of(const char *value)
+static char *path_from_env_value(const char *value)
 {
     const char *home = gm_user_home();
     if (value == NULL || value[0] == '\0')
@@ -116,7 +116,7 @@ static char *home_path(const char *name)
     };
     for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
         char below[64];
-        char *folder = path_of(places[i][0]);
+        char *folder = path_from_env_value(places[i][0]);
         if (folder == NULL)
             continue;
         (void)snprintf(below, sizeof below, "%s%s", places[i][1], name);
@@ -129,15 +129,15 @@ static char *home_path(const char *name)
 
 char *gm_hub_cache_folder(void)
 {
-    char *folder = path_of(getenv("HF_HUB_CACHE"));
+    char *folder = path_from_env_value(getenv("HF_HUB_CACHE"));
     if (folder == NULL)
-        folder = path_of(getenv("HUGGINGFACE_HUB_CACHE"));
+        folder = path_from_env_value(getenv("HUGGINGFACE_HUB_CACHE"));
     return folder != NULL ? folder : home_path("hub");
 }
 
 char *gm_hub_token_path(void)
 {
-    char *path = path_of(getenv("HF_TOKEN_PATH"));
+    char *path = path_from_env_value(getenv("HF_TOKEN_PATH"));
     return path != NULL ? path : home_path("token");
 }
 
@@ -158,7 +158,7 @@ enum gm_status gm_hub_model_folder(const char *name, char **folder, struct gm_er
 
 /* ---- finding ---- */
 
-static bool holds(const char *folder, const char *name)
+static bool folder_has_file(const char *folder, const char *name)
 {
     char *path = gm_path_join(folder, name);
     bool found = path != NULL && gm_path_is_readable(path);
@@ -185,19 +185,19 @@ static void ref_read(const char *model, const char *revision, char out[REVISION_
 
 static bool holds_config(const char *folder)
 {
-    return holds(folder, "config.json");
+    return folder_has_file(folder, "config.json");
 }
 
 static bool holds_model(const char *folder)
 {
-    return holds_config(folder) &&
-           (holds(folder, "model.safetensors") || holds(folder, "model.safetensors.index.json"));
+    return holds_config(folder) && (folder_has_file(folder, "model.safetensors") ||
+                                    folder_has_file(folder, "model.safetensors.index.json"));
 }
 
-static bool holds_any(const char *folder)
+static bool has_model_or_adapter(const char *folder)
 {
-    return holds_model(folder) ||
-           (holds(folder, "adapter_config.json") && holds(folder, "adapter_model.safetensors"));
+    return holds_model(folder) || (folder_has_file(folder, "adapter_config.json") &&
+                                   folder_has_file(folder, "adapter_model.safetensors"));
 }
 
 typedef bool snapshot_test(const char *folder);
@@ -255,8 +255,8 @@ char *gm_hub_find_config(const char *text)
     return folder;
 }
 
-static enum gm_status pulled_find(const char *text, snapshot_test *suits, char **folder,
-                                  struct gm_error *err)
+static enum gm_status cached_model_find(const char *text, snapshot_test *suits, char **folder,
+                                        struct gm_error *err)
 {
     struct gm_hub_model wanted;
     char *model, other[GM_HUB_REVISION_SIZE] = "";
@@ -285,10 +285,10 @@ static enum gm_status pulled_find(const char *text, snapshot_test *suits, char *
 
 enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err)
 {
-    return pulled_find(text, holds_model, folder, err);
+    return cached_model_find(text, holds_model, folder, err);
 }
 
-enum gm_status gm_hub_find_any(const char *text, char **folder, struct gm_error *err)
+enum gm_status gm_hub_find_model_or_adapter(const char *text, char **folder, struct gm_error *err)
 {
-    return pulled_find(text, holds_any, folder, err);
+    return cached_model_find(text, has_model_or_adapter, folder, err);
 }

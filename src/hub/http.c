@@ -83,7 +83,8 @@ void gm_hub_http_close(struct gm_hub_http *http)
 
 /* If `line` is the header `name`, copies its value without quotes to `out`. Returns false for
    another header, or for a value that is too long. */
-static bool header_is(const char *line, size_t length, const char *name, char out[GM_HUB_WORD_SIZE])
+static bool header_value_read(const char *line, size_t length, const char *name,
+                              char out[GM_HUB_WORD_SIZE])
 {
     size_t at = strlen(name);
     if (length <= at || line[at] != ':' || strncasecmp(line, name, at) != 0)
@@ -104,7 +105,7 @@ static bool header_is(const char *line, size_t length, const char *name, char ou
 }
 
 /* Parses the code from a status line such as "HTTP/1.1 206 Partial Content". */
-static uint32_t code_of(const char *line, size_t length)
+static uint32_t status_code_parse(const char *line, size_t length)
 {
     const char *blank = memchr(line, ' ', length);
     uint32_t code = 0;
@@ -130,15 +131,16 @@ static void file_header_take(struct gm_hub_answer *answer, const char *line, siz
 {
     char value[GM_HUB_WORD_SIZE];
     const bool whole = answer->code == 200;
-    if (header_is(line, length, "x-linked-etag", value)) {
+    if (header_value_read(line, length, "x-linked-etag", value)) {
         memcpy(answer->hash, value, sizeof value);
         answer->linked = true;
-    } else if (whole && !answer->linked && header_is(line, length, "etag", value)) {
+    } else if (whole && !answer->linked && header_value_read(line, length, "etag", value)) {
         memcpy(answer->hash, value, sizeof value);
-    } else if (header_is(line, length, "x-repo-commit", value)) {
+    } else if (header_value_read(line, length, "x-repo-commit", value)) {
         memcpy(answer->revision, value, sizeof value);
-    } else if (header_is(line, length, "x-linked-size", value) ||
-               (whole && !answer->sized && header_is(line, length, "content-length", value))) {
+    } else if (header_value_read(line, length, "x-linked-size", value) ||
+               (whole && !answer->sized &&
+                header_value_read(line, length, "content-length", value))) {
         answer->sized = gm_text_u64("", value, 0, INT64_MAX, &answer->size_bytes, NULL) == GM_OK;
     }
 }
@@ -153,11 +155,11 @@ static size_t header_take(char *line, size_t one, size_t length, void *ctx)
         /* A proxy's response to CONNECT arrives here too, and its length is not the file's. */
         if (request->answer.code == 200)
             request->answer.sized = false;
-        request->answer.code = code_of(line, length);
+        request->answer.code = status_code_parse(line, length);
         request->asked_s = GM_HUB_WAIT_UNSAID;
-    } else if (header_is(line, length, "retry-after", value)) {
+    } else if (header_value_read(line, length, "retry-after", value)) {
         asked_s = retry_after_read(request->http, value);
-    } else if (header_is(line, length, "ratelimit", value)) {
+    } else if (header_value_read(line, length, "ratelimit", value)) {
         asked_s = gm_hub_rate_limit_read(value);
     } else {
         file_header_take(&request->answer, line, length);
@@ -191,7 +193,8 @@ static size_t body_take(char *data, size_t one, size_t length, void *ctx)
     return length;
 }
 
-static int stop_ask(void *ctx, int64_t total, int64_t now, int64_t up_total, int64_t up)
+static int on_progress_check_stop(void *ctx, int64_t total, int64_t now, int64_t up_total,
+                                  int64_t up)
 {
     const struct gm_hub_http *http = ((struct request *)ctx)->http;
     (void)total, (void)now, (void)up_total, (void)up;
@@ -201,7 +204,7 @@ static int stop_ask(void *ctx, int64_t total, int64_t now, int64_t up_total, int
 /* ---- requests ---- */
 
 /* Returns whether the URL has the same origin as the Hub's endpoint: scheme, host and port. */
-static bool is_home(const struct gm_hub_http *http, const char *url)
+static bool is_same_origin(const struct gm_hub_http *http, const char *url)
 {
     size_t origin = (size_t)(strchr(http->endpoint, ':') - http->endpoint) + 3;
     origin += strcspn(http->endpoint + origin, "/?#");
@@ -251,18 +254,18 @@ static void options_set(struct request *request, const char *url, struct gm_curl
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, body_take);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_WRITEDATA, request);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_NOPROGRESS, 0L);
-    (void)http->curl.curl_easy_setopt(handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_XFERINFOFUNCTION, on_progress_check_stop);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_XFERINFODATA, request);
     if (http->source != NULL)
         source_options_set(http);
 }
 
-static enum gm_status question_put(struct request *request, const char *url)
+static enum gm_status request_perform(struct request *request, const char *url)
 {
     struct gm_hub_http *http = request->http;
     struct gm_curl_list *headers = NULL;
     char line[GM_HUB_TOKEN_SIZE + 32];
-    if (http->login.token[0] != '\0' && is_home(http, url)) {
+    if (http->login.token[0] != '\0' && is_same_origin(http, url)) {
         (void)snprintf(line, sizeof line, "Authorization: Bearer %s", http->login.token);
         headers = http->curl.curl_slist_append(NULL, line);
         if (headers == NULL)
@@ -279,21 +282,22 @@ static enum gm_status question_put(struct request *request, const char *url)
         return request->status;
     if (code == GM_CURL_CODE_ABORTED)
         return gm_error_set(request->err, GM_CANCELLED, "stopped");
-    if (gm_curl_is_distrust(code))
+    if (gm_curl_is_certificate_error(code))
         return gm_error_at(
             request->err,
-            gm_curl_distrust_explain(http->curl.curl_easy_strerror(code), request->err), "%s",
-            http->endpoint);
+            gm_curl_certificate_error_explain(http->curl.curl_easy_strerror(code), request->err),
+            "%s", http->endpoint);
     request->broken = true;
     return gm_error_set(request->err, code == GM_CURL_CODE_TIMEDOUT ? GM_TIMEOUT : GM_PEER,
-                        "%s%s: %s", http->endpoint, is_home(http, url) ? "" : ", and its redirect",
+                        "%s%s: %s", http->endpoint,
+                        is_same_origin(http, url) ? "" : ", and its redirect",
                         http->curl.curl_easy_strerror(code));
 }
 
 /* Follows redirects by hand, to control which host gets the token. For a HEAD request, the redirect
    for a large file already has its hash and size, but for a file stored in git only the target has
    the size. */
-static enum gm_status question_follow(struct request *request, const char *path)
+static enum gm_status request_follow_redirects(struct request *request, const char *path)
 {
     struct gm_hub_http *http = request->http;
     const struct gm_hub_answer *answer = &request->answer;
@@ -304,7 +308,7 @@ static enum gm_status question_follow(struct request *request, const char *path)
     (void)snprintf(url, sizeof url, "%s%s", http->endpoint, path);
     for (int i = 0; i < REDIRECTS_MAX; i++) {
         const char *next = NULL;
-        GM_TRY(question_put(request, url));
+        GM_TRY(request_perform(request, url));
         if (answer->code / 100 != 3 || (request->take == NULL && answer->linked && answer->sized))
             return GM_OK;
         (void)http->curl.curl_easy_getinfo(http->handle, GM_CURL_INFO_REDIRECT_URL, &next);
@@ -334,7 +338,7 @@ static enum gm_status retry_wait(const struct request *request, uint32_t wait_s)
     return GM_OK;
 }
 
-static enum gm_status retries_end(const struct request *request, const char *path)
+static enum gm_status retries_exhausted_error(const struct request *request, const char *path)
 {
     const char *endpoint = request->http->endpoint;
     const uint32_t code = request->answer.code;
@@ -370,12 +374,12 @@ static bool retry_plan(const struct request *request, uint32_t retries, uint64_t
 
 /* Performs a request with retries. After HTTP 401 a stored token is dropped, since it may have
    expired and public models need none. */
-static enum gm_status question_repeat(struct request *request, const char *path)
+static enum gm_status request_with_retries(struct request *request, const char *path)
 {
     struct gm_hub_http *http = request->http;
     uint64_t furthest = request->offset, since_ns = gm_clock_monotonic_ns();
     for (uint32_t retries = 0, wait_s;;) {
-        const enum gm_status status = question_follow(request, path);
+        const enum gm_status status = request_follow_redirects(request, path);
         const uint32_t code = request->broken ? 0 : request->answer.code;
         if (status != GM_OK && !request->broken)
             return status;
@@ -393,16 +397,16 @@ static enum gm_status question_repeat(struct request *request, const char *path)
                               &wait_s)) {
             GM_TRY(retry_wait(request, wait_s));
         } else {
-            return status != GM_OK ? status : retries_end(request, path);
+            return status != GM_OK ? status : retries_exhausted_error(request, path);
         }
     }
 }
 
-enum gm_status gm_hub_http_ask(struct gm_hub_http *http, const char *path,
-                               struct gm_hub_answer *out, struct gm_error *err)
+enum gm_status gm_hub_http_head(struct gm_hub_http *http, const char *path,
+                                struct gm_hub_answer *out, struct gm_error *err)
 {
     struct request request = {.http = http, .err = err};
-    GM_TRY(question_repeat(&request, path));
+    GM_TRY(request_with_retries(&request, path));
     *out = request.answer;
     return GM_OK;
 }
@@ -411,5 +415,5 @@ enum gm_status gm_hub_http_get(struct gm_hub_http *http, const char *path, uint6
                                gm_hub_take *take, void *ctx, struct gm_error *err)
 {
     struct request request = {.http = http, .offset = offset, .take = take, .ctx = ctx, .err = err};
-    return question_repeat(&request, path);
+    return request_with_retries(&request, path);
 }

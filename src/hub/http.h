@@ -38,8 +38,8 @@ struct gm_hub_answer {
 /* Sends a HEAD request for `path`, which begins with a slash. An HTTP error is returned in `out`
    like any response, unless it was retried in vain (GM_BUSY, GM_PEER). GM_PEER and GM_TIMEOUT can
    also mean that there was no response. */
-enum gm_status gm_hub_http_ask(struct gm_hub_http *http, const char *path,
-                               struct gm_hub_answer *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hub_http_head(struct gm_hub_http *http, const char *path,
+                                struct gm_hub_answer *out, struct gm_error *err) GM_MUST_USE;
 
 /* Receives the next bytes of a download, which begin at `offset` in the file. */
 typedef enum gm_status gm_hub_take(void *ctx, uint64_t offset, const void *data, size_t size_bytes,

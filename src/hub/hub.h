@@ -42,7 +42,8 @@ char *gm_hub_cache_folder(void) GM_MUST_USE;
    instead. */
 enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
 /* Like gm_hub_find, but also accepts an adapter. */
-enum gm_status gm_hub_find_any(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hub_find_model_or_adapter(const char *text, char **folder,
+                                            struct gm_error *err) GM_MUST_USE;
 /* Returns a cached model's folder even if it has no weights, or NULL if it has no config.json. */
 char *gm_hub_find_config(const char *text) GM_MUST_USE;
 

@@ -78,7 +78,7 @@ static enum gm_status start_anew(struct gm_hub_part *part, struct gm_error *err)
     return gm_file_resize(part->file, 0, err);
 }
 
-static enum gm_status found_read(struct gm_hub_part *part, struct gm_error *err)
+static enum gm_status existing_bytes_hash(struct gm_hub_part *part, struct gm_error *err)
 {
     uint8_t piece[65536];
     hash_begin(part);
@@ -107,7 +107,7 @@ static enum gm_status part_take_over(struct gm_hub_part *part, const char *blob,
         gm_path_discard(part->path);
         return gm_error_set(err, GM_EXISTS, "%s: exists already", blob);
     }
-    return found_read(part, err);
+    return existing_bytes_hash(part, err);
 }
 
 static const char ending[] = ".gradmill.incomplete";
@@ -137,8 +137,8 @@ enum gm_status gm_hub_part_open(struct gm_hub_part *part, const char *blob, cons
     return status;
 }
 
-enum gm_status gm_hub_part_take(void *ctx, uint64_t offset, const void *data, size_t size_bytes,
-                                struct gm_error *err)
+enum gm_status gm_hub_part_write(void *ctx, uint64_t offset, const void *data, size_t size_bytes,
+                                 struct gm_error *err)
 {
     struct gm_hub_part *part = ctx;
     if (offset != part->done_bytes)

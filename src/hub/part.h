@@ -36,8 +36,8 @@ enum gm_status gm_hub_part_open(struct gm_hub_part *part, const char *blob, cons
 uint64_t gm_hub_part_bytes(const char *blob);
 /* A gm_hub_take callback (hub/http.h) that writes downloaded bytes. They must continue the file, or
    restart it at offset 0. */
-enum gm_status gm_hub_part_take(void *part, uint64_t offset, const void *data, size_t size_bytes,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hub_part_write(void *part, uint64_t offset, const void *data, size_t size_bytes,
+                                 struct gm_error *err) GM_MUST_USE;
 /* Renames the complete file to `blob`. If its hash is wrong, the file is emptied and GM_UNTRUSTED
    is returned. */
 enum gm_status gm_hub_part_commit(struct gm_hub_part *part, const char *blob,

@@ -82,8 +82,8 @@ static void file_path(const struct pull *pull, const char *file, char out[PATH_S
     (void)snprintf(out + at, PATH_SIZE - at, "/%s", file);
 }
 
-static enum gm_status refusal_tell(const struct pull *pull, uint32_t code, const char *file,
-                                   struct gm_error *err)
+static enum gm_status http_error_explain(const struct pull *pull, uint32_t code, const char *file,
+                                         struct gm_error *err)
 {
     const char *endpoint = pull->http.endpoint;
     if (code == 404)
@@ -133,9 +133,9 @@ static enum gm_status file_find(struct pull *pull, const char *name, struct gm_e
     if (pull->file_count == FILES_MAX)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: more than %d files", pull->name, FILES_MAX);
     file_path(pull, name, path);
-    GM_TRY(gm_hub_http_ask(&pull->http, path, &answer, err));
+    GM_TRY(gm_hub_http_head(&pull->http, path, &answer, err));
     if (answer.code != 200 && answer.code / 100 != 3)
-        return refusal_tell(pull, answer.code, name, err);
+        return http_error_explain(pull, answer.code, name, err);
     if (!gm_hub_is_hash(answer.hash) || !gm_hub_is_file_name(answer.revision))
         return gm_error_set(
             err, GM_PEER,
@@ -177,7 +177,7 @@ static enum gm_status fetch_take(void *ctx, uint64_t offset, const void *data, s
                                  struct gm_error *err)
 {
     struct fetch *fetch = ctx;
-    GM_TRY(gm_hub_part_take(&fetch->part, offset, data, size_bytes, err));
+    GM_TRY(gm_hub_part_write(&fetch->part, offset, data, size_bytes, err));
     progress_tell(fetch);
     return GM_OK;
 }
@@ -222,8 +222,8 @@ static enum gm_status blob_fetch(struct pull *pull, const char *blob, const stru
     return status;
 }
 
-static enum gm_status file_place(struct pull *pull, const struct file *file, const char *blob,
-                                 const char *link, struct gm_error *err)
+static enum gm_status file_fetch_and_link(struct pull *pull, const struct file *file,
+                                          const char *blob, const char *link, struct gm_error *err)
 {
     char target[GM_HUB_WORD_SIZE + 16];
     if (gm_path_exists(link))
@@ -250,7 +250,7 @@ static enum gm_status file_get(struct pull *pull, const struct file *file, struc
     char *blob = gm_path_join(pull->blobs, file->hash);
     char *link = gm_path_join(pull->snapshot, file->name);
     if (blob != NULL && link != NULL)
-        status = file_place(pull, file, blob, link, err);
+        status = file_fetch_and_link(pull, file, blob, link, err);
     else
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(blob);
@@ -398,7 +398,7 @@ static enum gm_status files_find(struct pull *pull, struct gm_error *err)
 }
 
 /* The snapshot is checked too, since huggingface_hub keeps no blobs where it cannot make links. */
-static bool is_here(const struct pull *pull, const struct file *file)
+static bool file_is_cached(const struct pull *pull, const struct file *file)
 {
     char blob[GM_PATH_MAX], link[GM_PATH_MAX];
     (void)snprintf(blob, sizeof blob, "%s/%s", pull->blobs, file->hash);
@@ -412,8 +412,9 @@ static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
     char *path = pull->source != NULL ? gm_path_join(pull->blobs, file->hash) : NULL;
     const uint64_t begun_bytes = path != NULL ? gm_hub_part_bytes(path) : 0;
     gm_mem_free(path);
-    return is_here(pull, file) || begun_bytes > file->size_bytes ? 0
-                                                                 : file->size_bytes - begun_bytes;
+    return file_is_cached(pull, file) || begun_bytes > file->size_bytes
+               ? 0
+               : file->size_bytes - begun_bytes;
 }
 
 /* Finds a file that this pull lacks in the user's cache, if it has the right size there. */
@@ -422,7 +423,7 @@ static bool cached_find(const struct pull *pull, const char *snapshot, const str
 {
     struct gm_file_info info;
     char *path = gm_path_join(snapshot, file->name);
-    const bool found = path != NULL && !is_here(pull, file) &&
+    const bool found = path != NULL && !file_is_cached(pull, file) &&
                        gm_path_resolve(path, out, NULL) == GM_OK &&
                        gm_path_info(out, &info, NULL) == GM_OK && info.kind == GM_KIND_FILE &&
                        info.size_bytes == file->size_bytes;
@@ -453,7 +454,7 @@ static enum gm_status cached_link(struct pull *pull, const char *snapshot, struc
     return watch->stopped(watch->ctx) ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
 }
 
-static enum gm_status cached_take(struct pull *pull, struct gm_error *err)
+static enum gm_status user_cache_reuse(struct pull *pull, struct gm_error *err)
 {
     char model[GM_HUB_NAME_SIZE + GM_HUB_WORD_SIZE];
     (void)snprintf(model, sizeof model, "%s@%s", pull->name, pull->revision);
@@ -529,7 +530,7 @@ static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
         GM_TRY(folders_make(pull, err));
         GM_TRY(pull->file != NULL ? file_find(pull, pull->file, err) : weights_find(pull, err));
-        GM_TRY(cached_take(pull, err));
+        GM_TRY(user_cache_reuse(pull, err));
     }
     GM_TRY(files_get(pull, err));
     if (pull->source == NULL && pull->http.login.token[0] == '\0')

@@ -11,7 +11,7 @@ enum { SECOND_NS = 1000000000, DESKTOP_PERCENT_MAX = 10 };
 
 /* Returns the name under which a share is stored. Reports hold these names, so they must never
    change. */
-static char *name_of(char out[static GM_FIGURE_NAME_SIZE], uint32_t subject)
+static char *share_name_write(char out[static GM_FIGURE_NAME_SIZE], uint32_t subject)
 {
     if (subject == GM_CONDITIONS_CPUS)
         (void)snprintf(out, GM_FIGURE_NAME_SIZE, PREFIX "others on the CPUs, per s");
@@ -33,7 +33,7 @@ void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double 
         .sample_count = 1,
         .samples_ns = {(uint64_t)fmax(1, share * SECOND_NS)}, /* The report format forbids 0. */
     };
-    (void)name_of(figure->name, subject);
+    (void)share_name_write(figure->name, subject);
 }
 
 bool gm_conditions_is_share(const struct gm_figure *figure)
@@ -41,10 +41,10 @@ bool gm_conditions_is_share(const struct gm_figure *figure)
     return figure->kind == GM_FIGURE_LAUNCH && strncmp(figure->name, PREFIX, strlen(PREFIX)) == 0;
 }
 
-double gm_conditions_share(const struct gm_report *report, uint32_t subject)
+double gm_conditions_others_share(const struct gm_report *report, uint32_t subject)
 {
     char name[GM_FIGURE_NAME_SIZE];
-    (void)name_of(name, subject);
+    (void)share_name_write(name, subject);
     for (uint32_t i = 0; i < report->figures.count; i++) {
         const struct gm_figure *figure = &report->figures.list[i];
         if (gm_conditions_is_share(figure) && strcmp(figure->name, name) == 0)

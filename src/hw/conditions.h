@@ -21,7 +21,7 @@ enum { GM_CONDITIONS_CPUS = GM_DEVICES_MAX };
 void gm_conditions_share_set(struct gm_report *report, uint32_t subject, double share);
 /* Returns the share that other programs used of `subject`, or a negative number if it is
    unknown. */
-double gm_conditions_share(const struct gm_report *report, uint32_t subject);
+double gm_conditions_others_share(const struct gm_report *report, uint32_t subject);
 /* Returns whether this entry of a report stores the share of other programs, rather than a
    measurement. */
 bool gm_conditions_is_share(const struct gm_figure *figure);

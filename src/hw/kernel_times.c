@@ -18,7 +18,7 @@ enum {
     ANSWERS = 8, /* Answers to each prompt. */
 };
 
-struct gm_lora_cut gm_kernel_times_cut(double flops_max)
+struct gm_lora_cut gm_kernel_times_size_choose(double flops_max)
 {
     struct gm_lora_cut cut = {gm_shapes[GM_SHAPE_8B], 1, gm_lora_jobs[GM_QLORA].seq};
     struct gm_shape *shape = &cut.shape;

@@ -34,7 +34,7 @@ struct gm_kernel_times {
 /* Returns a scaled-down model and batch: two layers and 2,048 tokens, reduced until a step has at
    most about `flops_max` operations. Tokens are reduced first, and then the width. The smallest
    size may still have more operations. */
-struct gm_lora_cut gm_kernel_times_cut(double flops_max);
+struct gm_lora_cut gm_kernel_times_size_choose(double flops_max);
 
 /* Times one part of the job. This blocks while the part runs four times. */
 enum gm_status gm_kernel_times_measure(struct gm_device *device, const struct gm_lora_cut *cut,

@@ -61,21 +61,21 @@ enum gm_profile gm_lora_profile(const struct gm_device *device)
 }
 
 /* Under an exact profile, intermediate tensors are hashed, as they are in paid tasks. */
-static enum gm_trace trace_of(enum gm_profile profile)
+static enum gm_trace trace_mode_for(enum gm_profile profile)
 {
     return gm_profile_is_exact(profile) ? GM_TRACE_ROOTS : GM_TRACE_NONE;
 }
 
 /* Plans the full job on this device, and counts its operations, including recomputation. Returns
    GM_LIMIT if it does not fit. */
-static enum gm_status whole_plan(const struct run *run, struct gm_program *program,
-                                 uint64_t limit_bytes, struct gm_error *err)
+static enum gm_status full_job_plan(const struct run *run, struct gm_program *program,
+                                    uint64_t limit_bytes, struct gm_error *err)
 {
     const enum gm_profile profile = run->figure->profile;
     struct gm_exec_memory memory;
     struct gm_plan *plan;
     gm_program_profile_set(program, profile);
-    GM_TRY(gm_exec_plan(run->device, program, profile, trace_of(profile), limit_bytes, &plan,
+    GM_TRY(gm_exec_plan(run->device, program, profile, trace_mode_for(profile), limit_bytes, &plan,
                         &memory, err));
     gm_plan_free(plan);
     run->figure->flops = gm_program_flops(program) + memory.recompute_flops;
@@ -91,7 +91,7 @@ static uint64_t frozen_bytes(const struct gm_model *base)
     return sum;
 }
 
-static enum gm_status whole_count(const struct run *run, struct gm_error *err)
+static enum gm_status full_job_flops_count(const struct run *run, struct gm_error *err)
 {
     const struct gm_lora_job *job = run->job;
     struct gm_device_info info;
@@ -105,7 +105,7 @@ static enum gm_status whole_count(const struct run *run, struct gm_error *err)
         status = gm_train_grad_program(model, job->batch, job->seq, &program, err);
     gm_model_free(model);
     if (status == GM_OK)
-        status = whole_plan(run, program, info.memory_bytes, err);
+        status = full_job_plan(run, program, info.memory_bytes, err);
     gm_program_free(program);
     return status;
 }
@@ -135,11 +135,11 @@ static enum gm_status samples_take(const struct run *run, struct gm_train_step *
     return GM_OK;
 }
 
-static enum gm_status cut_measure(const struct run *run, const struct gm_lora_cut *cut,
-                                  struct gm_error *err)
+static enum gm_status scaled_job_measure(const struct run *run, const struct gm_lora_cut *cut,
+                                         struct gm_error *err)
 {
     const enum gm_profile profile = run->figure->profile;
-    struct gm_train_step step = {.device = run->device, .trace = trace_of(profile)};
+    struct gm_train_step step = {.device = run->device, .trace = trace_mode_for(profile)};
     enum gm_status status = gm_shape_model_new(&cut->shape, run->job->base, &step.model, err);
     if (status == GM_OK)
         status = gm_train_step_prepare(&step, cut->batch, cut->seq, profile, err);
@@ -152,15 +152,15 @@ static enum gm_status cut_measure(const struct run *run, const struct gm_lora_cu
 
 /* Measures the largest scaled-down job that fits. It runs without recomputation, so memory may
    force it to be smaller than the time allows. */
-static enum gm_status largest_measure(const struct run *run, struct gm_error *err)
+static enum gm_status largest_fitting_job_measure(const struct run *run, struct gm_error *err)
 {
     struct gm_lora_cut cut;
     if (!gm_lora_cut_choose(run->job, run->effort->flops_max, &cut))
         return GM_LIMIT;
-    GM_TRY(whole_count(run, err));
+    GM_TRY(full_job_flops_count(run, err));
     enum gm_status status;
     do
-        status = cut_measure(run, &cut, err);
+        status = scaled_job_measure(run, &cut, err);
     while (gm_bench_too_large(status) &&
            gm_lora_cut_choose(run->job, 0.6 * gm_lora_cut_flops(&cut), &cut));
     return status;
@@ -174,7 +174,8 @@ enum gm_status gm_lora_measure(struct gm_device *device, enum gm_lora_kind kind,
     *out = (struct gm_figure){.kind = GM_FIGURE_TOKENS,
                               .profile = gm_lora_profile(device),
                               .work = (uint64_t)job->batch * job->seq};
-    const enum gm_status status = largest_measure(&(struct run){device, job, effort, out}, err);
+    const enum gm_status status =
+        largest_fitting_job_measure(&(struct run){device, job, effort, out}, err);
     return gm_bench_too_large(status) ? GM_OK : status;
 }
 
@@ -222,8 +223,8 @@ double gm_lora_tokens_per_s(enum gm_lora_kind kind, uint64_t step_us)
     return step_us > 0 ? 1e6 * job->batch * job->seq / (double)step_us : 0;
 }
 
-const struct gm_figure *gm_lora_find(const struct gm_report_figures *figures,
-                                     enum gm_lora_kind kind)
+const struct gm_figure *gm_lora_measurement_find(const struct gm_report_figures *figures,
+                                                 enum gm_lora_kind kind)
 {
     const char *name = gm_lora_jobs[kind].name;
     for (uint32_t i = 0; i < figures->count; i++) {

@@ -58,7 +58,7 @@ enum gm_status gm_lora_measure_briefly(struct gm_device *device, enum gm_lora_ki
 double gm_lora_tokens_per_s(enum gm_lora_kind kind, uint64_t step_us);
 
 /* Returns the report's measurement of this reference job, or NULL if there is none. */
-const struct gm_figure *gm_lora_find(const struct gm_report_figures *figures,
-                                     enum gm_lora_kind kind);
+const struct gm_figure *gm_lora_measurement_find(const struct gm_report_figures *figures,
+                                                 enum gm_lora_kind kind);
 
 #endif

@@ -27,7 +27,7 @@ static bool starts_with(const char *text, const char *start)
 
 /* Returns whether a GPU engine is left out of the load: the video engines, which a film uses but
    the worker does not, and AMD's copy engine. */
-static bool is_aside(const char *engine)
+static bool is_video_or_copy_engine(const char *engine)
 {
     static const char *const starts[] = {"dec",   "enc", "jpeg", "vpe",
                                          "video", "vcs", "vecs", "dma"};
@@ -54,7 +54,8 @@ static bool line_take(char *line, struct gm_fdinfo_client *client, uint64_t *leg
     else if (starts_with(key, "drm-total-cycles-"))
         client->clock = value;
     else if ((starts_with(key, "drm-engine-") || starts_with(key, "drm-cycles-")) &&
-             !starts_with(key, "drm-engine-capacity-") && !is_aside(key + strlen("drm-engine-")))
+             !starts_with(key, "drm-engine-capacity-") &&
+             !is_video_or_copy_engine(key + strlen("drm-engine-")))
         client->busy += value;
     if (strcmp(key, "drm-client-id") != 0)
         return false;

@@ -30,7 +30,7 @@ struct wddm_sensors {
 };
 
 /* As in the Task Manager, a program's load is that of its busiest engine. */
-static void count_take(void *ctx, const struct gm_gpu_count *count)
+static void counter_sample_add(void *ctx, const struct gm_gpu_count *count)
 {
     struct tally *tally = ctx;
     tally->memory_bytes += count->memory_bytes;
@@ -52,7 +52,7 @@ static void wddm_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensor
     if (sensors->nvml != NULL)
         sensors->nvml->ops->read(sensors->nvml, now_ns, out);
     sensors->tally = (struct tally){.memory_bytes = 0};
-    programs->known = gm_gpu_counters_read(sensors->counters, count_take, &sensors->tally);
+    programs->known = gm_gpu_counters_read(sensors->counters, counter_sample_add, &sensors->tally);
     out->has_others = programs->known;
     out->others = 0;
     for (uint32_t i = 0; i < programs->count; i++) {
@@ -114,7 +114,8 @@ bool gm_hw_wddm_memory_free(const struct gm_device_info *device, uint64_t *out_b
 {
     struct gm_gpu_counters *counters = gm_gpu_counters_open(device->pci);
     struct tally tally = {.memory_bytes = 0};
-    const bool known = counters != NULL && gm_gpu_counters_read(counters, count_take, &tally);
+    const bool known =
+        counters != NULL && gm_gpu_counters_read(counters, counter_sample_add, &tally);
     gm_gpu_counters_close(counters);
     *out_bytes = device->memory_bytes - gm_u64_min(tally.memory_bytes, device->memory_bytes);
     return known;

@@ -48,8 +48,8 @@ static enum gm_status base_new(const struct gm_shape *shape, struct gm_model **o
     return status;
 }
 
-static enum gm_status adapt(struct gm_model *model, enum gm_dtype base, struct gm_model **out,
-                            struct gm_error *err)
+static enum gm_status lora_adapter_add(struct gm_model *model, enum gm_dtype base,
+                                       struct gm_model **out, struct gm_error *err)
 {
     struct gm_adapter adapter;
     GM_TRY(gm_adapter_init(&adapter, model, err));
@@ -71,7 +71,7 @@ enum gm_status gm_shape_model_new(const struct gm_shape *shape, enum gm_dtype ba
 {
     struct gm_model *model;
     GM_TRY(base_new(shape, &model, err));
-    const enum gm_status status = adapt(model, base, out, err);
+    const enum gm_status status = lora_adapter_add(model, base, out, err);
     if (status != GM_OK)
         gm_model_free(model);
     return status;

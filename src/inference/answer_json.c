@@ -19,12 +19,12 @@ json_t *gm_json_tokens(const uint32_t *tokens, size_t count)
     return array;
 }
 
-static json_t *uncorrected_completion(const struct gm_token_io *speech,
+static json_t *legacy_completion_json(const struct gm_token_io *speech,
                                       const struct gm_answer *answer, bool chat)
 {
     struct gm_buf bytes;
     gm_buf_init(&bytes, SIZE_MAX);
-    gm_token_io_text(speech, answer->tokens, answer->count - answer->stopped, &bytes);
+    gm_token_io_decode(speech, answer->tokens, answer->count - answer->stopped, &bytes);
     json_t *text =
         bytes.status == GM_OK ? gm_json_text((const char *)bytes.data, bytes.size_bytes) : NULL;
     gm_buf_fini(&bytes);
@@ -38,7 +38,7 @@ json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_pro
     const bool chat = gm_prompts_at(prompts, index)->chat;
     struct gm_answer_text text;
     if (prompts->rules == GM_PROMPTS_UNCORRECTED)
-        return uncorrected_completion(speech, answer, chat);
+        return legacy_completion_json(speech, answer, chat);
     gm_answer_text_init(&text, speech, chat ? GM_ANSWER_CHAT : GM_ANSWER_TEXT, prompt.tokens,
                         prompt.count);
     for (uint32_t i = 0; i + answer->stopped < answer->count; i++)
@@ -52,7 +52,7 @@ json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_pro
 }
 
 /* Rounds to the digits that the output file has, so that events carry exactly the same number. */
-static json_t *real_of(float number)
+static json_t *rounded_real_json(float number)
 {
     char digits[32];
     (void)snprintf(digits, sizeof digits, "%.*g", GM_F32_DIGITS, (double)number);
@@ -63,7 +63,7 @@ json_t *gm_json_reals(const float *numbers, size_t count)
 {
     json_t *array = json_array();
     for (size_t i = 0; array != NULL && i < count; i++) {
-        if (json_array_append_new(array, real_of(numbers[i])) != 0) {
+        if (json_array_append_new(array, rounded_real_json(numbers[i])) != 0) {
             json_decref(array);
             return NULL;
         }
@@ -83,6 +83,6 @@ json_t *gm_json_answer(const struct gm_answer_origin *origin, const struct gm_an
         answer->stopped ? "stop" : "length", "prompt_tokens",
         gm_json_tokens(request.tokens, request.count), "tokens",
         gm_json_tokens(answer->tokens, answer->count), "logprobs",
-        gm_json_reals(answer->logprobs, answer->count), "temperature", real_of(origin->temperature),
-        "seed", (json_int_t)origin->seed);
+        gm_json_reals(answer->logprobs, answer->count), "temperature",
+        rounded_real_json(origin->temperature), "seed", (json_int_t)origin->seed);
 }

@@ -83,7 +83,7 @@ static enum gm_status prompt_read(struct generation *run, struct gm_error *err)
     if ((run->input == NULL) == (numbers == NULL))
         return gm_error_set(err, GM_USAGE, "one of --prompt and --prompt-tokens is needed");
     return run->input != NULL
-               ? gm_token_io_read(&run->model->speech, run->input, &run->ids, err)
+               ? gm_token_io_encode(&run->model->speech, run->input, &run->ids, err)
                : numbers_read(numbers, run->model->writer.model->vocab, &run->ids, err);
 }
 
@@ -123,7 +123,7 @@ static enum gm_status messages_read(const struct generation *run, json_t *list,
                  ? gm_record_messages_add(&messages, given, "user", false, err)
                  : gm_error_set(err, GM_INVALID, "expected a list of at least one message");
     if (status == GM_OK)
-        status = system_add(gm_model_system(run->model, &run->call->args), &messages, err);
+        status = system_add(gm_model_system_prompt(run->model, &run->call->args), &messages, err);
     gm_buf_fini(&messages.learned);
     json_decref(given);
     return status;
@@ -208,18 +208,18 @@ static enum gm_status conversation_read(struct generation *run, struct gm_error 
 
 /* ---- events and the result ---- */
 
-static void prompt_tell(const struct generation *run)
+static void prompt_event_emit(const struct generation *run)
 {
     struct gm_buf text;
     gm_buf_init(&text, SIZE_MAX);
-    gm_token_io_text(&run->model->speech, run->tokens, run->prompt_count, &text);
+    gm_token_io_decode(&run->model->speech, run->tokens, run->prompt_count, &text);
     gm_call_event(run->call, json_pack("{s:s, s:o, s:o}", "event", "prompt", "prompt_tokens",
                                        gm_json_tokens(run->tokens, run->prompt_count), "bytes",
                                        gm_json_hex(text.data, text.size_bytes)));
     gm_buf_fini(&text);
 }
 
-static struct gm_bytes untold_take(struct generation *run, enum gm_answer_part part)
+static struct gm_bytes unsent_text_take(struct generation *run, enum gm_answer_part part)
 {
     const struct gm_bytes all = gm_answer_text_part(&run->text, part);
     const size_t from = run->told_bytes[part];
@@ -228,15 +228,15 @@ static struct gm_bytes untold_take(struct generation *run, enum gm_answer_part p
 }
 
 /* Emits a "token" event. With a NULL token, it flushes the text that the decoder has held back. */
-static void token_tell(struct generation *run, const uint32_t *token)
+static void token_event_emit(struct generation *run, const uint32_t *token)
 {
-    const struct gm_bytes text = untold_take(run, GM_PART_CONTENT);
-    const struct gm_bytes reasoning = untold_take(run, GM_PART_REASONING);
+    const struct gm_bytes text = unsent_text_take(run, GM_PART_CONTENT);
+    const struct gm_bytes reasoning = unsent_text_take(run, GM_PART_REASONING);
     struct gm_buf own;
     if (token == NULL && text.size_bytes + reasoning.size_bytes == 0)
         return;
     gm_buf_init(&own, SIZE_MAX);
-    gm_token_io_text(&run->model->speech, token, token != NULL, &own);
+    gm_token_io_decode(&run->model->speech, token, token != NULL, &own);
     gm_call_event(run->call,
                   json_pack("{s:s, s:o*, s:o, s:o, s:o*}", "event", "token", "id",
                             token != NULL ? json_integer(*token) : NULL, "text",
@@ -252,7 +252,7 @@ static json_t *answer_end(struct generation *run, const char *finish_reason)
     json_t *message = gm_answer_text_end(&run->text);
     if (message == NULL)
         return NULL;
-    token_tell(run, NULL);
+    token_event_emit(run, NULL);
     json_t *result = json_pack(
         "{s:o, s:o, s:O*, s:s, s:o*, s:O*, s:O*}", "prompt_tokens",
         gm_json_tokens(run->tokens, run->prompt_count), "tokens",
@@ -294,7 +294,8 @@ static enum gm_status tokens_begin(struct generation *run, struct gm_error *err)
 static bool token_ends(const struct generation *run, uint32_t token)
 {
     const gradmill_model *model = run->model;
-    return gm_token_io_ends(&model->speech, token) || gm_model_is_end(model->writer.model, token) ||
+    return gm_token_io_is_stop_token(&model->speech, token) ||
+           gm_model_is_end(model->writer.model, token) ||
            (run->chat && token == gm_chat_template_turn_end(model->template));
 }
 
@@ -311,7 +312,7 @@ static enum gm_status tokens_sample(struct generation *run, struct gm_error *err
             break;
         run->tokens[run->count++] = next;
         gm_answer_text_add(&run->text, next);
-        token_tell(run, &next);
+        token_event_emit(run, &next);
     }
     const bool cancelled = !stopped && chosen < run->sampling.tokens;
     GM_TRY(gm_call_result(run->call,
@@ -327,7 +328,7 @@ static enum gm_status generation_do(struct generation *run, struct gm_error *err
     GM_TRY(gm_sampling_read(&run->call->args, &run->sampling, err));
     GM_TRY(run->chat ? conversation_read(run, err) : prompt_read(run, err));
     GM_TRY(tokens_begin(run, err));
-    prompt_tell(run);
+    prompt_event_emit(run);
     gm_answer_text_init(&run->text, &run->model->speech,
                         run->chat ? GM_ANSWER_CHAT : GM_ANSWER_CONTINUATION, run->tokens,
                         run->prompt_count);

@@ -161,7 +161,7 @@ static enum gm_status defaults_choose(const struct batch *run, struct gm_record_
         return GM_OK;
     *variables = run->variables != NULL ? json_copy(run->variables) : json_object();
     GM_TRY(gm_model_variables_add(run->model, args, *variables, err));
-    out->system = gm_model_system(run->model, args);
+    out->system = gm_model_system_prompt(run->model, args);
     out->variables = json_object_size(*variables) > 0 ? *variables : run->variables;
     /* Tools make every prompt a conversation, as they did in training. */
     out->chat |= json_is_true(json_object_get(run->model->data, "chat")) ||
@@ -220,7 +220,7 @@ static json_t *line_make(const struct batch *run, const struct gm_answer *answer
     return gm_json_answer(&origin, answer);
 }
 
-static enum gm_status other_run_refuse(const struct batch *run, struct gm_error *err)
+static enum gm_status resume_mismatch_error(const struct batch *run, struct gm_error *err)
 {
     return gm_error_set(err, GM_STALE,
                         "%s:%llu: this line is of other prompts, options or weights, so the file "
@@ -228,8 +228,8 @@ static enum gm_status other_run_refuse(const struct batch *run, struct gm_error 
                         run->out.path, (unsigned long long)run->out.count);
 }
 
-static bool completion_fits(const struct batch *run, const json_t *line, uint64_t number,
-                            bool stopped)
+static bool completion_matches_tokens(const struct batch *run, const json_t *line, uint64_t number,
+                                      bool stopped)
 {
     const json_t *list = json_object_get(line, "tokens");
     const uint32_t count = (uint32_t)json_array_size(list);
@@ -247,7 +247,7 @@ static bool completion_fits(const struct batch *run, const json_t *line, uint64_
     return same;
 }
 
-static bool line_fits(const struct batch *run, const json_t *line, uint64_t number)
+static bool line_matches_run(const struct batch *run, const json_t *line, uint64_t number)
 {
     if (number >= run->total)
         return false;
@@ -263,12 +263,12 @@ static bool line_fits(const struct batch *run, const json_t *line, uint64_t numb
            json_equal(json_object_get(line, "prompt"), prompt_of(run, number)) && reason != NULL &&
            (count == most || (count < most && strcmp(reason, "stop") == 0)) &&
            (run->prompts.rules != GM_PROMPTS_VERSION_1 ||
-            completion_fits(run, line, number, strcmp(reason, "stop") == 0));
+            completion_matches_tokens(run, line, number, strcmp(reason, "stop") == 0));
 }
 
 /* Checks the lines of the file that is resumed. The last one is later generated again, since its
    log-probabilities reveal any change of weights or settings. */
-static enum gm_status earlier_read(struct batch *run, struct gm_error *err)
+static enum gm_status resumed_lines_check(struct batch *run, struct gm_error *err)
 {
     for (json_t *line;; run->next = run->out.count - 1) {
         GM_TRY(gm_json_lines_read(&run->out, &line, err));
@@ -276,8 +276,8 @@ static enum gm_status earlier_read(struct batch *run, struct gm_error *err)
             return GM_OK;
         json_decref(run->last);
         run->last = line;
-        if (!line_fits(run, line, run->out.count - 1))
-            return other_run_refuse(run, err);
+        if (!line_matches_run(run, line, run->out.count - 1))
+            return resume_mismatch_error(run, err);
     }
 }
 
@@ -286,13 +286,13 @@ static double seconds_taken(const struct batch *run)
     return (double)(gm_clock_monotonic_ns() - run->start_ns) * 1e-9;
 }
 
-static enum gm_status line_give(struct batch *run, json_t *line, struct gm_error *err)
+static enum gm_status line_emit(struct batch *run, json_t *line, struct gm_error *err)
 {
     if (run->last != NULL) {
         const bool same = json_equal(line, run->last);
         json_decref(run->last);
         run->last = NULL;
-        return same ? GM_OK : other_run_refuse(run, err);
+        return same ? GM_OK : resume_mismatch_error(run, err);
     }
     if (run->out.file != NULL)
         GM_TRY(gm_json_lines_append(&run->out, line, GM_F32_DIGITS, err));
@@ -315,7 +315,7 @@ static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, str
     if (json_array_set_new(run->waiting, at, line_make(run, answer)) != 0)
         return gm_error_no_memory(err);
     for (; json_is_object(json_array_get(run->waiting, 0)); run->next++) {
-        GM_TRY(line_give(run, json_array_get(run->waiting, 0), err));
+        GM_TRY(line_emit(run, json_array_get(run->waiting, 0), err));
         (void)json_array_remove(run->waiting, 0);
     }
     return GM_OK;
@@ -359,12 +359,12 @@ static enum gm_status files_open(struct batch *run, enum gm_prompt_rules rules,
     GM_TRY(prompts_read(run, rules, err));
     if (out != NULL)
         GM_TRY(gm_json_lines_open(&run->out, out, "{\"index\":", err));
-    return gm_args_has(&run->call->args, "--resume") ? earlier_read(run, err) : GM_OK;
+    return gm_args_has(&run->call->args, "--resume") ? resumed_lines_check(run, err) : GM_OK;
 }
 
 /* Opens the prompts under the rules of the job's version. A resumed file that only an earlier
    release would have written is continued under that release's rules. */
-static enum gm_status version_begin(struct batch *run, struct gm_error *err)
+static enum gm_status files_open_for_version(struct batch *run, struct gm_error *err)
 {
     struct gm_error ignored;
     if (gm_job_traits_get(run->version)->reads_prompts_as_records)
@@ -382,7 +382,7 @@ static enum gm_status batch_retry(struct batch *run, enum recorded recorded, str
     run->last = NULL;
     run->next = 0;
     run->recorded = recorded;
-    return version_begin(run, err);
+    return files_open_for_version(run, err);
 }
 
 /* Opens the prompts and the output, and retries with fewer of the training job's settings. The
@@ -415,7 +415,7 @@ static enum gm_status batch_do(struct batch *run, struct gm_error *err)
 {
     const char *out = gm_args_value(&run->call->args, "--out");
     GM_TRY(options_read(run, err));
-    GM_TRY(gm_model_open_apart(run->call, run->name, &run->model, err));
+    GM_TRY(gm_model_open_unmerged(run->call, run->name, &run->model, err));
     GM_TRY(batch_begin(run, err));
     gm_call_warn(run->call, &run->prompts.warnings);
     if (gm_prompts_at(&run->prompts, 0)->chat)

@@ -29,7 +29,7 @@ static enum gm_status training_read(struct gm_call *call, gradmill_model *model,
     return model->defaults != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
-const char *gm_model_system(const gradmill_model *model, const struct gm_args *args)
+const char *gm_model_system_prompt(const gradmill_model *model, const struct gm_args *args)
 {
     const char *given = gm_args_value(args, "--system");
     return given != NULL ? given : json_string_value(json_object_get(model->defaults, "system"));
@@ -57,7 +57,8 @@ void gm_model_chat_warn(gradmill_model *model, struct gm_call *call)
 
 /* ---- opening ---- */
 
-static enum gm_status speech_open(gradmill_model *model, const char *name, struct gm_error *err)
+static enum gm_status tokenizer_and_template_open(gradmill_model *model, const char *name,
+                                                  struct gm_error *err)
 {
     const struct gm_pretrained *source = &model->writer.source;
     GM_TRY(gm_token_io_open(source->folder, source->adapted != NULL ? name : NULL,
@@ -92,15 +93,15 @@ static enum gm_status writer_open(const struct loading *loading, struct gm_devic
         device, loading->call->cancelled, loading->writer, err);
 }
 
-static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
+static enum gm_status model_load_on_gpu(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     return writer_open(ctx, one->devices[0], err);
 }
 
 /* Decides whether an adapter stays unmerged. Merging changes the rounding, so the choice never
    depends on the device, and models from older job versions stay merged to keep their output. */
-static enum gm_status apart_choose(const struct gm_args *args, const char *name, bool *apart,
-                                   struct gm_error *err)
+static enum gm_status adapter_unmerged_choose(const struct gm_args *args, const char *name,
+                                              bool *apart, struct gm_error *err)
 {
     const char *mode = gm_args_value(args, "--adapter");
     if (strcmp(mode, "auto") == 0)
@@ -123,8 +124,9 @@ static enum gm_status model_load(struct gm_call *call, const struct gm_model_ope
     struct gm_devices gpu = {.count = 0};
     GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &loading.window, err));
     if (!opening->apart)
-        GM_TRY(apart_choose(args, name, &loading.apart, err));
-    GM_TRY(gm_gpu_choose(args, gm_call_device_notices(call), gpu_trial, &loading, &gpu, err));
+        GM_TRY(adapter_unmerged_choose(args, name, &loading.apart, err));
+    GM_TRY(
+        gm_gpu_choose(args, gm_call_device_notices(call), model_load_on_gpu, &loading, &gpu, err));
     if (gpu.count > 0) {
         model->device = gpu.devices[0];
     } else {
@@ -132,7 +134,7 @@ static enum gm_status model_load(struct gm_call *call, const struct gm_model_ope
         GM_TRY(writer_open(&loading, model->device, err));
     }
     gm_call_warn(call, &writer->source.warnings);
-    GM_TRY(speech_open(model, name, err));
+    GM_TRY(tokenizer_and_template_open(model, name, err));
     GM_TRY(training_read(call, model, name, err));
     const struct gm_model *adapted = writer->source.adapted;
     const char *mode = writer->model == adapted ? "unmerged" : "merged";
@@ -163,8 +165,8 @@ enum gm_status gm_model_open_run(struct gm_call *call, void *ctx, struct gm_erro
     return status;
 }
 
-enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradmill_model **out,
-                                   struct gm_error *err)
+enum gm_status gm_model_open_unmerged(struct gm_call *call, const char *name, gradmill_model **out,
+                                      struct gm_error *err)
 {
     return gm_model_open_run(call, &(struct gm_model_opening){name, out, true}, err);
 }

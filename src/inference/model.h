@@ -29,8 +29,8 @@ struct gm_sampling {
 };
 
 /* Like gradmill_model_open, with the call's options, but never merges an adapter into its base. */
-enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradmill_model **out,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_model_open_unmerged(struct gm_call *call, const char *name, gradmill_model **out,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* Fills the chat template's `variables` from --tools and --chat-template-kwargs. */
 enum gm_status gm_chat_variables_read(const struct gm_args *args, json_t *variables,
@@ -39,7 +39,7 @@ enum gm_status gm_chat_variables_read(const struct gm_args *args, json_t *variab
 /* These two fall back on the settings that the model was trained with, where `args` give none. The
    first returns the system prompt or NULL; the second adds template variables. --tools replaces the
    training job's tools, even if it lists none. */
-const char *gm_model_system(const gradmill_model *model, const struct gm_args *args);
+const char *gm_model_system_prompt(const gradmill_model *model, const struct gm_args *args);
 enum gm_status gm_model_variables_add(const gradmill_model *model, const struct gm_args *args,
                                       json_t *variables, struct gm_error *err) GM_MUST_USE;
 /* Warns once if a model is asked to chat although it was trained on plain prompts. */

@@ -36,8 +36,8 @@ struct init {
 
 /* ---- for this machine ---- */
 
-static enum gm_status device_holds(const void *device, const struct gm_composed *composed,
-                                   enum gm_draft_fit *out, struct gm_error *err)
+static enum gm_status device_fit_check(const void *device, const struct gm_composed *composed,
+                                       enum gm_draft_fit *out, struct gm_error *err)
 {
     struct gm_local_memory memory;
     GM_TRY(gm_local_memory(composed, device, &memory, err));
@@ -58,8 +58,9 @@ static uint32_t equal_cards_count(const struct gm_device_info *card)
 
 /* Adapts the draft to local devices. `named` means that options have chosen them, so the machine's
    other GPUs do not count. */
-static enum gm_status device_suit(struct gm_draft *draft, const struct gm_devices *devices,
-                                  bool named, enum gm_draft_fit *fit, struct gm_error *err)
+static enum gm_status draft_adapt_to_device(struct gm_draft *draft,
+                                            const struct gm_devices *devices, bool named,
+                                            enum gm_draft_fit *fit, struct gm_error *err)
 {
     const struct gm_device *device = devices->devices[0];
     const bool has_int8 =
@@ -70,16 +71,16 @@ static enum gm_status device_suit(struct gm_draft *draft, const struct gm_device
         .int8_gains = has_int8 && !gm_profile_is_tensor(device->native),
         .card_count = named ? devices->count : equal_cards_count(devices->infos),
         .cards_hint = named ? NULL : "with train --device gpus",
-        .holds = device_holds,
+        .holds = device_fit_check,
         .ctx = device};
-    return gm_draft_suit(draft, &target, fit, err);
+    return gm_draft_adapt_to_devices(draft, &target, fit, err);
 }
 
 static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     struct gm_draft *draft = ctx;
     enum gm_draft_fit fit;
-    GM_TRY(device_suit(draft, one, false, &fit, err));
+    GM_TRY(draft_adapt_to_device(draft, one, false, &fit, err));
     if (fit != GM_DRAFT_TOO_LARGE)
         return GM_OK;
     return gm_error_set(err, GM_LIMIT, "the job %s its memory%s%s",
@@ -97,8 +98,8 @@ static enum gm_status device_choose(struct init *init, struct gm_devices *device
     GM_TRY(gm_gpu_choose(args, notes, gpu_trial, &init->draft, devices, err));
     if (devices->count > 0)
         return GM_OK;
-    GM_TRY(gm_devices_for_training(args, notes, GM_PROFILE_EXACT, devices, err));
-    return device_suit(&init->draft, devices, true, &fit, err);
+    GM_TRY(gm_devices_open_for_training(args, notes, GM_PROFILE_EXACT, devices, err));
+    return draft_adapt_to_device(&init->draft, devices, true, &fit, err);
 }
 
 static enum gm_status seconds_estimate(const struct gm_composed *composed,
@@ -130,8 +131,8 @@ static enum gm_status machine_plan(struct init *init, struct gm_train_devices *d
     GM_TRY(device_choose(init, &devices->opened, err));
     GM_TRY(gm_train_devices_place(devices, init->call, composed, err));
     if (init->draft.cost[0] != '\0' && !placed->memory.fits)
-        return gm_local_refuse_with(init->draft.path, composed, placed->device, &placed->memory,
-                                    init->draft.cost, err);
+        return gm_local_refuse_with_remedy(init->draft.path, composed, placed->device,
+                                           &placed->memory, init->draft.cost, err);
     const enum gm_status status =
         gm_dry_run_report(init->call, init->draft.path, composed, placed, &report, err);
     init->result = json_pack("{s:o*}", "dry_run", report);
@@ -148,9 +149,9 @@ static uint64_t column_of(const uint8_t *row, size_t column)
     return gm_load_u64(row + sizeof(uint64_t) * column);
 }
 
-static enum gm_status supply_ask(struct gm_market *market,
-                                 struct gm_init_card list[static GM_SUPPLY_ROWS], size_t *count,
-                                 struct gm_error *err)
+static enum gm_status broker_devices_fetch(struct gm_market *market,
+                                           struct gm_init_card list[static GM_SUPPLY_ROWS],
+                                           size_t *count, struct gm_error *err)
 {
     struct gm_reply reply;
     GM_TRY(gm_market_ask(market, &(struct gm_message){.type = GM_MESSAGE_SUPPLY_ASK},
@@ -190,11 +191,11 @@ static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
     const struct gm_market_budget budget = {0};
     struct gm_market_quote quoted;
     enum gm_draft_fit fit;
-    GM_TRY(supply_ask(market, list, &cards.count, err));
+    GM_TRY(broker_devices_fetch(market, list, &cards.count, err));
     cards.broker_features = gm_client_features(market->client);
     const struct gm_draft_target target = gm_init_cards_target(&cards);
-    GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));
-    gm_composed_tell_marked(&init->draft.composed, market->tell, market->tell_ctx);
+    GM_TRY(gm_draft_adapt_to_devices(&init->draft, &target, &fit, err));
+    gm_composed_describe_marked(&init->draft.composed, market->tell, market->tell_ctx);
     if (init->draft.cost[0] != '\0')
         gm_call_log(init->call, GM_LOG_WARN, "the job fits the memory of %s only %s", cards.name,
                     init->draft.cost);
@@ -251,7 +252,7 @@ static enum gm_status hosts_plan(struct init *init, struct gm_error *err)
     GM_TRY(gm_hosts_survey(init->call, hosts, &count, err));
     cards.count = cards_list(hosts, count, list);
     const struct gm_draft_target target = gm_init_cards_target(&cards);
-    GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));
+    GM_TRY(gm_draft_adapt_to_devices(&init->draft, &target, &fit, err));
     if (fit == GM_DRAFT_TOO_LARGE)
         return gm_error_set(err, GM_LIMIT, "the job %s the memory of %s%s%s",
                             cost[0] != '\0' ? "fits" : "does not fit", cards.name,
@@ -284,7 +285,7 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
         GM_TRY(hosts_plan(init, err));
     } else if (init->broker != NULL) {
         struct gm_buyer buyer = {.call = init->call, .ctx = init};
-        GM_TRY(gm_buyer_serve(&buyer, gm_buyer_settings(init->broker), broker_plan, err));
+        GM_TRY(gm_buyer_connected_run(&buyer, gm_buyer_settings(init->broker), broker_plan, err));
     } else {
         struct gm_train_devices devices = {0};
         const enum gm_status status = machine_plan(init, &devices, err);
@@ -302,7 +303,7 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
 
 /* Adds advice about --set to an error that asks for a change to the job file, which does not exist
    yet. */
-static void settings_name(const struct gm_draft *draft, struct gm_error *err)
+static void set_option_advise(const struct gm_draft *draft, struct gm_error *err)
 {
     if (strstr(err->text, "\"columns\"") != NULL)
         gm_text_append(err->text, sizeof err->text, "; give that as --set %s%s",
@@ -315,7 +316,7 @@ static void settings_name(const struct gm_draft *draft, struct gm_error *err)
 
 /* Returns a JSON result that tells the calling program to convert the data or pull the model, and
    then retry. */
-static void remedy_name(const struct gm_draft *draft, const struct gm_error *err)
+static void retry_hint_emit(const struct gm_draft *draft, const struct gm_error *err)
 {
     json_t *result = NULL;
     if (draft->needs_conversion)
@@ -346,9 +347,9 @@ static enum gm_status init_run(struct gm_call *call, struct init *init, struct g
         gm_blob_store_cancel_on(draft->store, call->cancelled);
         status = job_write(init, err);
         if (status == GM_INVALID)
-            settings_name(draft, err);
+            set_option_advise(draft, err);
         else if (status != GM_OK)
-            remedy_name(draft, err);
+            retry_hint_emit(draft, err);
         gm_draft_fini(draft);
         gm_blob_store_close(draft->store);
     }

@@ -21,7 +21,7 @@ static bool is_native(const struct gm_init_card *card, enum gm_profile profile)
 }
 
 /* Returns the total speed of the GPUs that compute this numerics profile without emulation. */
-static double speed_under(const struct gm_init_cards *cards, enum gm_profile profile)
+static double native_speed_total(const struct gm_init_cards *cards, enum gm_profile profile)
 {
     double speed = 0;
     for (size_t i = 0; i < cards->count; i++)
@@ -31,7 +31,8 @@ static double speed_under(const struct gm_init_cards *cards, enum gm_profile pro
 
 static enum gm_profile commonest_bf16(const struct gm_init_cards *cards)
 {
-    return speed_under(cards, GM_PROFILE_TENSOR25) > speed_under(cards, GM_PROFILE_TENSOR24)
+    return native_speed_total(cards, GM_PROFILE_TENSOR25) >
+                   native_speed_total(cards, GM_PROFILE_TENSOR24)
                ? GM_PROFILE_TENSOR25
                : GM_PROFILE_TENSOR24;
 }
@@ -39,7 +40,8 @@ static enum gm_profile commonest_bf16(const struct gm_init_cards *cards)
 static enum gm_profile profile_choose(const struct gm_init_cards *cards)
 {
     const enum gm_profile bf16 = commonest_bf16(cards);
-    return TENSOR_CORE_GAIN * speed_under(cards, bf16) > speed_under(cards, GM_PROFILE_EXACT)
+    return TENSOR_CORE_GAIN * native_speed_total(cards, bf16) >
+                   native_speed_total(cards, GM_PROFILE_EXACT)
                ? bf16
                : GM_PROFILE_EXACT;
 }
@@ -61,8 +63,8 @@ static const char *too_old(const struct gm_init_cards *cards)
     return older > 0 && OLDER_PART * older >= all ? "many of the workers are" : NULL;
 }
 
-static enum gm_status cards_hold(const void *ctx, const struct gm_composed *composed,
-                                 enum gm_draft_fit *out, struct gm_error *err)
+static enum gm_status cards_fit_check(const void *ctx, const struct gm_composed *composed,
+                                      enum gm_draft_fit *out, struct gm_error *err)
 {
     const struct gm_init_cards *cards = ctx;
     const enum gm_profile native = profile_choose(cards);
@@ -87,15 +89,15 @@ static enum gm_status cards_hold(const void *ctx, const struct gm_composed *comp
 
 struct gm_draft_target gm_init_cards_target(const struct gm_init_cards *cards)
 {
-    const double bf16 = speed_under(cards, commonest_bf16(cards));
+    const double bf16 = native_speed_total(cards, commonest_bf16(cards));
     /* int8 is native on all GPUs, so it gains where only some of them share a bf16 profile. */
     struct gm_draft_target target = {
         .name = cards->name,
         .remote = true,
         .too_old = too_old(cards),
         .native = profile_choose(cards),
-        .int8_gains = bf16 > 0 && 1.5 * bf16 < speed_under(cards, GM_PROFILE_EXACT),
-        .holds = cards_hold,
+        .int8_gains = bf16 > 0 && 1.5 * bf16 < native_speed_total(cards, GM_PROFILE_EXACT),
+        .holds = cards_fit_check,
         .ctx = cards};
     for (const struct gm_init_card *card = cards->list; card < cards->list + cards->count; card++) {
         if (is_native(card, target.native))

@@ -25,13 +25,13 @@ enum { NAME_CHARS = 64, SHOWN_CHARS = 400 };
 
 static const char hub_prefix[] = "hf://";
 
-static enum gm_status utf8_refuse(struct gm_error *err)
+static enum gm_status non_utf8_path_error(struct gm_error *err)
 {
     return gm_error_set(err, GM_USAGE, "a job file can only name paths that are UTF-8");
 }
 
 /* Formats a JSON value for a message, and shortens it with "..." if it is too long. */
-static const char *shown(char out[static SHOWN_CHARS], const json_t *value)
+static const char *json_abbreviate(char out[static SHOWN_CHARS], const json_t *value)
 {
     char *text = json_dumps(value, JSON_ENCODE_ANY);
     const bool whole = text != NULL && strlen(text) < SHOWN_CHARS;
@@ -137,8 +137,8 @@ static json_t *base_json(const struct places *places, const char *base, const ch
 
 /* Sets the job's base model. If `base` is an adapter, the job continues it on the base that it
    names. */
-static enum gm_status model_name(struct gm_draft *draft, const struct places *places,
-                                 const char *base, struct gm_error *err)
+static enum gm_status base_model_set(struct gm_draft *draft, const struct places *places,
+                                     const char *base, struct gm_error *err)
 {
     const bool continues =
         !gm_pretrained_has(base, "config.json") && gm_pretrained_has(base, gm_adapter_config_file);
@@ -152,7 +152,7 @@ static enum gm_status model_name(struct gm_draft *draft, const struct places *pl
     if (model == NULL || (continues && from == NULL)) {
         json_decref(model);
         json_decref(from);
-        return utf8_refuse(err);
+        return non_utf8_path_error(err);
     }
     json_t *sections =
         json_pack("{s:{s:o}, s:{s:o*}}", "model", "base", model, "adapter", "from", from);
@@ -161,15 +161,17 @@ static enum gm_status model_name(struct gm_draft *draft, const struct places *pl
 
 /* Copies a setting from the adapter that the job continues, unless the user has set it. Takes
    ownership of `value`, which may be NULL. */
-static enum gm_status setting_keep(struct gm_draft *draft, const char *section, const char *field,
-                                   json_t *value, struct gm_error *err)
+static enum gm_status adapter_setting_inherit(struct gm_draft *draft, const char *section,
+                                              const char *field, json_t *value,
+                                              struct gm_error *err)
 {
     char text[SHOWN_CHARS];
     if (value == NULL || gm_draft_get(draft, section, field) != NULL) {
         json_decref(value);
         return GM_OK;
     }
-    gm_draft_explain(draft, field, "%s, because the adapter was trained so", shown(text, value));
+    gm_draft_explain(draft, field, "%s, because the adapter was trained so",
+                     json_abbreviate(text, value));
     return gm_draft_set(draft, section, field, value, err);
 }
 
@@ -188,7 +190,8 @@ static json_t *prompting_find(const char *folder)
 
 /* Copies the quantization and prompt settings of the adapter that the job continues. Its shape,
    template, tokenizer and overrides need no copy, since the job reads them from its folder. */
-static enum gm_status adapter_keep(struct gm_draft *draft, const char *folder, struct gm_error *err)
+static enum gm_status adapter_settings_inherit(struct gm_draft *draft, const char *folder,
+                                               struct gm_error *err)
 {
     static const char *const prompting[] = {"chat", "system", "chat_template_kwargs"};
     struct gm_model before = {0};
@@ -196,13 +199,13 @@ static enum gm_status adapter_keep(struct gm_draft *draft, const char *folder, s
                      json_string_value(gm_draft_get(draft, "adapter", "from")));
     GM_TRY(gm_adapter_quant_read(folder, &before, err));
     if (gm_dtype_is_quant(before.quantize))
-        GM_TRY(setting_keep(draft, "model", "quantize", json_string(gm_dtype_name(before.quantize)),
-                            err));
+        GM_TRY(adapter_setting_inherit(draft, "model", "quantize",
+                                       json_string(gm_dtype_name(before.quantize)), err));
     json_t *record = prompting_find(folder);
     enum gm_status status = GM_OK;
     for (size_t i = 0; i < sizeof prompting / sizeof *prompting && status == GM_OK; i++)
-        status = setting_keep(draft, "data", prompting[i],
-                              json_incref(json_object_get(record, prompting[i])), err);
+        status = adapter_setting_inherit(draft, "data", prompting[i],
+                                         json_incref(json_object_get(record, prompting[i])), err);
     json_decref(record);
     return status;
 }
@@ -216,7 +219,7 @@ static enum gm_status adapter_choose(struct gm_draft *draft, const struct places
         char *folder =
             gm_path_is_absolute(from) ? gm_mem_copy_text(from) : gm_path_join(places->folder, from);
         const enum gm_status status =
-            folder != NULL ? adapter_keep(draft, folder, err) : gm_error_no_memory(err);
+            folder != NULL ? adapter_settings_inherit(draft, folder, err) : gm_error_no_memory(err);
         gm_mem_free(folder);
         return status;
     }
@@ -230,7 +233,8 @@ static enum gm_status adapter_choose(struct gm_draft *draft, const struct places
 
 /* ---- files ---- */
 
-static enum gm_status conversion_ask(struct gm_draft *draft, const char *data, struct gm_error *err)
+static enum gm_status needs_conversion_error(struct gm_draft *draft, const char *data,
+                                             struct gm_error *err)
 {
     draft->needs_conversion = true;
     return gm_error_set(
@@ -239,13 +243,13 @@ static enum gm_status conversion_ask(struct gm_draft *draft, const char *data, s
         gm_system_is_windows() ? "" : ": pip install 'gradmill[data]'");
 }
 
-static enum gm_status training_name(struct gm_draft *draft, const struct places *places,
-                                    const char *data, const struct gm_split_survey *splits,
-                                    struct gm_error *err)
+static enum gm_status training_path_set(struct gm_draft *draft, const struct places *places,
+                                        const char *data, const struct gm_split_survey *splits,
+                                        struct gm_error *err)
 {
     const struct gm_split_files *files = &splits->of[GM_USE_TRAINING];
     if (splits->tables)
-        return conversion_ask(draft, data, err);
+        return needs_conversion_error(draft, data, err);
     if (!splits->as_given && files->count == 0)
         return gm_error_set(
             err, GM_NOT_FOUND, "%.200s: the folder has %s; name the files to train on", data,
@@ -254,7 +258,7 @@ static enum gm_status training_name(struct gm_draft *draft, const struct places 
                 : "no JSON Lines, JSON, CSV, Parquet, Arrow, text or Markdown files");
     json_t *path = splits->as_given ? path_json(places, data, true)
                                     : patterns_json(places, splits->root, files->patterns);
-    return path != NULL ? gm_draft_set(draft, "data", "path", path, err) : utf8_refuse(err);
+    return path != NULL ? gm_draft_set(draft, "data", "path", path, err) : non_utf8_path_error(err);
 }
 
 static enum gm_status splits_explain(struct gm_draft *draft, const struct places *places,
@@ -273,15 +277,15 @@ static enum gm_status splits_explain(struct gm_draft *draft, const struct places
         gm_text_append(rest, sizeof rest, "; %zu other data file%s not used", unused,
                        unused == 1 ? " is" : "s are");
     gm_draft_explain(draft, "path", "%s (%zu file%s)%s",
-                     shown(text, gm_draft_get(draft, "data", "path")), of[GM_USE_TRAINING].count,
-                     gm_text_s(of[GM_USE_TRAINING].count), rest);
+                     json_abbreviate(text, gm_draft_get(draft, "data", "path")),
+                     of[GM_USE_TRAINING].count, gm_text_s(of[GM_USE_TRAINING].count), rest);
     if (!validates)
         return GM_OK;
     json_t *path = patterns_json(places, splits->root, of[GM_USE_VALIDATION].patterns);
     if (path == NULL)
-        return utf8_refuse(err);
+        return non_utf8_path_error(err);
     gm_draft_explain(draft, "validation", "%s, because that is the dataset's validation split%s",
-                     shown(text, path),
+                     json_abbreviate(text, path),
                      rival[0] != '\0' ? " that goes best with the training split" : "");
     return gm_draft_set(draft, "data", "validation", path, err);
 }
@@ -378,7 +382,7 @@ static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
                            : "");
     } else {
         gm_text_append(advice, sizeof advice, " --set 'data.columns=%s'",
-                       shown(columns, survey->labels));
+                       json_abbreviate(columns, survey->labels));
     }
     if (survey->unreadable)
         return gm_error_set(err, GM_INVALID, "%.200s has texts with labels; %s", data, advice);
@@ -434,7 +438,8 @@ static enum gm_status survey_apply(struct gm_draft *draft, const char *data,
         return labels_propose(draft, data, survey, err);
     if (survey->columns == NULL)
         return GM_OK;
-    gm_draft_explain(draft, "columns", "%s, by their names", shown(columns, survey->columns));
+    gm_draft_explain(draft, "columns", "%s, by their names",
+                     json_abbreviate(columns, survey->columns));
     return gm_draft_set(draft, "data", "columns", json_incref(survey->columns), err);
 }
 
@@ -492,8 +497,8 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
     draft->choices = json_object();
     draft->job =
         json_pack("{s:i, s:o, s:{}, s:{}}", "version", 3, "name", name_json(data), "model", "data");
-    GM_TRY(model_name(draft, &places, base, err));
-    GM_TRY(training_name(draft, &places, data, splits, err));
+    GM_TRY(base_model_set(draft, &places, base, err));
+    GM_TRY(training_path_set(draft, &places, data, splits, err));
     GM_TRY(options_apply(draft, err));
     GM_TRY(settings_apply(draft, err));
     if (!splits->as_given)
@@ -515,7 +520,7 @@ enum gm_status gm_draft_begin(struct gm_draft *draft, const char *base, const ch
 {
     struct gm_split_survey splits;
     if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
-        return conversion_ask(draft, data, err);
+        return needs_conversion_error(draft, data, err);
     const struct gm_split_choice choice = gm_args_split(&draft->call->args, GM_USE_TRAINING);
     enum gm_status status = gm_splits_survey(data, &choice, &splits, err);
     if (status == GM_OK)

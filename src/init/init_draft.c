@@ -47,13 +47,13 @@ char *gm_draft_text(const struct gm_draft *draft)
     return json_dumps(draft->job, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
 }
 
-static void records_tell(void *call, uint64_t count)
+static void tokenizing_progress_log(void *call, uint64_t count)
 {
     gm_call_log(call, GM_LOG_INFO, "%llu records are tokenized", (unsigned long long)count);
 }
 
-enum gm_status gm_draft_try(struct gm_draft *draft, const struct gm_draft_target *target,
-                            enum gm_draft_fit *fit, struct gm_error *err)
+enum gm_status gm_draft_fit_check(struct gm_draft *draft, const struct gm_draft_target *target,
+                                  enum gm_draft_fit *fit, struct gm_error *err)
 {
     char *text = gm_draft_text(draft);
     const struct gm_job_source source = {
@@ -62,7 +62,7 @@ enum gm_status gm_draft_try(struct gm_draft *draft, const struct gm_draft_target
         .has_rewards = true,
         .feeds = target->remote,
         .lengths_only = true,
-        .on_records = records_tell,
+        .on_records = tokenizing_progress_log,
         .ctx = draft->call,
         .thread_count = gm_args_job(&draft->call->args, draft->path).thread_count};
     struct gm_composed composed;
@@ -96,15 +96,16 @@ void gm_draft_fini(struct gm_draft *draft)
 /* Moves a system prompt that all conversations share into the job, which is known only after
    reading all records. The samples do not change, since a job's system prompt is added only to
    conversations that have none. */
-static enum gm_status system_keep(struct gm_draft *draft, const struct gm_draft_target *target,
-                                  enum gm_draft_fit *fit, struct gm_error *err)
+static enum gm_status shared_system_prompt_adopt(struct gm_draft *draft,
+                                                 const struct gm_draft_target *target,
+                                                 enum gm_draft_fit *fit, struct gm_error *err)
 {
     const char *system = draft->composed.text.prompting.system;
     if (system[0] == '\0' || gm_draft_get(draft, "data", "system") != NULL)
         return GM_OK;
     gm_draft_explain(draft, "system", "that of all conversations, so that the result keeps it");
     GM_TRY(gm_draft_set(draft, "data", "system", json_string(system), err));
-    return gm_draft_try(draft, target, fit, err);
+    return gm_draft_fit_check(draft, target, fit, err);
 }
 
 /* ---- choices for the devices ---- */
@@ -141,8 +142,9 @@ static enum gm_status precision_choose(struct gm_draft *draft, const struct gm_d
     return gm_draft_set(draft, NULL, "precision", json_string("f32"), err);
 }
 
-static enum gm_status cards_share(struct gm_draft *draft, const struct gm_draft_target *target,
-                                  enum gm_draft_fit *fit, struct gm_error *err)
+static enum gm_status shards_for_gpus_choose(struct gm_draft *draft,
+                                             const struct gm_draft_target *target,
+                                             enum gm_draft_fit *fit, struct gm_error *err)
 {
     const struct gm_job *job = draft->composed.job;
     struct gm_init_shards choice;
@@ -163,11 +165,12 @@ static enum gm_status cards_share(struct gm_draft *draft, const struct gm_draft_
     if (choice.shards == job->train.shards)
         return GM_OK;
     GM_TRY(gm_init_shards_set(draft, choice.shards, err));
-    return gm_draft_try(draft, target, fit, err);
+    return gm_draft_fit_check(draft, target, fit, err);
 }
 
-enum gm_status gm_draft_suit(struct gm_draft *draft, const struct gm_draft_target *target,
-                             enum gm_draft_fit *fit, struct gm_error *err)
+enum gm_status gm_draft_adapt_to_devices(struct gm_draft *draft,
+                                         const struct gm_draft_target *target,
+                                         enum gm_draft_fit *fit, struct gm_error *err)
 {
     json_decref(draft->job);
     json_decref(draft->choices);
@@ -178,9 +181,9 @@ enum gm_status gm_draft_suit(struct gm_draft *draft, const struct gm_draft_targe
         return gm_error_no_memory(err);
     GM_TRY(version_choose(draft, target, err));
     GM_TRY(precision_choose(draft, target, err));
-    GM_TRY(gm_draft_try(draft, target, fit, err));
-    GM_TRY(system_keep(draft, target, fit, err));
+    GM_TRY(gm_draft_fit_check(draft, target, fit, err));
+    GM_TRY(shared_system_prompt_adopt(draft, target, fit, err));
     const bool shards_open = draft->composed.job->train.shards_open;
-    GM_TRY(cards_share(draft, target, fit, err));
+    GM_TRY(shards_for_gpus_choose(draft, target, fit, err));
     return *fit == GM_DRAFT_FITS ? GM_OK : gm_draft_shrink(draft, target, shards_open, fit, err);
 }

@@ -20,7 +20,7 @@ struct gm_draft {
     /* The draft failed because the data must first be converted to JSON Lines. */
     bool needs_conversion;
     bool unreadable; /* No training objective can read the records. */
-    /* gm_draft_suit sets the remaining members. */
+    /* gm_draft_adapt_to_devices sets the remaining members. */
     char *text;
     struct gm_composed composed; /* The job, composed only as far as planning its memory needs. */
     /* If only a "seq" that truncates too many records would fit, this describes that loss. */
@@ -51,8 +51,9 @@ enum gm_status gm_draft_begin(struct gm_draft *draft, const char *base, const ch
                               struct gm_error *err) GM_MUST_USE;
 /* Makes the choices that depend on the target devices, and replaces those for any earlier target.
    The data is tokenized only on the first call. */
-enum gm_status gm_draft_suit(struct gm_draft *draft, const struct gm_draft_target *target,
-                             enum gm_draft_fit *fit, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_draft_adapt_to_devices(struct gm_draft *draft,
+                                         const struct gm_draft_target *target,
+                                         enum gm_draft_fit *fit, struct gm_error *err) GM_MUST_USE;
 void gm_draft_fini(struct gm_draft *draft);
 
 /* ---- helpers for the source files that make choices ---- */
@@ -68,7 +69,7 @@ void gm_draft_explain(struct gm_draft *draft, const char *field, const char *for
 char *gm_draft_text(const struct gm_draft *draft) GM_MUST_USE;
 /* Rebuilds draft->text and draft->composed from the current job, and reports how it fits the
    target. If the job cannot be composed, both are unchanged. */
-enum gm_status gm_draft_try(struct gm_draft *draft, const struct gm_draft_target *target,
-                            enum gm_draft_fit *fit, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_draft_fit_check(struct gm_draft *draft, const struct gm_draft_target *target,
+                                  enum gm_draft_fit *fit, struct gm_error *err) GM_MUST_USE;
 
 #endif

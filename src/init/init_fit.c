@@ -58,7 +58,7 @@ static enum gm_status change_try(const struct fitting *f, struct change change,
         GM_TRY(gm_draft_set(draft, "train", "seq", json_integer((json_int_t)change.seq), err));
     if (change.shards != 0)
         GM_TRY(gm_init_shards_set(draft, change.shards, err));
-    return gm_draft_try(draft, f->target, fit, err);
+    return gm_draft_fit_check(draft, f->target, fit, err);
 }
 
 /* Caches a trial. If the draft does not fit, this also lists the numbers of shards to try next. */
@@ -113,8 +113,8 @@ static enum gm_status shards_find(struct fitting *f, enum gm_draft_fit needed, b
 
 /* Tries the remedies that truncate no more records, in order: more shards, quantization, and host
    memory. */
-static enum gm_status mildest_find(struct fitting *f, uint64_t seq, struct change *out, bool *found,
-                                   struct gm_error *err)
+static enum gm_status mildest_change_find(struct fitting *f, uint64_t seq, struct change *out,
+                                          bool *found, struct gm_error *err)
 {
     *found = false;
     for (int step = 0; step < 3 && !*found; step++) {
@@ -126,7 +126,7 @@ static enum gm_status mildest_find(struct fitting *f, uint64_t seq, struct chang
 
 /* ---- the length of samples ---- */
 
-static uint64_t lost_at(const struct fitting *f, uint64_t seq)
+static uint64_t records_cut_count(const struct fitting *f, uint64_t seq)
 {
     const struct gm_seq_loss loss = gm_composed_seq_loss(&f->draft->composed, seq);
     return loss.truncated + loss.dropped;
@@ -134,11 +134,12 @@ static uint64_t lost_at(const struct fitting *f, uint64_t seq)
 
 /* Returns the smallest sequence length from `low` to `high` that truncates or drops at most
    `records` records. */
-static uint64_t seq_losing(const struct fitting *f, uint64_t records, uint64_t low, uint64_t high)
+static uint64_t shortest_seq_within_loss(const struct fitting *f, uint64_t records, uint64_t low,
+                                         uint64_t high)
 {
     while (low < high) {
         const uint64_t middle = low + (high - low) / 2;
-        if (lost_at(f, middle) <= records)
+        if (records_cut_count(f, middle) <= records)
             high = middle;
         else
             low = middle + 1;
@@ -179,15 +180,16 @@ static enum gm_status seq_choose(struct fitting *f, uint64_t own, struct change 
                                  struct gm_error *err)
 {
     const struct gm_composed *composed = &f->draft->composed;
-    const uint64_t allowed = gm_u64_max(
-        gm_composed_seq_loss(composed, own).records * LOSS_PERCENT / 100, lost_at(f, own));
+    const uint64_t allowed =
+        gm_u64_max(gm_composed_seq_loss(composed, own).records * LOSS_PERCENT / 100,
+                   records_cut_count(f, own));
     char loss[GM_SEQ_LOSS_CHARS];
     uint64_t seq;
-    GM_TRY(
-        seq_find(f, gm_u64_min(seq_losing(f, allowed, SEQ_LEAST, own), own - 1), own, &seq, err));
+    GM_TRY(seq_find(f, gm_u64_min(shortest_seq_within_loss(f, allowed, SEQ_LEAST, own), own - 1),
+                    own, &seq, err));
     if (seq == 0)
         return GM_OK;
-    const uint64_t lost = lost_at(f, seq);
+    const uint64_t lost = records_cut_count(f, seq);
     if (lost > allowed) {
         gm_text_append(f->draft->cost, sizeof f->draft->cost,
                        "with --set train.seq=%" PRIu64 ", which %s", seq,
@@ -196,8 +198,9 @@ static enum gm_status seq_choose(struct fitting *f, uint64_t own, struct change 
     }
     const uint64_t usual = gm_u64_min(seq, gm_job_batched_seq(composed->model, 0));
     if (lost > 0)
-        GM_TRY(mildest_find(f, seq_losing(f, lost, usual, seq), out, found, err));
-    return *found ? GM_OK : mildest_find(f, seq, out, found, err);
+        GM_TRY(
+            mildest_change_find(f, shortest_seq_within_loss(f, lost, usual, seq), out, found, err));
+    return *found ? GM_OK : mildest_change_find(f, seq, out, found, err);
 }
 
 /* ---- the choice ---- */
@@ -229,7 +232,7 @@ static enum gm_status change_choose(struct fitting *f, enum gm_draft_fit *fit, s
     struct change change;
     bool found;
     GM_TRY(trial_keep(f, &(struct trial){.fit = *fit}, err));
-    GM_TRY(mildest_find(f, 0, &change, &found, err));
+    GM_TRY(mildest_change_find(f, 0, &change, &found, err));
     if (!found && seq > SEQ_LEAST)
         GM_TRY(seq_choose(f, seq, &change, &found, err));
     if (!found)

@@ -18,7 +18,7 @@ static enum gm_status packed_batch_find(const struct gm_composed *composed, uint
                                         uint32_t *batch, struct gm_error *err)
 {
     struct gm_batching_request request =
-        gm_compose_request(composed->job, composed->batches.sizes, composed->text.packed);
+        gm_compose_batching_request(composed->job, composed->batches.sizes, composed->text.packed);
     struct gm_batching plan;
     request.shards = request.shards_max = shards;
     request.costs = composed->batches.costs;

@@ -21,7 +21,7 @@ bool gm_card_name_valid(const char *name)
     return length > 0 && length < GM_CARD_NAME_SIZE && name[0] != '-';
 }
 
-uint64_t gm_card_round(uint64_t people)
+uint64_t gm_card_people_round_up(uint64_t people)
 {
     /* Without rounding to tens, a small site's card would reveal each person who is added. */
     uint64_t unit = 10;

@@ -6,7 +6,7 @@
 #include "job/evaluation.h"
 #include "job/feed.h"
 
-static uint64_t add(uint64_t a, uint64_t b)
+static uint64_t saturating_add(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
@@ -16,10 +16,11 @@ uint64_t gm_cost_trusted_flops(const struct gm_program *program)
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < program->input_count; i++) {
         if (program->inputs[i].source == GM_SOURCE_TENSOR)
-            bytes = add(bytes, gm_tensor_size_bytes(&program->inputs[i].desc));
+            bytes = saturating_add(bytes, gm_tensor_size_bytes(&program->inputs[i].desc));
     }
     for (uint32_t i = 0; i < program->output_count; i++)
-        bytes = add(bytes, gm_tensor_size_bytes(&program->values[program->outputs[i].value]));
+        bytes = saturating_add(bytes,
+                               gm_tensor_size_bytes(&program->values[program->outputs[i].value]));
     const uint64_t moved =
         bytes > UINT64_MAX / GM_COST_FLOPS_A_BYTE ? UINT64_MAX : bytes * GM_COST_FLOPS_A_BYTE;
     const uint64_t flops = gm_program_flops(program);
@@ -33,7 +34,8 @@ static double trusted_flops(const struct gm_recipe *recipe,
     return program == NULL ? 0 : (double)gm_cost_trusted_flops(program);
 }
 
-static double reductions(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
+static double reductions_flops(const struct gm_recipe *recipe,
+                               const struct gm_recipe_programs *programs)
 {
     double sum = 0;
     for (uint32_t level = 1; level <= gm_graph_levels(recipe); level++) {
@@ -46,15 +48,16 @@ static double reductions(const struct gm_recipe *recipe, const struct gm_recipe_
     return sum;
 }
 
-double gm_cost_sums_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
+double gm_cost_reduce_update_flops(const struct gm_recipe *recipe,
+                                   const struct gm_recipe_programs *programs)
 {
-    return reductions(recipe, programs) +
+    return reductions_flops(recipe, programs) +
            trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
 }
 
 /* Returns the operations of a DiLoCo job, whose replicas and evaluations run in leased segments. */
-static double rounds_flops(const struct gm_recipe *recipe,
-                           const struct gm_recipe_programs *programs)
+static double diloco_job_flops(const struct gm_recipe *recipe,
+                               const struct gm_recipe_programs *programs)
 {
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
@@ -64,13 +67,14 @@ static double rounds_flops(const struct gm_recipe *recipe,
     if (recipe->evaluate_every != 0)
         leased += (double)gm_program_flops(programs->evaluate) * gm_evaluation_task_count(recipe) *
                   gm_evaluation_count(recipe);
-    return runs * leased + gm_cost_sums_flops(recipe, programs) * recipe->step_count +
+    return runs * leased + gm_cost_reduce_update_flops(recipe, programs) * recipe->step_count +
            trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
 /* Returns an upper bound on the operations of a job whose buyer feeds it data step by step, by
    assuming that every feed has the largest size allowed. */
-static double fed_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
+static double fed_job_flops_max(const struct gm_recipe *recipe,
+                                const struct gm_recipe_programs *programs)
 {
     const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);
     const struct gm_feed largest = gm_feed_largest(recipe);
@@ -82,15 +86,15 @@ static double fed_flops(const struct gm_recipe *recipe, const struct gm_recipe_p
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
     if (gm_diloco_is_outer(recipe))
-        return rounds_flops(recipe, programs);
+        return diloco_job_flops(recipe, programs);
     if (recipe->fed)
-        return fed_flops(recipe, programs);
+        return fed_job_flops_max(recipe, programs);
     const struct gm_task_id gradient = {GM_TASK_GRADIENT, 0, 0, 0};
     const double replays = (double)recipe->replay_ppm / GM_PPM;
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;
     const double task = (double)gm_program_flops(programs->gradient) * (1 + replicas) +
                         trusted_flops(recipe, programs, gradient) * replays;
-    const double step = task * recipe->shard_count + gm_cost_sums_flops(recipe, programs);
+    const double step = task * recipe->shard_count + gm_cost_reduce_update_flops(recipe, programs);
     double sum = step * recipe->step_count;
     if (recipe->given_count < recipe->state_count)
         sum += trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});

@@ -25,8 +25,8 @@ uint64_t gm_cost_trusted_flops(const struct gm_program *program);
 
 /* Returns the billed operations of one step's gradient reductions and its optimizer update, as
    gm_cost_trusted_flops counts them. */
-double gm_cost_sums_flops(const struct gm_recipe *recipe,
-                          const struct gm_recipe_programs *programs);
+double gm_cost_reduce_update_flops(const struct gm_recipe *recipe,
+                                   const struct gm_recipe_programs *programs);
 
 /* Estimates the operations of a whole job, to tell the user beforehand. It assumes that nothing is
    recomputed except the tasks that are drawn for replays. */

@@ -24,7 +24,7 @@ uint32_t gm_diloco_steps_after(const struct gm_diloco *diloco, uint32_t rounds)
     return steps < diloco->step_count ? (uint32_t)steps : diloco->step_count;
 }
 
-static uint32_t evaluations_first(const struct gm_diloco *diloco)
+static uint32_t first_evaluation_step(const struct gm_diloco *diloco)
 {
     return diloco->replicas * diloco->step_count;
 }
@@ -36,7 +36,7 @@ struct gm_recipe gm_diloco_inner(const struct gm_recipe *recipe)
     if (!gm_diloco_is_outer(recipe))
         return inner;
     inner.diloco.inner = true;
-    inner.step_count = evaluations_first(diloco) + recipe->step_count + 1;
+    inner.step_count = first_evaluation_step(diloco) + recipe->step_count + 1;
     inner.shard_count = diloco->shard_count;
     inner.update_fanin = diloco->update_fanin;
     inner.samples_per_step = recipe->samples_per_step / diloco->replicas / diloco->inner_steps;
@@ -62,7 +62,7 @@ struct gm_recipe_programs gm_diloco_inner_programs(const struct gm_recipe_progra
 struct gm_diloco_run gm_diloco_run_of(const struct gm_diloco *diloco, struct gm_task_id task)
 {
     if (task.kind == GM_TASK_EVALUATE)
-        return (struct gm_diloco_run){task, evaluations_first(diloco) + task.step, 1};
+        return (struct gm_diloco_run){task, first_evaluation_step(diloco) + task.step, 1};
     assert(task.kind == GM_TASK_GRADIENT && task.step < gm_diloco_rounds(diloco));
     const uint32_t before = gm_diloco_steps_after(diloco, task.step);
     const uint32_t count = gm_diloco_steps_after(diloco, task.step + 1) - before;
@@ -71,10 +71,10 @@ struct gm_diloco_run gm_diloco_run_of(const struct gm_diloco *diloco, struct gm_
 
 struct gm_diloco_run gm_diloco_run_at(const struct gm_diloco *diloco, uint32_t inner_step)
 {
-    if (inner_step >= evaluations_first(diloco))
+    if (inner_step >= first_evaluation_step(diloco))
         return gm_diloco_run_of(
-            diloco,
-            (struct gm_task_id){GM_TASK_EVALUATE, inner_step - evaluations_first(diloco), 0, 0});
+            diloco, (struct gm_task_id){GM_TASK_EVALUATE,
+                                        inner_step - first_evaluation_step(diloco), 0, 0});
     struct gm_task_id task = {GM_TASK_GRADIENT,
                               inner_step / (diloco->replicas * diloco->inner_steps), 0, 0};
     const struct gm_diloco_run first = gm_diloco_run_of(diloco, task);
@@ -105,7 +105,7 @@ void gm_diloco_pack_inputs(const struct gm_recipe *inner, const struct gm_hash *
     memcpy(out + params + GM_DILOCO_COUNTERS, weights, params * sizeof *out);
 }
 
-static enum gm_status fault(struct gm_error *err, const char *text)
+static enum gm_status recipe_error_set(struct gm_error *err, const char *text)
 {
     return gm_error_set(err, GM_INVALID, "recipe: DiLoCo: %s", text);
 }
@@ -115,22 +115,24 @@ enum gm_status gm_diloco_check(const struct gm_recipe *recipe, struct gm_error *
     const struct gm_diloco *diloco = &recipe->diloco;
     if (diloco->replicas < 2 || diloco->replicas > GM_DILOCO_REPLICAS_MAX ||
         recipe->shard_count != diloco->replicas || recipe->update_fanin != diloco->replicas)
-        return fault(err, "expected 2 to 64 replicas, which the outer step takes all at once");
+        return recipe_error_set(
+            err, "expected 2 to 64 replicas, which the outer step takes all at once");
     if (diloco->inner_steps == 0 || diloco->inner_steps > GM_DILOCO_INNER_STEPS_MAX)
-        return fault(err, "expected 1 to 16384 inner steps");
+        return recipe_error_set(err, "expected 1 to 16384 inner steps");
     if (diloco->shard_count > GM_DILOCO_SHARDS_MAX)
-        return fault(err, "a replica has more than 1024 shards");
+        return recipe_error_set(err, "a replica has more than 1024 shards");
     if (diloco->step_count == 0 || recipe->step_count != gm_diloco_rounds(diloco))
-        return fault(err, "the steps do not give its number of rounds");
+        return recipe_error_set(err, "the steps do not give its number of rounds");
     if (((uint64_t)diloco->replicas + 1) * diloco->step_count >= INT32_MAX)
-        return fault(err, "all replicas together have too many steps");
+        return recipe_error_set(err, "all replicas together have too many steps");
     if (recipe->samples_per_step % (diloco->replicas * diloco->inner_steps) != 0)
-        return fault(err, "the samples of a round cannot be divided among its inner steps");
+        return recipe_error_set(err,
+                                "the samples of a round cannot be divided among its inner steps");
     if (!gm_profile_is_exact(recipe->profile))
-        return fault(err, "expected an exact profile");
+        return recipe_error_set(err, "expected an exact profile");
     if (recipe->state_count < (uint64_t)recipe->param_count + GM_DILOCO_UPDATES_KEPT ||
         diloco->state_count < (uint64_t)recipe->param_count + GM_DILOCO_COUNTERS ||
         (uint64_t)diloco->state_count + recipe->param_count > GM_RECIPE_TENSORS_MAX)
-        return fault(err, "a state has too few or too many tensors");
+        return recipe_error_set(err, "a state has too few or too many tensors");
     return GM_OK;
 }

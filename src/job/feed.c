@@ -198,7 +198,7 @@ const struct gm_node *gm_feed_node(const struct gm_program *rollout, enum gm_op 
 
 /* ---- pay ---- */
 
-static uint64_t saturated(wide value)
+static uint64_t clamp_to_u64(wide value)
 {
     return value > UINT64_MAX ? UINT64_MAX : (uint64_t)value;
 }
@@ -208,7 +208,7 @@ uint32_t gm_feed_shards_max(const struct gm_recipe *recipe, const struct gm_prog
 {
     const wide all = (wide)gm_program_flops(gradient) * recipe->shard_count;
     return (uint32_t)gm_u64_min(recipe->shard_count,
-                                saturated(all / gm_u64_max(1, gm_program_flops(program))));
+                                clamp_to_u64(all / gm_u64_max(1, gm_program_flops(program))));
 }
 
 struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
@@ -219,17 +219,18 @@ struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
         gm_feed_node(programs->evaluate, GM_OP_ANSWER_ROWS)->attrs[1], recipe->tokens_per_sample);
     const uint64_t sum = programs->reduce[2] != NULL ? gm_program_flops(programs->reduce[2]) : 0;
     struct gm_feed_cost cost = {
-        .shard_flops = saturated((wide)gm_program_flops(programs->gradient) + sum),
+        .shard_flops = clamp_to_u64((wide)gm_program_flops(programs->gradient) + sum),
         .update_flops = gm_program_flops(programs->update),
         .rollout_flops = rollout,
-        .decode_flops = tokens == 0 ? 0
-                                    : saturated((wide)rollout * gm_u64_max(tokens, DECODE_TOKENS) /
-                                                DECODE_TOKENS)};
+        .decode_flops =
+            tokens == 0
+                ? 0
+                : clamp_to_u64((wide)rollout * gm_u64_max(tokens, DECODE_TOKENS) / DECODE_TOKENS)};
     for (uint32_t i = 0; i < recipe->class_count; i++) {
         const struct gm_length_class *entry = &recipe->classes[i];
         const wide flops = gm_program_flops(programs->classes[i]);
         cost.classes[1 + i] =
-            (struct gm_class_cost){saturated(flops + (gm_length_class_trains(entry) ? sum : 0)),
+            (struct gm_class_cost){clamp_to_u64(flops + (gm_length_class_trains(entry) ? sum : 0)),
                                    gm_packed_x_words(&entry->shape)};
     }
     cost.classes[0].flops = rollout;
@@ -247,10 +248,10 @@ static wide decoding_flops(const struct gm_feed_cost *cost, const struct gm_feed
     const wide most = (wide)cost->decode_flops * feed->rollout_count;
     if (feed->lengths == NULL || check_tokens == 0)
         return most;
-    const struct gm_decoding_counts counts = gm_lengths_decoding(feed->lengths);
+    const struct gm_decoding_counts counts = gm_lengths_decoding_counts(feed->lengths);
     const uint64_t tokens =
         (uint64_t)PASS_TOKENS * counts.passes + counts.tokens + counts.keys / DECODE_TOKENS;
-    const wide flops = (wide)saturated(check_flops / check_tokens) * tokens;
+    const wide flops = (wide)clamp_to_u64(check_flops / check_tokens) * tokens;
     return flops < most ? flops : most;
 }
 
@@ -264,9 +265,9 @@ uint64_t gm_feed_flops(const struct gm_feed_cost *cost, const struct gm_feed *fe
         check_flops += cost->classes[gm_lengths_class(feed, task)].flops;
         check_tokens += cost->classes[gm_lengths_class(feed, task)].tokens;
     }
-    return saturated(shard * feed->shard_count + (feed->shard_count > 0 ? cost->update_flops : 0) +
-                     check_flops +
-                     (decodes ? decoding_flops(cost, feed, check_flops, check_tokens) : 0));
+    return clamp_to_u64(shard * feed->shard_count +
+                        (feed->shard_count > 0 ? cost->update_flops : 0) + check_flops +
+                        (decodes ? decoding_flops(cost, feed, check_flops, check_tokens) : 0));
 }
 
 uint64_t gm_feed_least_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost)
@@ -276,7 +277,7 @@ uint64_t gm_feed_least_flops(const struct gm_recipe *recipe, const struct gm_fee
         if (!gm_length_class_trains(&recipe->classes[i]))
             least = gm_u64_min(least, cost->classes[1 + i].flops);
     }
-    return saturated((wide)least * recipe->shard_count);
+    return clamp_to_u64((wide)least * recipe->shard_count);
 }
 
 uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops)

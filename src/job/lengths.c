@@ -9,13 +9,13 @@
 enum { WORD_BYTES = 4, PASS_ANSWERS = 64 };
 #define NO_TOKEN UINT32_MAX
 
-struct gm_decoding_counts gm_lengths_decoding(const uint8_t *lengths)
+struct gm_decoding_counts gm_lengths_decoding_counts(const uint8_t *lengths)
 {
     return (struct gm_decoding_counts){gm_load_u32(lengths), gm_load_u32(lengths + 4),
                                        gm_load_u64(lengths + 8)};
 }
 
-void gm_lengths_decoding_set(uint8_t *lengths, struct gm_decoding_counts counts)
+void gm_lengths_decoding_counts_set(uint8_t *lengths, struct gm_decoding_counts counts)
 {
     gm_store_u32(lengths, counts.passes);
     gm_store_u32(lengths + 4, counts.tokens);
@@ -73,7 +73,7 @@ static bool repeats_prompt(const struct counting *c, const uint8_t *prompt, uint
 /* Adds an answer to the counts, and returns the sequence length needed to verify it. That includes
    the position after its last token, where verification would continue a truncated answer and so
    reject it. */
-static uint32_t row_count(struct counting *c, const uint8_t *prompt, const uint8_t *answer)
+static uint32_t answer_counts_add(struct counting *c, const uint8_t *prompt, const uint8_t *answer)
 {
     const uint32_t prompt_count = (uint32_t)gm_u64_min(gm_load_u32(prompt), c->seq);
     uint32_t needed = prompt_count, tokens = 0;
@@ -114,11 +114,12 @@ void gm_lengths_count(const struct gm_recipe *step, const uint8_t *prompts, cons
         const uint8_t *chosen = answers + gm_feed_output_at(step, task, GM_ROLLOUT_CHOSEN);
         uint64_t needed = 0;
         for (uint64_t row = 0; row < slice->count; row++) {
-            needed = gm_u64_max(needed, row_count(&c, prompts, chosen + WORD_BYTES * row * c.seq));
+            needed = gm_u64_max(needed,
+                                answer_counts_add(&c, prompts, chosen + WORD_BYTES * row * c.seq));
             prompts += WORD_BYTES * slice->desc.dims[1];
         }
         out[GM_LENGTHS_HEAD_BYTES + task] = gm_lengths_class_for(step, (uint32_t)needed);
     }
     c.counts.passes = (uint32_t)gm_u64_max(c.counts.passes, c.answer_tokens / PASS_ANSWERS);
-    gm_lengths_decoding_set(out, c.counts);
+    gm_lengths_decoding_counts_set(out, c.counts);
 }

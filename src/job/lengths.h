@@ -21,8 +21,8 @@ struct gm_decoding_counts {
     uint64_t keys;   /* Attention reads this many keys for the answers' tokens. */
 };
 
-struct gm_decoding_counts gm_lengths_decoding(const uint8_t *lengths);
-void gm_lengths_decoding_set(uint8_t *lengths, struct gm_decoding_counts counts);
+struct gm_decoding_counts gm_lengths_decoding_counts(const uint8_t *lengths);
+void gm_lengths_decoding_counts_set(uint8_t *lengths, struct gm_decoding_counts counts);
 
 /* Returns the size of the lengths in the commit of a step with this feed, which may be 0. */
 size_t gm_lengths_bytes(const struct gm_recipe *recipe, const struct gm_feed *feed);

@@ -19,8 +19,8 @@ enum {
     SLICE_COLUMNS_MIN = 128,
 };
 
-enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_task_memory *out,
-                                    struct gm_error *err)
+enum gm_status gm_task_memory_estimate_plain(const struct gm_program *program,
+                                             struct gm_task_memory *out, struct gm_error *err)
 {
     struct gm_plan *plan;
     GM_TRY(gm_plan_new(program, GM_TRACE_NONE, &plan, err));
@@ -52,8 +52,8 @@ static uint64_t tables_bytes(const struct gm_program *program)
 
 /* Returns the scratch memory for converting a matmul's weights `b` to f32. Large weights are
    converted in slices, which also hold their part of the result `y`. */
-static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
-                              uint64_t slice_bytes)
+static uint64_t f32_conversion_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
+                                     uint64_t slice_bytes)
 {
     const uint64_t weights = gm_tensor_count(b), terms = weights / gm_tensor_cols(y);
     const uint64_t columns = gm_u64_max(slice_bytes / 4 / terms, SLICE_COLUMNS_MIN);
@@ -64,8 +64,8 @@ static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_te
 
 /* Returns the scratch memory of an int8/1 matmul: the quantized left operand, and one of at most
    nine quantized slices of the weights. A CPU may keep running totals of the result instead. */
-static uint64_t codes_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
-                            uint64_t slice_bytes)
+static uint64_t int8_scratch_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
+                                   uint64_t slice_bytes)
 {
     const uint64_t n = gm_tensor_cols(y), blocks = (gm_tensor_count(b) / n - 1) / GM_INT8_BLOCK + 1;
     const uint64_t line_bytes = 4 * gm_int8_scales_at(1, blocks, blocks);
@@ -85,8 +85,8 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     const uint64_t cuts = (weights / gm_tensor_cols(y) - 1) / GM_DOT_SEGMENT;
     const uint64_t sums_bytes = cuts == 0 ? 0 : (cuts + 1) * gm_tensor_size_bytes(y);
     if (matmul->int8)
-        return codes_bytes(b, y, slice_bytes);
-    uint64_t bytes = widened_bytes(b, y, slice_bytes);
+        return int8_scratch_bytes(b, y, slice_bytes);
+    uint64_t bytes = f32_conversion_bytes(b, y, slice_bytes);
     if (matmul->tc != 0) {
         const bool whole =
             b->dtype == GM_DTYPE_F32 || (b->dtype != GM_DTYPE_BF16 && weights <= slice_bytes);
@@ -106,7 +106,7 @@ static uint64_t experts_bytes(const struct gm_tensor_desc *values, const struct 
            4 * gm_int8_scales_at(gm_tensor_rows(a), blocks, blocks);
 }
 
-static uint64_t with_scratch(const struct gm_plan *plan)
+static uint64_t plan_bytes_with_scratch(const struct gm_plan *plan)
 {
     const struct gm_program *program = plan->program;
     const uint64_t slice_bytes = program == plan->task ? SLICE_BYTES : SLICE_BYTES / 4;
@@ -121,7 +121,7 @@ static uint64_t with_scratch(const struct gm_plan *plan)
     return gm_plan_device_bytes(plan) + most + tables_bytes(program);
 }
 
-static uint64_t with_overhead(const struct gm_plan *plan)
+static uint64_t plan_bytes_with_overhead(const struct gm_plan *plan)
 {
     const struct gm_program *program = plan->program;
     const uint64_t bytes = gm_plan_device_bytes(plan);
@@ -133,8 +133,9 @@ static uint64_t with_overhead(const struct gm_plan *plan)
     return bytes + bytes / OVERHEAD_PART + largest_bytes + tables_bytes(program);
 }
 
-enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_profile profile,
-                                    struct gm_task_memory *memory, struct gm_error *err)
+enum gm_status gm_task_memory_estimate_least(const struct gm_program *program,
+                                             enum gm_profile profile, struct gm_task_memory *memory,
+                                             struct gm_error *err)
 {
     const enum gm_trace trace = gm_profile_is_exact(profile) ? GM_TRACE_ROOTS : GM_TRACE_NONE;
     struct gm_plan *plan;
@@ -143,12 +144,13 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
         !plans_quickly(program))
         return GM_OK;
     GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
-    const uint64_t gpu_bytes = with_scratch(plan);
+    const uint64_t gpu_bytes = plan_bytes_with_scratch(plan);
     memory->least_bytes = gm_u64_max(
-        gm_u64_min(memory->plain_bytes + tables_bytes(program), with_overhead(plan)), gpu_bytes);
+        gm_u64_min(memory->plain_bytes + tables_bytes(program), plan_bytes_with_overhead(plan)),
+        gpu_bytes);
     gm_plan_free(plan);
     GM_TRY(gm_plan_least(program, trace, UINT64_MAX, &plan, err));
-    uint64_t bytes = gm_u64_max(with_overhead(plan), with_scratch(plan));
+    uint64_t bytes = gm_u64_max(plan_bytes_with_overhead(plan), plan_bytes_with_scratch(plan));
     memory->host_bytes = plan->host_bytes;
     for (gm_value v = 0; v < plan->program->value_count; v++) {
         if (plan->values[v].host)
@@ -159,7 +161,8 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
     /* Plan again with just the host memory found above. A worker may have no more than that, and
        the planner's choices depend on its limit. */
     GM_TRY(gm_plan_least(program, trace, memory->host_bytes, &plan, err));
-    bytes = gm_u64_max(bytes, gm_u64_max(with_overhead(plan), with_scratch(plan)));
+    bytes = gm_u64_max(bytes,
+                       gm_u64_max(plan_bytes_with_overhead(plan), plan_bytes_with_scratch(plan)));
     /* Keep the figure high enough for a worker with less host memory, for which
        gm_task_memory_needed adds the shortfall to it. */
     bytes = gm_u64_max(bytes, gpu_bytes - gm_u64_min(gpu_bytes, memory->host_bytes));

@@ -29,15 +29,16 @@ static inline uint64_t gm_task_outputs_bytes(const struct gm_program *program)
 
 /* Estimates the memory without recomputation or offloading, in time close to linear in the
    program's size. */
-enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_task_memory *out,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_task_memory_estimate_plain(const struct gm_program *program,
+                                             struct gm_task_memory *out,
+                                             struct gm_error *err) GM_MUST_USE;
 
-/* Lowers the estimates of gm_task_memory_plain by planning recomputation and offloading, which
-   takes some tenths of a second for a model of 8B parameters. The estimates stay unchanged for a
-   program that would take much longer to plan. */
-enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_profile profile,
-                                    struct gm_task_memory *memory,
-                                    struct gm_error *err) GM_MUST_USE;
+/* Lowers the estimates of gm_task_memory_estimate_plain by planning recomputation and offloading,
+   which takes some tenths of a second for a model of 8B parameters. The estimates stay unchanged
+   for a program that would take much longer to plan. */
+enum gm_status gm_task_memory_estimate_least(const struct gm_program *program,
+                                             enum gm_profile profile, struct gm_task_memory *memory,
+                                             struct gm_error *err) GM_MUST_USE;
 
 /* Raises each figure in `memory` so that it also suffices for the task that `other` describes. */
 void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_memory *other);

@@ -22,7 +22,7 @@ static const struct gm_tensor_desc *output_desc(const struct gm_program *program
     return &program->values[program->outputs[index].value];
 }
 
-static gm_value filled(struct gm_builder *builder, const struct gm_tensor_desc *desc)
+static gm_value zeros_node_add(struct gm_builder *builder, const struct gm_tensor_desc *desc)
 {
     const uint64_t zero = gm_attr_from_f32(0);
     return gm_builder_node(builder, GM_OP_FILL, 0, NULL, &zero, desc->rank, desc->dims);
@@ -38,7 +38,7 @@ static void tensor_input(struct gm_builder *builder, uint32_t site, const char *
     (void)gm_builder_input(builder, GM_SOURCE_TENSOR, name, *desc);
 }
 
-static void own_inputs(struct gm_builder *builder, const struct gm_program *gradient)
+static void gradient_inputs_copy(struct gm_builder *builder, const struct gm_program *gradient)
 {
     for (uint32_t i = 0; i < gradient->input_count; i++) {
         const struct gm_input *input = &gradient->inputs[i];
@@ -63,7 +63,7 @@ static void inputs_make(struct gm_builder *builder, const struct gm_program *gra
     for (uint32_t i = 0; i < sites && part == GM_SECAGG_TAKE; i++)
         tensor_input(builder, i, "help", &help);
     if (part != GM_SECAGG_TAKE)
-        own_inputs(builder, gradient);
+        gradient_inputs_copy(builder, gradient);
 }
 
 /* ---- outputs ---- */
@@ -78,21 +78,21 @@ static void outputs_make(struct gm_builder *builder, const struct gm_program *gr
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
     const struct gm_tensor_desc help = secagg_help_desc(sites, sum->version);
     if (part == GM_SECAGG_HELP) {
-        gm_builder_output(builder, "help", filled(builder, &help));
+        gm_builder_output(builder, "help", zeros_node_add(builder, &help));
         return;
     }
     /* Every loss operation outputs a number followed by a count, so a dummy MSE node supplies
        both. */
-    const gm_value both[2] = {filled(builder, &single), filled(builder, &single)};
+    const gm_value both[2] = {zeros_node_add(builder, &single), zeros_node_add(builder, &single)};
     const gm_value loss = gm_builder_node(builder, GM_OP_MSE, 2, both, NULL, 0, NULL);
     if (part == GM_SECAGG_MASK)
-        gm_builder_output(builder, "shares", filled(builder, &shares));
+        gm_builder_output(builder, "shares", zeros_node_add(builder, &shares));
     else
         gm_builder_output(builder, "loss", loss);
     gm_builder_output(builder, "count", loss == GM_VALUE_NONE ? loss : loss + 1);
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < gradient->output_count; i++)
         gm_builder_output(builder, gradient->outputs[i].name,
-                          filled(builder, output_desc(gradient, i)));
+                          zeros_node_add(builder, output_desc(gradient, i)));
 }
 
 enum gm_status gm_secagg_program(const struct gm_program *gradient,

@@ -29,7 +29,7 @@ static bool day_read(const char **at, uint32_t *out)
 }
 
 /* Reads two decimal digits, and fails unless their value is below `end`. */
-static bool pair_read(const char **at, uint32_t end, uint32_t *out)
+static bool two_digits_read(const char **at, uint32_t end, uint32_t *out)
 {
     for (int i = 0; i < 2; i++) {
         if ((*at)[i] < '0' || (*at)[i] > '9')
@@ -43,7 +43,7 @@ static bool pair_read(const char **at, uint32_t end, uint32_t *out)
 static bool time_read(const char **at, uint32_t *out)
 {
     uint32_t hour, minute;
-    if (!pair_read(at, 25, &hour) || *(*at)++ != ':' || !pair_read(at, 60, &minute))
+    if (!two_digits_read(at, 25, &hour) || *(*at)++ != ':' || !two_digits_read(at, 60, &minute))
         return false;
     *out = hour * 60 + minute;
     return *out <= DAY_MINUTES;
@@ -112,17 +112,17 @@ enum gm_status gm_hours_time_parse(const char *what, const char *text, uint32_t 
     return GM_OK;
 }
 
-static bool is_open(const struct gm_hours *hours, uint32_t minute)
+static bool minute_allows_work(const struct gm_hours *hours, uint32_t minute)
 {
     minute %= GM_WEEK_MINUTES;
     return (hours->minutes[minute / 8] >> minute % 8 & 1) != 0;
 }
 
-uint32_t gm_hours_minutes(const struct gm_hours *hours, uint32_t minute, bool *open)
+uint32_t gm_hours_minutes_until_change(const struct gm_hours *hours, uint32_t minute, bool *open)
 {
     uint32_t count = 1;
-    *open = is_open(hours, minute);
-    while (count < GM_WEEK_MINUTES && is_open(hours, minute + count) == *open)
+    *open = minute_allows_work(hours, minute);
+    while (count < GM_WEEK_MINUTES && minute_allows_work(hours, minute + count) == *open)
         count++;
     return count;
 }

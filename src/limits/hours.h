@@ -25,7 +25,7 @@ enum gm_status gm_hours_time_parse(const char *what, const char *text, uint32_t 
                                    struct gm_error *err) GM_MUST_USE;
 /* Sets `open` to whether this minute of the week allows work. Returns for how many minutes that
    holds, including this one, and at most a week. */
-uint32_t gm_hours_minutes(const struct gm_hours *hours, uint32_t minute, bool *open);
+uint32_t gm_hours_minutes_until_change(const struct gm_hours *hours, uint32_t minute, bool *open);
 
 /* Returns the seconds until a local clock next shows `day_s`, or jumps over it as summer time
    begins. `week_s` gives that clock's time since Monday 0:00 for any Unix time. */

@@ -19,7 +19,7 @@ enum {
 };
 
 /* Formats a reason into `why` unless it already holds one, so the first reason is reported. */
-GM_PRINTF(2, 3) static void because(char *why, const char *format, ...)
+GM_PRINTF(2, 3) static void reason_set_once(char *why, const char *format, ...)
 {
     va_list args;
     if (why[0] != '\0')
@@ -31,15 +31,15 @@ GM_PRINTF(2, 3) static void because(char *why, const char *format, ...)
 
 /* ---- the owner's commands ---- */
 
-static void end_begin(struct gm_limits_state *state, const char *why)
+static void exit_begin(struct gm_limits_state *state, const char *why)
 {
     if (!state->ending)
         state->end_why = why;
     state->ending = true;
 }
 
-static void heard(struct gm_limits_state *state, const struct gm_limits_event *event,
-                  uint64_t now_ms)
+static void event_apply(struct gm_limits_state *state, const struct gm_limits_event *event,
+                        uint64_t now_ms)
 {
     switch (event->kind) {
     case GM_LIMITS_LOOK:
@@ -61,10 +61,10 @@ static void heard(struct gm_limits_state *state, const struct gm_limits_event *e
         state->preempted = state->limits.grace_ms > 0;
         if (state->preempted && !state->ending)
             state->end_ms = now_ms + state->limits.grace_ms;
-        end_begin(state, state->preempted ? "it was preempted" : "it was stopped");
+        exit_begin(state, state->preempted ? "it was preempted" : "it was stopped");
         break;
     case GM_LIMITS_FINISH:
-        end_begin(state, "its owner told it to finish");
+        exit_begin(state, "its owner told it to finish");
         break;
     }
     if (state->paused && state->paused_until_ms != 0 && now_ms >= state->paused_until_ms)
@@ -73,26 +73,28 @@ static void heard(struct gm_limits_state *state, const struct gm_limits_event *e
 
 /* ---- the owner's limits ---- */
 
-static bool idle_holds(const struct gm_limits_state *state,
-                       const struct gm_limits_readings *readings, char *why)
+static bool idle_limit_stops(const struct gm_limits_state *state,
+                             const struct gm_limits_readings *readings, char *why)
 {
     char wanted[GM_TEXT_SIZE_CHARS];
     if (state->limits.idle_ms == 0 ||
         (readings->untouched == GM_LIMITS_YES && readings->quiet_ms >= state->limits.idle_ms))
         return false;
     if (readings->untouched == GM_LIMITS_UNKNOWN)
-        because(why, "cannot tell whether somebody is at this machine (docs/reference/worker.md)");
+        reason_set_once(
+            why, "cannot tell whether somebody is at this machine (docs/reference/worker.md)");
     else if (readings->untouched == GM_LIMITS_NO)
-        because(why, "somebody is at this machine, or its desktop never says that nobody is "
-                     "(docs/reference/worker.md)");
+        reason_set_once(why,
+                        "somebody is at this machine, or its desktop never says that nobody is "
+                        "(docs/reference/worker.md)");
     else
-        because(why, "somebody is at this machine: waits for %s without input",
-                gm_text_from_seconds(wanted, (double)state->limits.idle_ms / 1000));
+        reason_set_once(why, "somebody is at this machine: waits for %s without input",
+                        gm_text_from_seconds(wanted, (double)state->limits.idle_ms / 1000));
     return true;
 }
 
-static bool wsl_holds(const struct gm_limits_state *state,
-                      const struct gm_limits_readings *readings, char *why)
+static bool wsl_stops_work(const struct gm_limits_state *state,
+                           const struct gm_limits_readings *readings, char *why)
 {
     const struct gm_limits *limits = &state->limits;
     const char *option = limits->idle_ms != 0 ? "--idle"
@@ -101,33 +103,33 @@ static bool wsl_holds(const struct gm_limits_state *state,
                                               : NULL;
     if (!readings->in_wsl || option == NULL)
         return false;
-    because(why, "under WSL, %s cannot see Windows: use --schedule or gradmill pause instead",
-            option);
+    reason_set_once(
+        why, "under WSL, %s cannot see Windows: use --schedule or gradmill pause instead", option);
     return true;
 }
 
-static bool hours_hold(const struct gm_limits_state *state,
-                       const struct gm_limits_readings *readings, struct gm_limits_order *out)
+static bool schedule_stops(const struct gm_limits_state *state,
+                           const struct gm_limits_readings *readings, struct gm_limits_order *out)
 {
     char wait[GM_TEXT_SIZE_CHARS];
     bool open = true;
     uint32_t minutes = 0;
     if (state->limits.scheduled)
-        minutes = gm_hours_minutes(&state->limits.hours, readings->week_s / 60, &open);
+        minutes = gm_hours_minutes_until_change(&state->limits.hours, readings->week_s / 60, &open);
     if (open)
         return false;
-    because(out->why, "outside its hours, for %s",
-            gm_text_from_seconds(wait, (double)minutes * 60));
+    reason_set_once(out->why, "outside its hours, for %s",
+                    gm_text_from_seconds(wait, (double)minutes * 60));
     out->cause = GM_LIMITS_FOR_HOURS;
     return true;
 }
 
-static bool answer_holds(bool limit, enum gm_limits_answer answer, const char *yes,
-                         const char *unknown, char *why)
+static bool reading_stops_work(bool limit, enum gm_limits_answer answer, const char *yes,
+                               const char *unknown, char *why)
 {
     if (!limit || answer == GM_LIMITS_NO)
         return false;
-    because(why, "%s", answer == GM_LIMITS_YES ? yes : unknown);
+    reason_set_once(why, "%s", answer == GM_LIMITS_YES ? yes : unknown);
     return true;
 }
 
@@ -138,31 +140,32 @@ static bool machine_stops(const struct gm_limits_state *state,
 {
     char *why = out->why;
     if (state->paused) {
-        because(why, "paused by its owner");
+        reason_set_once(why, "paused by its owner");
         return true;
     }
-    return wsl_holds(state, readings, why) || hours_hold(state, readings, out) ||
-           idle_holds(state, readings, why) ||
-           answer_holds(state->limits.mains, readings->battery, "on battery",
-                        "cannot tell whether this machine runs on battery", why);
+    return wsl_stops_work(state, readings, why) || schedule_stops(state, readings, out) ||
+           idle_limit_stops(state, readings, why) ||
+           reading_stops_work(state->limits.mains, readings->battery, "on battery",
+                              "cannot tell whether this machine runs on battery", why);
 }
 
 static bool device_stops(const struct gm_limits *limits, const struct gm_limits_readings *readings,
                          char *why)
 {
-    return answer_holds(limits->temperature_mc != 0 && !readings->has_temperature,
-                        GM_LIMITS_UNKNOWN, "",
-                        "cannot read the temperature that --max-temperature limits", why) ||
-           answer_holds(limits->power_mw != 0 && !readings->has_power, GM_LIMITS_UNKNOWN, "",
-                        "cannot read the power draw that --max-power limits", why) ||
-           answer_holds(limits->gpu_alone, readings->others, "another program uses the GPU",
-                        "cannot tell whether another program uses the GPU", why) ||
-           answer_holds(limits->yields, readings->rival, "",
-                        "cannot tell whether another program needs it, which --yield asks", why);
+    return reading_stops_work(limits->temperature_mc != 0 && !readings->has_temperature,
+                              GM_LIMITS_UNKNOWN, "",
+                              "cannot read the temperature that --max-temperature limits", why) ||
+           reading_stops_work(limits->power_mw != 0 && !readings->has_power, GM_LIMITS_UNKNOWN, "",
+                              "cannot read the power draw that --max-power limits", why) ||
+           reading_stops_work(limits->gpu_alone, readings->others, "another program uses the GPU",
+                              "cannot tell whether another program uses the GPU", why) ||
+           reading_stops_work(limits->yields, readings->rival, "",
+                              "cannot tell whether another program needs it, which --yield asks",
+                              why);
 }
 
-static bool rival_holds(struct gm_limits_state *state, const struct gm_limits_readings *readings,
-                        char *why)
+static bool rival_program_stops(struct gm_limits_state *state,
+                                const struct gm_limits_readings *readings, char *why)
 {
     if (!state->limits.yields || readings->rival != GM_LIMITS_YES) {
         state->yielded_ms = 0;
@@ -170,17 +173,17 @@ static bool rival_holds(struct gm_limits_state *state, const struct gm_limits_re
     }
     if (state->yielded_ms == 0)
         state->yielded_ms = readings->now_ms;
-    because(why, "yields to %s",
-            readings->rival_name[0] != '\0' ? readings->rival_name : "another program");
+    reason_set_once(why, "yields to %s",
+                    readings->rival_name[0] != '\0' ? readings->rival_name : "another program");
     return true;
 }
 
-bool gm_limits_waits_anyway(const struct gm_limits_state *state,
-                            const struct gm_limits_event *event,
-                            const struct gm_limits_readings *readings)
+bool gm_limits_stops_without_sensors(const struct gm_limits_state *state,
+                                     const struct gm_limits_event *event,
+                                     const struct gm_limits_readings *readings)
 {
     struct gm_limits_state next = *state;
-    heard(&next, event, readings->now_ms);
+    event_apply(&next, event, readings->now_ms);
     return machine_stops(&next, readings, &(struct gm_limits_order){.word = GM_LIMITS_WORK});
 }
 
@@ -194,13 +197,13 @@ static bool too_hot(struct gm_limits_state *state, const struct gm_limits_readin
         return false;
     state->hot = readings->temperature_mc > (state->hot ? most_mc - COOLER_MC : most_mc);
     if (state->hot)
-        because(why, "cooling down from %lld degrees",
-                (long long)(readings->temperature_mc / 1000));
+        reason_set_once(why, "cooling down from %lld degrees",
+                        (long long)(readings->temperature_mc / 1000));
     return state->hot;
 }
 
-static bool too_strong(struct gm_limits_state *state, const struct gm_limits_readings *readings,
-                       char *why)
+static bool power_exceeds_limit(struct gm_limits_state *state,
+                                const struct gm_limits_readings *readings, char *why)
 {
     const uint64_t most_mw = state->limits.power_mw;
     if (most_mw == 0 || !readings->has_power)
@@ -213,13 +216,15 @@ static bool too_strong(struct gm_limits_state *state, const struct gm_limits_rea
         state->power_at_ms = readings->now_ms;
     }
     if (state->power_mw > most_mw)
-        because(why, "paused after drawing %llu W", (unsigned long long)(state->power_mw / 1000));
+        reason_set_once(why, "paused after drawing %llu W",
+                        (unsigned long long)(state->power_mw / 1000));
     return state->power_mw > most_mw;
 }
 
 /* Updates the moving average of the share of working time that is spent in breaks for heat and
    power. */
-static void pace_note(struct gm_limits_state *state, uint64_t now_ms, bool works, bool breaks)
+static void break_share_update(struct gm_limits_state *state, uint64_t now_ms, bool works,
+                               bool breaks)
 {
     const int64_t seen_ppm = breaks ? BREAK_PPM : 0;
     uint64_t passed_ms = state->looked_ms != 0 ? now_ms - state->looked_ms : 0;
@@ -237,7 +242,7 @@ static void pace_note(struct gm_limits_state *state, uint64_t now_ms, bool works
 /* ---- deadlines ---- */
 
 /* Returns whether a lease requested now would end within `left_ms`, with a margin of 50 %. */
-static bool has_time(const struct gm_limits_readings *readings, uint64_t left_ms)
+static bool new_lease_fits(const struct gm_limits_readings *readings, uint64_t left_ms)
 {
     return left_ms > readings->lease_ms + readings->lease_ms / 2;
 }
@@ -251,31 +256,32 @@ static bool ends_in_time(const struct gm_limits_readings *readings, uint64_t lef
     return left_ms > GIVING_BACK_MS && left_ms > rest_ms;
 }
 
-static uint64_t open_for_ms(const struct gm_limits_state *state,
-                            const struct gm_limits_readings *readings)
+static uint64_t schedule_left_ms(const struct gm_limits_state *state,
+                                 const struct gm_limits_readings *readings)
 {
     bool open;
     if (!state->limits.scheduled)
         return UINT64_MAX;
-    const uint32_t minutes = gm_hours_minutes(&state->limits.hours, readings->week_s / 60, &open);
+    const uint32_t minutes =
+        gm_hours_minutes_until_change(&state->limits.hours, readings->week_s / 60, &open);
     return minutes == GM_WEEK_MINUTES ? UINT64_MAX
                                       : ((uint64_t)minutes * 60 - readings->week_s % 60) * 1000;
 }
 
 /* Returns the time by which a lease must be finished: when the worker exits or its scheduled hours
    end, less the time to return the lease. 0 means no deadline. */
-static uint64_t due_ms(const struct gm_limits_state *state,
-                       const struct gm_limits_readings *readings, bool stopped)
+static uint64_t lease_deadline_ms(const struct gm_limits_state *state,
+                                  const struct gm_limits_readings *readings, bool stopped)
 {
-    const uint64_t open_ms = stopped ? UINT64_MAX : open_for_ms(state, readings);
+    const uint64_t open_ms = stopped ? UINT64_MAX : schedule_left_ms(state, readings);
     uint64_t end_ms = state->limits.end_ms;
     if (open_ms != UINT64_MAX && (end_ms == 0 || readings->now_ms + open_ms < end_ms))
         end_ms = readings->now_ms + open_ms;
     return end_ms > GIVING_BACK_MS ? end_ms - GIVING_BACK_MS : end_ms;
 }
 
-static void end_decide(struct gm_limits_state *state, const struct gm_limits_readings *readings,
-                       bool stopped, struct gm_limits_order *out)
+static void exit_decide(struct gm_limits_state *state, const struct gm_limits_readings *readings,
+                        bool stopped, struct gm_limits_order *out)
 {
     const struct gm_limits *limits = &state->limits;
     uint64_t left_ms = UINT64_MAX;
@@ -283,15 +289,15 @@ static void end_decide(struct gm_limits_state *state, const struct gm_limits_rea
         left_ms = limits->end_ms > readings->now_ms ? limits->end_ms - readings->now_ms : 0;
     /* Exiting discards a DiLoCo replica's unfinished round, so the exit waits for a round that will
        finish in time. */
-    const bool late = !has_time(readings, left_ms);
+    const bool late = !new_lease_fits(readings, left_ms);
     const bool waits = late && readings->in_replica && ends_in_time(readings, left_ms);
     if (waits && out->word < GM_LIMITS_LAST)
         out->word = GM_LIMITS_LAST;
     if (!state->ending && limits->workless_ms != 0 && readings->workless_ms >= limits->workless_ms)
         state->workless = true;
     if ((late && !waits) || state->workless)
-        end_begin(state, state->workless ? "it had no useful work for --exit-when-idle"
-                                         : "its time was up (--until or --for)");
+        exit_begin(state, state->workless ? "it had no useful work for --exit-when-idle"
+                                          : "its time was up (--until or --for)");
     if (state->end_ms != 0) {
         const uint64_t grace_ms =
             state->end_ms > readings->now_ms ? state->end_ms - readings->now_ms : 0;
@@ -330,25 +336,26 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
                     const struct gm_limits_readings *readings, struct gm_limits_order *out)
 {
     *out = (struct gm_limits_order){.word = GM_LIMITS_WORK};
-    heard(state, event, readings->now_ms);
-    const bool yields = rival_holds(state, readings, out->why);
+    event_apply(state, event, readings->now_ms);
+    const bool yields = rival_program_stops(state, readings, out->why);
     const bool stopped = yields || machine_stops(state, readings, out) ||
                          device_stops(&state->limits, readings, out->why);
     const bool hot = too_hot(state, readings, out->why);
-    const bool breaks = too_strong(state, readings, out->why) || hot;
-    pace_note(state, readings->now_ms, !stopped && (breaks || readings->leased_ms != 0), breaks);
+    const bool breaks = power_exceeds_limit(state, readings, out->why) || hot;
+    break_share_update(state, readings->now_ms, !stopped && (breaks || readings->leased_ms != 0),
+                       breaks);
     out->rests_percent = state->rests_percent;
     out->still = breaks || stopped;
     if (out->still && !state->stopped)
         state->stopped_ms = readings->now_ms;
     state->stopped = out->still;
-    const bool closes = !has_time(readings, open_for_ms(state, readings));
+    const bool closes = !new_lease_fits(readings, schedule_left_ms(state, readings));
     if (!stopped && (breaks || closes))
         out->cause = breaks ? GM_LIMITS_FOR_BREAK : GM_LIMITS_FOR_HOURS;
     if (closes)
-        because(out->why, "its hours end before another task would");
+        reason_set_once(out->why, "its hours end before another task would");
     const bool capped = readings->traffic[0] != '\0';
-    because(out->why, "%s", readings->traffic);
+    reason_set_once(out->why, "%s", readings->traffic);
     if (stopped || closes || capped)
         out->word = GM_LIMITS_LAST;
     if (capped && readings->workless_ms >= KEEP_MS)
@@ -358,8 +365,9 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
         /* The audits of a whole DiLoCo round would exceed the traffic cap. */
         out->word = GM_LIMITS_REST;
     if (state->given_back || readings->sleeps) {
-        because(out->why, "%s",
-                state->given_back ? "its owner wants the machine" : "the machine goes to sleep");
+        reason_set_once(out->why, "%s",
+                        state->given_back ? "its owner wants the machine"
+                                          : "the machine goes to sleep");
         out->word = out->still ? GM_LIMITS_GONE : GM_LIMITS_REST;
     }
     if (out->still && readings->now_ms - state->stopped_ms >= KEEP_MS)
@@ -368,8 +376,8 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
        an hour of work. The worker begins no new step. */
     if (out->word == GM_LIMITS_GONE && readings->has_steps && !breaks)
         out->still = false;
-    out->due_ms = due_ms(state, readings, stopped);
-    end_decide(state, readings, stopped, out);
+    out->due_ms = lease_deadline_ms(state, readings, stopped);
+    exit_decide(state, readings, stopped, out);
     /* A worker that yields its device starts nothing new on it, but may answer an open audit for up
        to a minute. */
     if (yields) {
@@ -378,6 +386,6 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
                                         readings->now_ms - state->yielded_ms >= KEEP_MS);
     }
     out->failed = out->why[0] == '\0' && readings->failure[0] != '\0';
-    because(out->why, "%s", readings->failure);
+    reason_set_once(out->why, "%s", readings->failure);
     out->awake = keeps_awake(state, readings, out->word);
 }

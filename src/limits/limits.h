@@ -149,8 +149,8 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
 
 /* Returns whether gm_limits_step would stop the device whatever its sensors say. The sensors need
    not be read then, which lets a laptop's GPU sleep. */
-bool gm_limits_waits_anyway(const struct gm_limits_state *state,
-                            const struct gm_limits_event *event,
-                            const struct gm_limits_readings *readings);
+bool gm_limits_stops_without_sensors(const struct gm_limits_state *state,
+                                     const struct gm_limits_event *event,
+                                     const struct gm_limits_readings *readings);
 
 #endif

@@ -27,7 +27,7 @@ static bool word_take(struct gm_bytes *text, char word[WORD_SIZE], bool *fits)
     return length > 0;
 }
 
-static void rest_skip(struct gm_bytes *text)
+static void line_rest_skip(struct gm_bytes *text)
 {
     const uint8_t *end = text->size_bytes > 0 ? memchr(text->data, '\n', text->size_bytes) : NULL;
     const size_t length = end != NULL ? (size_t)(end - text->data) + 1 : text->size_bytes;
@@ -35,7 +35,7 @@ static void rest_skip(struct gm_bytes *text)
     text->size_bytes -= length;
 }
 
-static enum gm_status unknown(const char *word, struct gm_error *err)
+static enum gm_status unknown_condition_error(const char *word, struct gm_error *err)
 {
     return gm_error_set(err, GM_INVALID,
                         "\"%s\", expected price>=CREDITS, minutes<=N, profile=NAME, job=ID or "
@@ -51,10 +51,10 @@ static enum gm_status bound_read(const char *word, bool price, uint64_t *min, ui
     const char *at = word + strlen(price ? "price" : "minutes");
     const bool least = strncmp(at, ">=", 2) == 0;
     if (!least && strncmp(at, "<=", 2) != 0)
-        return unknown(word, err);
+        return unknown_condition_error(word, err);
     if ((price ? gm_text_credits("", at + 2, &value, NULL)
                : gm_text_u64("", at + 2, 0, UINT64_MAX, &value, NULL)) != GM_OK)
-        return unknown(word, err);
+        return unknown_condition_error(word, err);
     if (least ? value > *min : value < *max)
         *(least ? min : max) = value;
     return *min <= *max ? GM_OK
@@ -96,7 +96,7 @@ static enum gm_status owner_read(const char *text, gm_policy_key_load *key_load,
     char hex[GM_KEY_HEX_SIZE];
     struct gm_key_public key;
     if (text[0] == '\0')
-        return unknown("owner=", err);
+        return unknown_condition_error("owner=", err);
     if (!hex_copy(text, hex, sizeof hex)) {
         if (key_load(&key, text, err) != GM_OK)
             return gm_error_at(err, GM_INVALID, "owner= takes a public key's file or its digits");
@@ -141,12 +141,12 @@ static enum gm_status condition_read(const char *word, gm_policy_key_load *key_l
     if (begins_with(word, "owner="))
         return owner_read(word + strlen("owner="), key_load, line, err);
     if (line->word != GM_POLICY_ASK || line->command[0] != '\0')
-        return unknown(word, err);
+        return unknown_condition_error(word, err);
     (void)snprintf(line->command, sizeof line->command, "%s", word);
     return GM_OK;
 }
 
-static bool word_read(const char *text, enum gm_policy_word *out)
+static bool action_parse(const char *text, enum gm_policy_word *out)
 {
     static const char *const names[] = {"take", "leave", "ask"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
@@ -178,12 +178,12 @@ enum gm_status gm_policy_parse(const char *what, struct gm_bytes text, gm_policy
     out->count = 0;
     if (text.size_bytes >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0) /* a byte order mark */
         text = (struct gm_bytes){text.data + 3, text.size_bytes - 3};
-    for (uint32_t number = 1; text.size_bytes > 0; number++, rest_skip(&text)) {
+    for (uint32_t number = 1; text.size_bytes > 0; number++, line_rest_skip(&text)) {
         if (!word_take(&text, word, &fits))
             continue;
         struct gm_policy_line line = {
             .number = number, .price_max = UINT64_MAX, .minutes_max = UINT64_MAX};
-        if (!word_read(word, &line.word))
+        if (!action_parse(word, &line.word))
             return gm_error_set(err, GM_INVALID, "%s, line %u: \"%s\", expected take, leave or ask",
                                 what, number, word);
         if (line_read(&text, key_load, &line, err) != GM_OK)

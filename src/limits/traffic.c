@@ -164,23 +164,25 @@ bool gm_traffic_has_declined(const struct gm_traffic_demand *demand)
     return demand->declined_count > 0 && demand->declined_ms < DECLINED_REST_MS;
 }
 
-bool gm_traffic_declines(const struct gm_traffic_demand *demand)
+bool gm_traffic_keeps_declining(const struct gm_traffic_demand *demand)
 {
     return demand->declined_count >= DECLINES_MAX && gm_traffic_has_declined(demand);
 }
 
-uint32_t gm_traffic_declined_count(const struct gm_traffic_demand *demand)
+uint32_t gm_traffic_next_declined_count(const struct gm_traffic_demand *demand)
 {
     return demand->declined_ms < DECLINED_REST_MS ? demand->declined_count + 1 : 1;
 }
 
-bool gm_traffic_holds(const struct gm_traffic_caps *caps, const struct gm_traffic_month *month,
-                      const struct gm_traffic_demand *demand, char why[static GM_LIMITS_WHY_SIZE])
+bool gm_traffic_forbids_lease(const struct gm_traffic_caps *caps,
+                              const struct gm_traffic_month *month,
+                              const struct gm_traffic_demand *demand,
+                              char why[static GM_LIMITS_WHY_SIZE])
 {
     char size[GM_TRAFFIC_CHARS], day[GM_TRAFFIC_CHARS];
     const uint64_t left_bytes = gm_traffic_left_bytes(caps, month);
     const bool spent = left_bytes < demand->least_bytes;
-    const bool declines = gm_traffic_declines(demand) && left_bytes < demand->declined_bytes;
+    const bool declines = gm_traffic_keeps_declining(demand) && left_bytes < demand->declined_bytes;
     why[0] = '\0';
     if (!spent && !declines)
         return false;

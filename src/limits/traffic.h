@@ -63,11 +63,13 @@ struct gm_traffic_demand {
 bool gm_traffic_has_declined(const struct gm_traffic_demand *demand);
 /* Returns whether at least three leases in a row were declined for the cap, the last within the
    hour. */
-bool gm_traffic_declines(const struct gm_traffic_demand *demand);
+bool gm_traffic_keeps_declining(const struct gm_traffic_demand *demand);
 /* Returns `declined_count` after one more declined lease. A gap of an hour starts a new series. */
-uint32_t gm_traffic_declined_count(const struct gm_traffic_demand *demand);
+uint32_t gm_traffic_next_declined_count(const struct gm_traffic_demand *demand);
 /* Whether the cap forbids asking for a lease now. `why` receives the reason, or else "". */
-bool gm_traffic_holds(const struct gm_traffic_caps *caps, const struct gm_traffic_month *month,
-                      const struct gm_traffic_demand *demand, char why[static GM_LIMITS_WHY_SIZE]);
+bool gm_traffic_forbids_lease(const struct gm_traffic_caps *caps,
+                              const struct gm_traffic_month *month,
+                              const struct gm_traffic_demand *demand,
+                              char why[static GM_LIMITS_WHY_SIZE]);
 
 #endif

@@ -2,31 +2,31 @@
 
 #include "base/text.h"
 
-static const char *unit_of(const struct gm_assurance *known)
+static const char *step_or_round_word(const struct gm_assurance *known)
 {
     return known->rounds ? "round" : "step";
 }
 
 /* Appends a sentence with "all 8 steps" or "3 of 8 steps" between `before` and `after`, or nothing
    if `count` is 0. */
-static void share_add(const struct gm_assurance *known, const char *before, uint64_t count,
-                      const char *after, char *out)
+static void step_count_sentence_add(const struct gm_assurance *known, const char *before,
+                                    uint64_t count, const char *after, char *out)
 {
     if (count == 0)
         return;
     if (count < known->stored)
         gm_text_append(out, GM_ASSURANCE_CHARS, "%s %llu of %llu %ss%s.\n", before,
-                       (unsigned long long)count, (unsigned long long)known->stored, unit_of(known),
-                       after);
+                       (unsigned long long)count, (unsigned long long)known->stored,
+                       step_or_round_word(known), after);
     else if (count == 1)
-        gm_text_append(out, GM_ASSURANCE_CHARS, "%s the only %s%s.\n", before, unit_of(known),
-                       after);
+        gm_text_append(out, GM_ASSURANCE_CHARS, "%s the only %s%s.\n", before,
+                       step_or_round_word(known), after);
     else
         gm_text_append(out, GM_ASSURANCE_CHARS, "%s all %llu %ss%s.\n", before,
-                       (unsigned long long)count, unit_of(known), after);
+                       (unsigned long long)count, step_or_round_word(known), after);
 }
 
-static void singles_add(const struct gm_assurance *known, char *out)
+static void unconfirmed_steps_describe(const struct gm_assurance *known, char *out)
 {
     if (known->single == 0)
         return;
@@ -34,10 +34,10 @@ static void singles_add(const struct gm_assurance *known, char *out)
         gm_text_append(
             out, GM_ASSURANCE_CHARS,
             "The broker is too old to say how many %ss only one untrusted key computed.\n",
-            unit_of(known));
+            step_or_round_word(known));
     else
-        share_add(known, "Only one untrusted key vouches for", known->single,
-                  known->rounds ? ", in at least one replica" : "", out);
+        step_count_sentence_add(known, "Only one untrusted key vouches for", known->single,
+                                known->rounds ? ", in at least one replica" : "", out);
     if (known->fed)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "The tokens of those steps were not checked: only a second key finds tokens "
@@ -55,7 +55,7 @@ static void singles_add(const struct gm_assurance *known, char *out)
                        "With \"verify\": {\"replicate\": 1}, a second key computes every step.\n");
 }
 
-static void second_add(const struct gm_assurance *known, char *out)
+static void second_key_describe(const struct gm_assurance *known, char *out)
 {
     if (known->second == GM_SECOND_NAMED)
         gm_text_append(out, GM_ASSURANCE_CHARS,
@@ -104,23 +104,26 @@ void gm_unreached_append(const struct gm_unreached *unreached, char out[static G
 void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS])
 {
     if (known->stored == 0)
-        gm_text_append(out, GM_ASSURANCE_CHARS, "No %s is stored yet.\n", unit_of(known));
-    share_add(known, "A ban or a contradiction has put", known->doubtful, " in doubt", out);
-    singles_add(known, out);
-    share_add(known, "An earlier release kept no record of who checked", known->unrecorded,
-              ", so a ban of that key goes unnoticed", out);
-    share_add(known, "Two keys signed the same result for", known->confirmed, "", out);
-    share_add(known, "Trusted workers computed or repeated", known->trusted, "", out);
+        gm_text_append(out, GM_ASSURANCE_CHARS, "No %s is stored yet.\n",
+                       step_or_round_word(known));
+    step_count_sentence_add(known, "A ban or a contradiction has put", known->doubtful, " in doubt",
+                            out);
+    unconfirmed_steps_describe(known, out);
+    step_count_sentence_add(known, "An earlier release kept no record of who checked",
+                            known->unrecorded, ", so a ban of that key goes unnoticed", out);
+    step_count_sentence_add(known, "Two keys signed the same result for", known->confirmed, "",
+                            out);
+    step_count_sentence_add(known, "Trusted workers computed or repeated", known->trusted, "", out);
     if (known->ahead > 0)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "Nothing is claimed of %llu later step%s, whose weights have not arrived.\n",
                        (unsigned long long)known->ahead, gm_text_s(known->ahead));
-    second_add(known, out);
+    second_key_describe(known, out);
     gm_unreached_append(&known->unreached, out);
     if (known->disputes > 0)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "%llu dispute%s open, and the weights depend on %llu disputed %s%s.\n",
                        (unsigned long long)known->disputes, known->disputes == 1 ? " is" : "s are",
-                       (unsigned long long)known->disputed, unit_of(known),
+                       (unsigned long long)known->disputed, step_or_round_word(known),
                        gm_text_s(known->disputed));
 }

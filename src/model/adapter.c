@@ -9,7 +9,7 @@
 #include "model/families/family.h"
 
 /* Returns the length of the layer's name, which is the parameter's without ".weight" or ".bias". */
-static int layer_size(const struct gm_param *param)
+static int layer_name_length(const struct gm_param *param)
 {
     return (int)(strrchr(param->name, '.') - param->name);
 }
@@ -48,14 +48,15 @@ bool gm_adapter_is_table(const struct gm_model *base, const struct gm_param *par
     return base->family->table != NULL && strcmp(param->name, base->family->table) == 0;
 }
 
-bool gm_adapter_is_end(const struct gm_model *base, const struct gm_param *param)
+bool gm_adapter_is_embeddings_or_head(const struct gm_model *base, const struct gm_param *param)
 {
     return gm_adapter_is_table(base, param) || strcmp(param->name, gm_model_head_name) == 0;
 }
 
 bool gm_adapter_is_in_out(const struct gm_model *base, const struct gm_param *param)
 {
-    return gm_adapter_is_end(base, param) ? gm_adapter_is_table(base, param) : base->family->in_out;
+    return gm_adapter_is_embeddings_or_head(base, param) ? gm_adapter_is_table(base, param)
+                                                         : base->family->in_out;
 }
 
 void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base)
@@ -69,9 +70,9 @@ void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base)
     adapter->beside[table] = adapter->beside[head] = adapter->tied && !saved;
 }
 
-bool gm_adapter_names(const struct gm_param *param, const char *module)
+bool gm_adapter_module_matches(const struct gm_param *param, const char *module)
 {
-    const size_t whole = (size_t)layer_size(param), size = strlen(module);
+    const size_t whole = (size_t)layer_name_length(param), size = strlen(module);
     if (strcmp(param->name + whole, ".weight") != 0 && strcmp(param->name + whole, ".bias") != 0)
         /* The parameter belongs to a module of several layers, as Qwen3.5's A_log does. */
         return false;
@@ -80,7 +81,8 @@ bool gm_adapter_names(const struct gm_param *param, const char *module)
     return size == whole || param->name[whole - size - 1] == '.';
 }
 
-bool gm_adapter_kind(const struct gm_model *base, uint32_t index, char name[GM_PARAM_NAME_MAX + 1])
+bool gm_adapter_linear_name_at(const struct gm_model *base, uint32_t index,
+                               char name[GM_PARAM_NAME_MAX + 1])
 {
     const char *at = base->family->linears == NULL ? "" : base->family->linears;
     for (; index > 0 && *at != '\0'; index--) {
@@ -94,8 +96,8 @@ bool gm_adapter_kind(const struct gm_model *base, uint32_t index, char name[GM_P
 bool gm_adapter_fits(const struct gm_model *base, const struct gm_param *param)
 {
     char name[GM_PARAM_NAME_MAX + 1];
-    for (uint32_t kind = 0; gm_adapter_kind(base, kind, name); kind++) {
-        if (param->desc.rank == 2 && gm_adapter_names(param, name))
+    for (uint32_t kind = 0; gm_adapter_linear_name_at(base, kind, name); kind++) {
+        if (param->desc.rank == 2 && gm_adapter_module_matches(param, name))
             return true;
     }
     return false;
@@ -103,7 +105,7 @@ bool gm_adapter_fits(const struct gm_model *base, const struct gm_param *param)
 
 const char *gm_adapter_layer(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param)
 {
-    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "%.*s", layer_size(param), param->name);
+    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "%.*s", layer_name_length(param), param->name);
     return name;
 }
 
@@ -114,16 +116,16 @@ const char *gm_adapter_name(char name[GM_PARAM_NAME_MAX + 1], const struct gm_mo
     const char *const tails[] = {
         [GM_ADAPTER_A] = table ? ".lora_embedding_A" : ".lora_A.weight",
         [GM_ADAPTER_B] = table ? ".lora_embedding_B" : ".lora_B.weight",
-        [GM_ADAPTER_COPY] = param->name + layer_size(param),
+        [GM_ADAPTER_COPY] = param->name + layer_name_length(param),
         [GM_ADAPTER_FROZEN] = ".base_layer.weight",
     };
-    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "base_model.model.%.*s%s", layer_size(param),
+    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "base_model.model.%.*s%s", layer_name_length(param),
                    param->name, tails[part]);
     return name;
 }
 
-static enum gm_status pair_add(struct gm_model *model, const struct gm_adapter *adapter,
-                               const struct gm_param *param, struct gm_error *err)
+static enum gm_status lora_pair_add(struct gm_model *model, const struct gm_adapter *adapter,
+                                    const struct gm_param *param, struct gm_error *err)
 {
     const bool in_out = gm_adapter_is_in_out(model, param);
     const uint64_t in = param->desc.dims[in_out ? 0 : 1], out = param->desc.dims[in_out ? 1 : 0];
@@ -137,8 +139,8 @@ static enum gm_status pair_add(struct gm_model *model, const struct gm_adapter *
                               gm_adapter_name(name, model, param, GM_ADAPTER_B));
 }
 
-static enum gm_status copy_add(struct gm_model *model, const struct gm_model *base,
-                               const struct gm_param *param, struct gm_error *err)
+static enum gm_status trained_copy_add(struct gm_model *model, const struct gm_model *base,
+                                       const struct gm_param *param, struct gm_error *err)
 {
     char name[GM_PARAM_NAME_MAX + 1];
     if (param->routed)
@@ -172,9 +174,9 @@ enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *ad
     const uint32_t count = base->param_count + (base->tied && !adapter->tied);
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
         if (adapter->saved[i])
-            status = copy_add(model, base, gm_adapter_target(base, i), err);
+            status = trained_copy_add(model, base, gm_adapter_target(base, i), err);
         else if (adapter->beside[i])
-            status = pair_add(model, adapter, gm_adapter_target(base, i), err);
+            status = lora_pair_add(model, adapter, gm_adapter_target(base, i), err);
     }
     if (status != GM_OK) {
         gm_mem_free(params);
@@ -206,7 +208,7 @@ uint32_t gm_adapter_find_copy(const struct gm_model *adapted, const struct gm_pa
     return gm_model_param_find(adapted, gm_adapter_name(name, adapted, param, GM_ADAPTER_COPY));
 }
 
-static bool changes(const struct gm_model *adapted, const struct gm_param *param)
+static bool adapter_changes_param(const struct gm_model *adapted, const struct gm_param *param)
 {
     return gm_adapter_find(adapted, param) != UINT32_MAX ||
            gm_adapter_find_copy(adapted, param) != UINT32_MAX;
@@ -216,6 +218,6 @@ bool gm_adapter_unties(const struct gm_model *adapted)
 {
     const struct gm_model *base = adapted->base;
     return base->tied && !adapted->adapter_tied &&
-           (changes(adapted, &base->head) ||
-            changes(adapted, &base->params[gm_adapter_origin(base, &base->head)]));
+           (adapter_changes_param(adapted, &base->head) ||
+            adapter_changes_param(adapted, &base->params[gm_adapter_origin(base, &base->head)]));
 }

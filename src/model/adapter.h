@@ -35,7 +35,7 @@ const struct gm_param *gm_adapter_target(const struct gm_model *base, uint32_t i
 /* The first returns whether the parameter is the embeddings, and the second whether it is the
    embeddings or the output head. */
 bool gm_adapter_is_table(const struct gm_model *base, const struct gm_param *param);
-bool gm_adapter_is_end(const struct gm_model *base, const struct gm_param *param);
+bool gm_adapter_is_embeddings_or_head(const struct gm_model *base, const struct gm_param *param);
 /* Returns whether this weight is stored as (in, out), so that A matches its rows and B its
    columns. */
 bool gm_adapter_is_in_out(const struct gm_model *base, const struct gm_param *param);
@@ -45,13 +45,15 @@ void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base);
 
 /* Writes the name of the `index`th kind of linear layer in the base model's family, such as
    "q_proj". Returns false past the last. */
-bool gm_adapter_kind(const struct gm_model *base, uint32_t index, char name[GM_PARAM_NAME_MAX + 1]);
-/* Returns whether the parameter is the weight of a linear layer that gm_adapter_kind lists. */
+bool gm_adapter_linear_name_at(const struct gm_model *base, uint32_t index,
+                               char name[GM_PARAM_NAME_MAX + 1]);
+/* Returns whether the parameter is the weight of a linear layer that gm_adapter_linear_name_at
+ * lists. */
 bool gm_adapter_fits(const struct gm_model *base, const struct gm_param *param);
 /* Writes and returns the layer's name, which is the parameter's without ".weight" or ".bias". */
 const char *gm_adapter_layer(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param);
 /* Returns whether `module` names this parameter's layer, in full or by its last dotted parts. */
-bool gm_adapter_names(const struct gm_param *param, const char *module);
+bool gm_adapter_module_matches(const struct gm_param *param, const char *module);
 
 /* adapter_config.json, adapter_model.safetensors */
 extern const char gm_adapter_config_file[], gm_adapter_weights_file[];

@@ -20,7 +20,7 @@ enum { RANK_MAX = 1 << 16 };
 /* Returns whether a config field is handled here, does not affect the numbers, or only repeats what
    the weights show. Every other field must be turned off, which is checked since PEFT writes all of
    its options and adds more with every version. */
-static bool is_known(const char *name)
+static bool field_is_known(const char *name)
 {
     static const char *const known[] = {
         "peft_type",
@@ -64,7 +64,7 @@ static bool is_off(const json_t *value)
 
 /* Some values of "init_lora_weights" also modify the base model, so that the adapter no longer fits
    the published one. Returns whether this value is safe. */
-static bool start_keeps_base(const json_t *start)
+static bool init_method_keeps_base(const json_t *start)
 {
     static const char *const keeping[] = {"gaussian", "orthogonal", "eva"};
     const char *text = json_string_value(start);
@@ -81,7 +81,7 @@ static enum gm_status config_check(const struct gm_json *doc, struct gm_error *e
     if (kind == NULL || strcmp(kind, "LORA") != 0)
         return gm_json_fail(doc, "peft_type", GM_UNSUPPORTED, err,
                             "\"%.40s\" is not supported (expected LORA)", kind == NULL ? "" : kind);
-    if (!start_keeps_base(json_object_get(doc->root, "init_lora_weights")))
+    if (!init_method_keeps_base(json_object_get(doc->root, "init_lora_weights")))
         return gm_json_fail(doc, "init_lora_weights", GM_UNSUPPORTED, err,
                             "changes the base; let PEFT save it as an ordinary adapter "
                             "(path_initial_model_for_weight_conversion)");
@@ -94,14 +94,14 @@ static enum gm_status config_check(const struct gm_json *doc, struct gm_error *e
     json_t *value;
     json_object_foreach(doc->root, name, value)
     {
-        if (!is_known(name) && !is_off(value))
+        if (!field_is_known(name) && !is_off(value))
             return gm_json_fail(doc, name, GM_UNSUPPORTED, err, "is not supported");
     }
     return GM_OK;
 }
 
-static enum gm_status numbers_read(const struct gm_json *doc, struct gm_adapter *adapter,
-                                   struct gm_error *err)
+static enum gm_status rank_and_alpha_read(const struct gm_json *doc, struct gm_adapter *adapter,
+                                          struct gm_error *err)
 {
     const json_t *rank = json_object_get(doc->root, "r");
     const json_t *alpha = json_object_get(doc->root, "lora_alpha");
@@ -122,7 +122,7 @@ static bool is_listed(const json_t *config, const char *field, const struct gm_p
     const json_t *names = json_object_get(config, field);
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        if (name != NULL && gm_adapter_names(param, name))
+        if (name != NULL && gm_adapter_module_matches(param, name))
             return true;
     }
     return false;
@@ -155,9 +155,9 @@ static enum gm_status layers_find(const json_t *config, const struct gm_safetens
     const bool tying = base->tied && json_is_true(json_object_get(config, "ensure_weight_tying"));
     const bool saving = json_array_size(json_object_get(config, "modules_to_save")) > 0;
     const struct gm_param *param;
-    GM_TRY(gm_adapter_rows_check(file, base, err));
+    GM_TRY(gm_adapter_vocab_check(file, base, err));
     for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
-        const bool end = gm_adapter_is_end(base, param);
+        const bool end = gm_adapter_is_embeddings_or_head(base, param);
         adapter->beside[i] = (end || gm_adapter_fits(base, param)) &&
                              gm_adapter_entry(file, base, param, GM_ADAPTER_A) != NULL;
         adapter->saved[i] =
@@ -200,7 +200,7 @@ enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
     if (status == GM_OK)
         status = config_check(doc, err);
     if (status == GM_OK)
-        status = numbers_read(doc, out, err);
+        status = rank_and_alpha_read(doc, out, err);
     if (status == GM_OK)
         status = layers_read(doc->root, folder, base, out, err);
     gm_json_free(doc);
@@ -218,7 +218,7 @@ static bool layers_append(json_t *names, const struct gm_model *base, const bool
     char name[GM_PARAM_NAME_MAX + 1], last[GM_PARAM_NAME_MAX + 1] = "";
     const struct gm_param *param;
     for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
-        const bool end = gm_adapter_is_end(base, param);
+        const bool end = gm_adapter_is_embeddings_or_head(base, param);
         if (!chosen[i] || (ends && !end) || strcmp(gm_adapter_layer(name, param), last) == 0)
             continue;
         const char *dot = end ? strrchr(name, '.') : NULL;
@@ -231,7 +231,8 @@ static bool layers_append(json_t *names, const struct gm_model *base, const bool
 
 /* Returns a name such as "mlp.down_proj" for a dense layer, since PEFT would match a bare
    "down_proj" to the experts' layers too. */
-static const char *kind_qualify(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param)
+static const char *layer_name_qualify(char name[GM_PARAM_NAME_MAX + 1],
+                                      const struct gm_param *param)
 {
     const char *at = strrchr(gm_adapter_layer(name, param), '.'), *kind = at + 1;
     while (at > name && at[-1] != '.')
@@ -241,22 +242,22 @@ static const char *kind_qualify(char name[GM_PARAM_NAME_MAX + 1], const struct g
 
 /* Makes PEFT's "target_modules". If each kind of layer is adapted either everywhere or nowhere, it
    lists the kinds, such as "q_proj". Otherwise it lists every adapted layer by name. */
-static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_model *base)
+static json_t *target_modules_make(const struct gm_adapter *adapter, const struct gm_model *base)
 {
     char name[GM_PARAM_NAME_MAX + 1];
     json_t *names = json_array();
     bool whole = true, done = true;
-    for (uint32_t k = 0; gm_adapter_kind(base, k, name); k++) {
+    for (uint32_t k = 0; gm_adapter_linear_name_at(base, k, name); k++) {
         char qualified[GM_PARAM_NAME_MAX + 1];
         const char *said = name;
         uint32_t all = 0, chosen = 0;
         for (uint32_t i = 0; i < base->param_count; i++) {
             const struct gm_param *param = &base->params[i];
-            const bool alike = param->desc.rank == 2 && gm_adapter_names(param, name);
+            const bool alike = param->desc.rank == 2 && gm_adapter_module_matches(param, name);
             all += alike;
             chosen += alike && adapter->beside[i];
             if (alike && base->has_experts)
-                said = kind_qualify(qualified, param);
+                said = layer_name_qualify(qualified, param);
         }
         whole = whole && (chosen == 0 || chosen == all);
         done = done && (chosen == 0 || json_array_append_new(names, json_string(said)) == 0);
@@ -271,7 +272,8 @@ static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_mo
 
 /* Adds the optional fields. They are left out when unused, because the config's text is part of the
    job's hash. */
-static bool extras_add(json_t *root, const struct gm_adapter *adapter, const struct gm_model *base)
+static bool optional_fields_add(json_t *root, const struct gm_adapter *adapter,
+                                const struct gm_model *base)
 {
     /* Exclude the vision tower, or PEFT would also adapt its layers of the same names. */
     const char *tower = base->family->tower_modules != NULL ? base->family->tower_modules
@@ -280,7 +282,7 @@ static bool extras_add(json_t *root, const struct gm_adapter *adapter, const str
     const bool done =
         layers_append(saved, base, adapter->saved, false) &&
         (json_array_size(saved) == 0 || json_object_set(root, "modules_to_save", saved) == 0) &&
-        (!gm_wrapper_is(base) ||
+        (!gm_wrapper_is_multimodal(base) ||
          json_object_set_new(root, "exclude_modules", json_string(tower)) == 0) &&
         (!adapter->tied || json_object_set(root, "ensure_weight_tying", json_true()) == 0);
     json_decref(saved);
@@ -295,12 +297,13 @@ enum gm_status gm_adapter_write(const struct gm_adapter *adapter, const struct g
         "{s:s, s:s, s:s, s:I, s:f, s:b, s:f, s:o, s:s, s:b, s:b, s:b, s:s*, s:s*}", "peft_type",
         "LORA", "task_type", "CAUSAL_LM", "base_model_name_or_path", base_name, "r",
         (json_int_t)adapter->rank, "lora_alpha", adapter->alpha, "use_rslora", adapter->rslora,
-        "lora_dropout", 0.0, "target_modules", modules_make(adapter, base), "bias", "none",
+        "lora_dropout", 0.0, "target_modules", target_modules_make(adapter, base), "bias", "none",
         "fan_in_fan_out", base->family->in_out, "init_lora_weights", true, "inference_mode", true,
         "revision", revision, gm_adapter_quant_field,
         gm_dtype_is_quant(base->quantize) ? gm_dtype_name(base->quantize) : NULL);
-    *text =
-        root == NULL || !extras_add(root, adapter, base) ? NULL : json_dumps(root, JSON_INDENT(2));
+    *text = root == NULL || !optional_fields_add(root, adapter, base)
+                ? NULL
+                : json_dumps(root, JSON_INDENT(2));
     json_decref(root);
     return *text != NULL ? GM_OK
                          : gm_error_set(err, GM_NO_MEMORY, "not enough memory for an adapter");

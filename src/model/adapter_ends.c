@@ -26,7 +26,7 @@ bool gm_adapter_is_extra(const struct gm_model *adapted, const struct gm_safeten
     for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
         const bool shared = adapted->adapter_tied && param == &base->head;
         for (int part = shared ? GM_ADAPTER_A : GM_ADAPTER_COPY;
-             part <= GM_ADAPTER_FROZEN && gm_adapter_is_end(base, param); part++) {
+             part <= GM_ADAPTER_FROZEN && gm_adapter_is_embeddings_or_head(base, param); part++) {
             if (entry == gm_adapter_entry(file, base, param, (enum gm_adapter_part)part))
                 return true;
         }
@@ -36,22 +36,22 @@ bool gm_adapter_is_extra(const struct gm_model *adapted, const struct gm_safeten
 
 /* Returns the file's full matrix of the embeddings or the output head, trained or frozen. Returns
    NULL if the file has none, or `param` is neither. */
-static const struct gm_safetensors_entry *matrix_find(const struct gm_safetensors *file,
-                                                      const struct gm_model *base,
-                                                      const struct gm_param *param)
+static const struct gm_safetensors_entry *full_matrix_find(const struct gm_safetensors *file,
+                                                           const struct gm_model *base,
+                                                           const struct gm_param *param)
 {
-    if (!gm_adapter_is_end(base, param))
+    if (!gm_adapter_is_embeddings_or_head(base, param))
         return NULL;
     const struct gm_safetensors_entry *entry = gm_adapter_entry(file, base, param, GM_ADAPTER_COPY);
     return entry != NULL ? entry : gm_adapter_entry(file, base, param, GM_ADAPTER_FROZEN);
 }
 
-enum gm_status gm_adapter_rows_check(const struct gm_safetensors *file, const struct gm_model *base,
-                                     struct gm_error *err)
+enum gm_status gm_adapter_vocab_check(const struct gm_safetensors *file,
+                                      const struct gm_model *base, struct gm_error *err)
 {
     const struct gm_param *param;
     for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
-        const struct gm_safetensors_entry *entry = matrix_find(file, base, param);
+        const struct gm_safetensors_entry *entry = full_matrix_find(file, base, param);
         if (entry != NULL && entry->rank == 2 && entry->dims[0] != base->vocab)
             return gm_error_set(
                 err, GM_INVALID,
@@ -88,7 +88,7 @@ enum gm_status gm_adapter_frozen_check(const struct gm_weights *adapter,
     const struct gm_param *param;
     for (uint32_t i = 0; (param = gm_adapter_target(model, i)) != NULL; i++) {
         const struct gm_weight found = {.file = adapter->file,
-                                        .entry = matrix_find(adapter->file, model, param)};
+                                        .entry = full_matrix_find(adapter->file, model, param)};
         const uint32_t origin = gm_adapter_origin(model, param);
         const struct gm_param *owner = adapted->adapter_tied ? &model->params[origin] : param;
         if (found.entry == NULL || gm_adapter_find_copy(adapted, owner) != UINT32_MAX)
@@ -173,8 +173,8 @@ static const struct repeat {
 };
 enum { REPEATS = sizeof repeats / sizeof *repeats };
 
-static const struct gm_safetensors_entry *origin_find(const struct gm_safetensors *file,
-                                                      const struct repeat *repeat)
+static const struct gm_safetensors_entry *repeated_tensor_find(const struct gm_safetensors *file,
+                                                               const struct repeat *repeat)
 {
     for (uint32_t i = 0; i < file->count && gm_safetensors_find(file, repeat->name) == NULL; i++) {
         if (file->entries[i].rank == 2 && strstr(file->entries[i].name, repeat->origin) != NULL)
@@ -221,7 +221,7 @@ static enum gm_status head_write(const struct gm_safetensors *file,
     struct gm_safetensors_writer *writer;
     uint32_t count = 0;
     for (int i = 0; i < REPEATS; i++) {
-        origins[i] = origin_find(file, &repeats[i]);
+        origins[i] = repeated_tensor_find(file, &repeats[i]);
         if (origins[i] != NULL)
             items[count++] = item_of(repeats[i].name, origins[i], repeats[i].transposed);
     }

@@ -18,8 +18,9 @@ bool gm_adapter_is_extra(const struct gm_model *adapted, const struct gm_safeten
                          const struct gm_safetensors_entry *entry);
 
 /* Refuses an adapter that was trained with a different vocabulary size than the base model has. */
-enum gm_status gm_adapter_rows_check(const struct gm_safetensors *file, const struct gm_model *base,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_adapter_vocab_check(const struct gm_safetensors *file,
+                                      const struct gm_model *base,
+                                      struct gm_error *err) GM_MUST_USE;
 /* Refuses an adapter whose file holds frozen embeddings or a head that differ from the base
    model's, since PEFT would use those in the file. */
 enum gm_status gm_adapter_frozen_check(const struct gm_weights *adapter,

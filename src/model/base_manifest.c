@@ -43,7 +43,8 @@ static const struct gm_schema_field tensor_fields[] = {
 
 /* Returns the weight's shape and type. The type is f32 if `dtype` asks for that, since any weight
    can be read as f32. */
-static struct gm_tensor_desc desc_as(const struct gm_weight *weight, enum gm_dtype dtype)
+static struct gm_tensor_desc weight_desc_for_dtype(const struct gm_weight *weight,
+                                                   enum gm_dtype dtype)
 {
     struct gm_tensor_desc desc = gm_weight_desc(weight);
     desc.dtype = dtype == GM_DTYPE_F32 ? dtype : desc.dtype;
@@ -54,7 +55,7 @@ enum gm_status gm_base_manifest_add(struct gm_base_manifest *manifest,
                                     const struct gm_weight *weight,
                                     const struct gm_tensor_desc *desc, const struct gm_hash *root)
 {
-    const struct gm_tensor_desc made = desc_as(weight, desc->dtype);
+    const struct gm_tensor_desc made = weight_desc_for_dtype(weight, desc->dtype);
     struct gm_tile_layout layout;
     if (!gm_tensor_desc_equal(&made, desc) || gm_tensor_layout(desc, &layout, NULL) != GM_OK)
         return GM_OK;
@@ -90,7 +91,8 @@ static struct gm_bytes tokenizer_find(struct gm_bytes config)
     return (struct gm_bytes){NULL, 0};
 }
 
-static enum gm_status around_set(struct gm_base_manifest *manifest, int side, struct gm_bytes text)
+static enum gm_status surrounding_text_set(struct gm_base_manifest *manifest, int side,
+                                           struct gm_bytes text)
 {
     manifest->is_config = true;
     gm_buf_init(&manifest->around[side], GM_BASE_MANIFEST_BYTES_MAX);
@@ -110,8 +112,9 @@ enum gm_status gm_base_manifest_for_config(const struct gm_hub_model *model, str
     out->tensors[out->count++] = (struct gm_base_tensor){
         .size_bytes = config.size_bytes, .root = gm_blake3(config.data, config.size_bytes)};
     const size_t first = (size_t)(tokenizer.data - config.data), end = first + tokenizer.size_bytes;
-    GM_TRY(around_set(out, 0, (struct gm_bytes){config.data, first}));
-    return around_set(out, 1, (struct gm_bytes){config.data + end, config.size_bytes - end});
+    GM_TRY(surrounding_text_set(out, 0, (struct gm_bytes){config.data, first}));
+    return surrounding_text_set(out, 1,
+                                (struct gm_bytes){config.data + end, config.size_bytes - end});
 }
 
 void gm_base_config_make(const struct gm_base_manifest *manifest, struct gm_bytes tokenizer,
@@ -147,7 +150,8 @@ void gm_base_manifest_encode(const struct gm_base_manifest *manifest, struct gm_
         gm_cbor_put_bytes(out, manifest->around[side].data, manifest->around[side].size_bytes);
 }
 
-static enum gm_status around_read(struct gm_cbor_reader *reader, struct gm_base_manifest *out)
+static enum gm_status surrounding_texts_read(struct gm_cbor_reader *reader,
+                                             struct gm_base_manifest *out)
 {
     if (out->count != 1 || out->tensors[0].size_bytes > GM_BASE_CONFIG_BYTES_MAX)
         return gm_error_set(reader->err, GM_INVALID,
@@ -155,7 +159,7 @@ static enum gm_status around_read(struct gm_cbor_reader *reader, struct gm_base_
     for (int side = 0; side < 2; side++) {
         struct gm_bytes text;
         GM_TRY(gm_cbor_read_bytes(reader, "the config's text", &text));
-        if (around_set(out, side, text) != GM_OK)
+        if (surrounding_text_set(out, side, text) != GM_OK)
             return gm_error_set(reader->err, GM_NO_MEMORY, "not enough memory");
     }
     return GM_OK;
@@ -185,7 +189,7 @@ enum gm_status gm_base_manifest_decode(struct gm_bytes bytes, struct gm_base_man
     for (; out->count < count - other_count; out->count++)
         GM_TRY(gm_schema_read(tensor_fields, "a tensor", &out->tensors[out->count], &reader));
     if (version == VERSION_CONFIG)
-        GM_TRY(around_read(&reader, out));
+        GM_TRY(surrounding_texts_read(&reader, out));
     GM_TRY(gm_cbor_end(&reader));
     return gm_cbor_read_done(&reader);
 }
@@ -218,7 +222,7 @@ enum gm_status gm_base_tensor_open(const struct gm_base_tensor *tensor,
     if (conversion_fits(tensor, weight)) {
         weight->quant = tensor->quant;
         weight->transpose = tensor->transpose;
-        *desc = desc_as(weight, tensor->dtype);
+        *desc = weight_desc_for_dtype(weight, tensor->dtype);
         if (desc->dtype == tensor->dtype && gm_tensor_layout(desc, &layout, NULL) == GM_OK &&
             layout.blob_bytes == tensor->size_bytes)
             return GM_OK;

@@ -16,7 +16,7 @@ enum { BLOCK = 64, CODES = 16, NESTED_CODES = 256, STATE_BYTES_MAX = 4096, PART_
 static const char advice[] = "use a bitsandbytes NF4 checkpoint, or the unquantized model with "
                              "\"quantize\" in the job's \"model\"";
 
-static bool flag_set(const json_t *object, const char *name, const char *private_name)
+static bool flag_is_set(const json_t *object, const char *name, const char *private_name)
 {
     return json_is_true(json_object_get(object, name)) ||
            json_is_true(json_object_get(object, private_name));
@@ -39,10 +39,10 @@ enum gm_status gm_bnb_config_read(const struct gm_json *config, bool *quantized,
     if (method != NULL && strcmp(method, "bitsandbytes") != 0)
         return gm_json_fail(config, "quantization_config.quant_method", GM_UNSUPPORTED, err,
                             "\"%.40s\" is not supported: %s", method, advice);
-    if (flag_set(object, "load_in_8bit", "_load_in_8bit"))
+    if (flag_is_set(object, "load_in_8bit", "_load_in_8bit"))
         return gm_json_fail(config, "quantization_config.load_in_8bit", GM_UNSUPPORTED, err,
                             "LLM.int8 is not supported: %s", advice);
-    if (!flag_set(object, "load_in_4bit", "_load_in_4bit"))
+    if (!flag_is_set(object, "load_in_4bit", "_load_in_4bit"))
         return gm_json_fail(config, "quantization_config", GM_UNSUPPORTED, err,
                             "this kind of quantization is not supported: %s", advice);
     if (type == NULL || strcmp(type, "nf4") != 0)
@@ -86,10 +86,11 @@ static const struct gm_safetensors_entry *sibling_find(const struct gm_safetenso
     return gm_safetensors_find(file, name);
 }
 
-static enum gm_status sibling_take(const struct gm_safetensors *file,
-                                   const struct gm_safetensors_entry *codes, const char *suffix,
-                                   bool bytes, uint64_t count,
-                                   const struct gm_safetensors_entry **out, struct gm_error *err)
+static enum gm_status sibling_tensor_require(const struct gm_safetensors *file,
+                                             const struct gm_safetensors_entry *codes,
+                                             const char *suffix, bool bytes, uint64_t count,
+                                             const struct gm_safetensors_entry **out,
+                                             struct gm_error *err)
 {
     *out = sibling_find(file, codes, suffix);
     if (*out == NULL)
@@ -105,24 +106,24 @@ static enum gm_status sibling_take(const struct gm_safetensors *file,
 }
 
 /* Returns a JSON integer from 1 to 2^24, or 0 for any other value. */
-static uint64_t size_of(const json_t *value)
+static uint64_t json_size_read(const json_t *value)
 {
     const json_int_t size = json_integer_value(value);
     return size > 0 && size <= 1 << 24 ? (uint64_t)size : 0;
 }
 
-static enum gm_status state_take(const json_t *state, struct gm_bnb_tensor *out,
-                                 struct gm_error *err)
+static enum gm_status quant_state_parse(const json_t *state, struct gm_bnb_tensor *out,
+                                        struct gm_error *err)
 {
     const json_t *shape = json_object_get(state, "shape");
     const json_t *offset = json_object_get(state, "nested_offset");
     const json_t *nested_block = json_object_get(state, "nested_blocksize");
     const char *type = json_string_value(json_object_get(state, "quant_type"));
     const char *nested_type = json_string_value(json_object_get(state, "nested_dtype"));
-    out->dims[0] = size_of(json_array_get(shape, 0));
-    out->dims[1] = size_of(json_array_get(shape, 1));
-    out->block = size_of(json_object_get(state, "blocksize"));
-    out->nested_block = size_of(nested_block);
+    out->dims[0] = json_size_read(json_array_get(shape, 0));
+    out->dims[1] = json_size_read(json_array_get(shape, 1));
+    out->block = json_size_read(json_object_get(state, "blocksize"));
+    out->nested_block = json_size_read(nested_block);
     out->nested_offset = (float)json_number_value(offset);
     if (type == NULL || strcmp(type, "nf4") != 0 || json_array_size(shape) != 2 ||
         out->dims[0] == 0 || out->dims[1] == 0)
@@ -149,7 +150,7 @@ static enum gm_status state_read(const struct gm_safetensors *file, struct gm_bn
                             sizeof text);
     GM_TRY(gm_safetensors_read(file, out->state, text, err));
     json_t *state = json_loadb(text, size_bytes, JSON_REJECT_DUPLICATES, NULL);
-    const enum gm_status status = state_take(state, out, err);
+    const enum gm_status status = quant_state_parse(state, out, err);
     json_decref(state);
     return status;
 }
@@ -158,7 +159,7 @@ static enum gm_status table_check(const struct gm_safetensors *file, struct gm_b
                                   struct gm_error *err)
 {
     float table[CODES];
-    GM_TRY(sibling_take(file, out->codes, "quant_map", false, CODES, &out->table, err));
+    GM_TRY(sibling_tensor_require(file, out->codes, "quant_map", false, CODES, &out->table, err));
     GM_TRY(gm_safetensors_read_f32(file, out->table, 0, CODES, table, err));
     for (uint32_t code = 0; code < CODES; code++) {
         if (table[code] != gm_quant_nf4_value(code))
@@ -180,15 +181,15 @@ static enum gm_status tensor_open(const struct gm_safetensors *file, struct gm_b
         return gm_error_set(err, GM_INVALID, "%" PRIu64 " bytes of codes for %" PRIu64 " weights",
                             code_bytes, count);
     const uint64_t blocks = (count + out->block - 1) / out->block;
-    GM_TRY(sibling_take(file, out->codes, "absmax", out->nested_block != 0, blocks, &out->scales,
-                        err));
+    GM_TRY(sibling_tensor_require(file, out->codes, "absmax", out->nested_block != 0, blocks,
+                                  &out->scales, err));
     if (out->nested_block == 0)
         return GM_OK;
-    GM_TRY(sibling_take(file, out->codes, "nested_quant_map", false, NESTED_CODES,
-                        &out->nested_table, err));
-    return sibling_take(file, out->codes, "nested_absmax", false,
-                        (blocks + out->nested_block - 1) / out->nested_block, &out->nested_scales,
-                        err);
+    GM_TRY(sibling_tensor_require(file, out->codes, "nested_quant_map", false, NESTED_CODES,
+                                  &out->nested_table, err));
+    return sibling_tensor_require(file, out->codes, "nested_absmax", false,
+                                  (blocks + out->nested_block - 1) / out->nested_block,
+                                  &out->nested_scales, err);
 }
 
 enum gm_status gm_bnb_open(const struct gm_safetensors *file,

@@ -56,7 +56,8 @@ static void advice_append(const char *field, struct gm_error *err)
 
 /* Replaces the model's config text with the overridden config, so that results are saved with the
    config that they were trained with. */
-static enum gm_status text_renew(struct gm_model *model, const json_t *config, struct gm_error *err)
+static enum gm_status config_text_replace(struct gm_model *model, const json_t *config,
+                                          struct gm_error *err)
 {
     gm_mem_free(model->config_text);
     model->config_text = json_dumps(config, JSON_INDENT(2));
@@ -77,7 +78,7 @@ static enum gm_status config_load(const char *path, const struct gm_model_config
                                 ? gm_model_new(doc, options->dropout_off, out, err)
                                 : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (*out != NULL && options->overrides != NULL)
-        status = text_renew(*out, doc->root, err);
+        status = config_text_replace(*out, doc->root, err);
     gm_json_free(doc);
     if (status == GM_OK)
         return GM_OK;

@@ -6,7 +6,7 @@
 #include "model/adapter.h"
 #include "model/weights.h"
 
-static json_int_t rank_of(const struct gm_model *model)
+static json_int_t lora_rank_of(const struct gm_model *model)
 {
     const struct gm_param *target;
     for (uint32_t i = 0; model->base != NULL && (target = gm_adapter_target(model->base, i)); i++) {
@@ -23,7 +23,7 @@ enum gm_status gm_model_describe(const struct gm_model *model, struct gm_buf *ou
     const struct gm_model *base = model->base != NULL ? model->base : model;
     json_t *object =
         json_pack("{sssbsIsIsb}", "config", base->config_text, "adapter", model->base != NULL,
-                  "rank", rank_of(model), "scale_bits",
+                  "rank", lora_rank_of(model), "scale_bits",
                   (json_int_t)gm_attr_from_f32(model->adapter_scale), "tied", model->adapter_tied);
     char *text = json_dumps(object, JSON_COMPACT);
     json_decref(object);
@@ -55,8 +55,8 @@ static bool has_input(const struct described *d, const struct gm_model *base,
     return false;
 }
 
-static enum gm_status adapt(const struct described *d, struct gm_model **model,
-                            struct gm_error *err)
+static enum gm_status described_adapter_apply(const struct described *d, struct gm_model **model,
+                                              struct gm_error *err)
 {
     struct gm_model *base = *model;
     struct gm_adapter adapter;
@@ -102,7 +102,7 @@ static enum gm_status model_make(const struct described *d, struct gm_model **ou
     gm_json_free(config);
     GM_TRY(status);
     if (d->adapter)
-        GM_TRY(adapt(d, out, err));
+        GM_TRY(described_adapter_apply(d, out, err));
     return values_match(d, *out)
                ? GM_OK
                : gm_error_set(err, GM_INVALID,

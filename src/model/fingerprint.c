@@ -30,8 +30,8 @@ static enum gm_status values_hash(const struct gm_weight *weight, uint64_t count
     return GM_OK;
 }
 
-static enum gm_status rank_hash(const struct gm_weights *base, uint32_t rank,
-                                char hex[static GM_HASH_HEX_SIZE], struct gm_error *err)
+static enum gm_status tensors_of_rank_hash(const struct gm_weights *base, uint32_t rank,
+                                           char hex[static GM_HASH_HEX_SIZE], struct gm_error *err)
 {
     struct gm_blake3 hasher;
     gm_blake3_init(&hasher);
@@ -53,8 +53,8 @@ static enum gm_status rank_hash(const struct gm_weights *base, uint32_t rank,
 static enum gm_status fingerprint_make(const struct gm_weights *base, struct fingerprint *out,
                                        struct gm_error *err)
 {
-    GM_TRY(rank_hash(base, 1, out->norms_and_biases, err));
-    return rank_hash(base, 2, out->matrices, err);
+    GM_TRY(tensors_of_rank_hash(base, 1, out->norms_and_biases, err));
+    return tensors_of_rank_hash(base, 2, out->matrices, err);
 }
 
 enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
@@ -76,7 +76,7 @@ enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *a
 
 /* A missing field does not count as different, since earlier releases recorded only the norms and
    biases. */
-static bool differs(const struct gm_json *noted, const char *field, const char *hex)
+static bool recorded_hash_differs(const struct gm_json *noted, const char *field, const char *hex)
 {
     const char *text = json_string_value(json_object_get(noted->root, field));
     return text != NULL && strcmp(text, hex) != 0;
@@ -92,8 +92,8 @@ enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char 
         return GM_OK;
     const enum gm_status status = fingerprint_make(base, &print, err);
     const bool norms =
-        status == GM_OK && differs(noted, "norms_and_biases", print.norms_and_biases);
-    if (norms || (status == GM_OK && differs(noted, "matrices", print.matrices)))
+        status == GM_OK && recorded_hash_differs(noted, "norms_and_biases", print.norms_and_biases);
+    if (norms || (status == GM_OK && recorded_hash_differs(noted, "matrices", print.matrices)))
         gm_warn(warnings,
                 "%s has other weights than the base model that this adapter was trained on%s",
                 base_folder,

@@ -25,7 +25,8 @@ struct candidate {
     struct gm_blake3 hasher;
 };
 
-static enum gm_status band_pass(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
+static enum gm_status band_read_and_hash(void *ctx, const struct gm_tensor_band *band,
+                                         struct gm_error *err)
 {
     struct candidate *c = ctx;
     GM_TRY(gm_weight_read(&c->weight, c->dtype, band->first, band->count, band->data, err));
@@ -43,7 +44,7 @@ static bool candidate_read(struct candidate *c, const struct gm_tensor_desc *wan
         desc.dtype = GM_DTYPE_F32;
     gm_blake3_init(&c->hasher);
     if (!gm_tensor_desc_equal(&desc, wanted) ||
-        gm_tensor_bands_visit(wanted, band_pass, c, NULL) != GM_OK)
+        gm_tensor_bands_visit(wanted, band_read_and_hash, c, NULL) != GM_OK)
         return false;
     const struct gm_hash found = gm_blake3_final(&c->hasher);
     return gm_hash_equal(&found, root);

@@ -109,7 +109,8 @@ static enum gm_status base_find(struct gm_pretrained *out, const char *folder, s
     return status;
 }
 
-static enum gm_status base_take(struct gm_pretrained *out, const char *base, struct gm_error *err)
+static enum gm_status base_option_resolve(struct gm_pretrained *out, const char *base,
+                                          struct gm_error *err)
 {
     bool pulled;
     const enum gm_status status = gm_pretrained_find(base, base, &out->folder, &pulled, err);
@@ -124,7 +125,7 @@ static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder
                                    struct gm_error *err)
 {
     struct gm_adapter adapter;
-    GM_TRY(base != NULL ? base_take(out, base, err) : base_find(out, folder, err));
+    GM_TRY(base != NULL ? base_option_resolve(out, base, err) : base_find(out, folder, err));
     char *path = gm_weights_path(out->folder);
     enum gm_status status = model_open(out, path, folder, err);
     gm_mem_free(path);
@@ -145,8 +146,8 @@ static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder
     return gm_fingerprint_compare(out->weights, out->folder, folder, &out->warnings, err);
 }
 
-static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bool is_folder,
-                                 struct gm_error *err)
+static enum gm_status full_model_open(struct gm_pretrained *out, const char *path, bool is_folder,
+                                      struct gm_error *err)
 {
     char *weights = is_folder ? gm_weights_path(path) : gm_mem_copy_text(path);
     out->folder = is_folder ? gm_mem_copy_text(path) : gm_path_folder(path);
@@ -158,8 +159,8 @@ static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bo
 
 /* Opens a path that does not exist. A .safetensors name beside a config.json may still work, if the
    weights are split into shards. */
-static enum gm_status missing_open(struct gm_pretrained *out, const char *path,
-                                   struct gm_error *err)
+static enum gm_status missing_path_open(struct gm_pretrained *out, const char *path,
+                                        struct gm_error *err)
 {
     struct gm_file_info info;
     char *folder = strstr(path, ".safetensors") != NULL ? gm_path_folder(path) : NULL;
@@ -167,7 +168,7 @@ static enum gm_status missing_open(struct gm_pretrained *out, const char *path,
     gm_mem_free(folder);
     if (!has_config)
         GM_TRY(gm_error_reword(err, gm_path_info(path, &info, err), path, "cannot open"));
-    return whole_open(out, path, false, err);
+    return full_model_open(out, path, false, err);
 }
 
 /* `name` is not a file or folder, so it may be ORG/NAME[@REV]. */
@@ -176,10 +177,10 @@ static enum gm_status pulled_open(struct gm_pretrained *out, const char *name, s
     char *folder;
     enum gm_status status = gm_hub_find(name, &folder, err);
     if (status == GM_INVALID || (status != GM_OK && strstr(name, ".safetensors") != NULL))
-        return missing_open(out, name, err);
+        return missing_path_open(out, name, err);
     if (status != GM_OK)
         return gm_error_at(err, GM_NOT_FOUND, "%s: cannot open it as a file or folder", name);
-    status = whole_open(out, folder, true, err);
+    status = full_model_open(out, folder, true, err);
     gm_mem_free(folder);
     return status;
 }
@@ -203,7 +204,7 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
                             path);
     enum gm_status status = !exists      ? pulled_open(out, path, err)
                             : is_adapter ? adapter_open(out, path, base, err)
-                                         : whole_open(out, path, is_folder, err);
+                                         : full_model_open(out, path, is_folder, err);
     if (status != GM_OK)
         gm_pretrained_close(out);
     return status;
@@ -241,7 +242,7 @@ enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char
             "the base \"%.200s\" has the vision tower, but is neither a folder with a config.json "
             "nor a pulled model; pull it, or name its place with --base",
             base);
-    enum gm_status status = whole_open(out, folder, true, err);
+    enum gm_status status = full_model_open(out, folder, true, err);
     gm_mem_free(folder);
     if (status == GM_OK)
         status = tower_check(model, out->weights, err);
@@ -263,9 +264,9 @@ void gm_pretrained_close(struct gm_pretrained *pretrained)
 
 /* Merges LoRA matrices by adding scale B A to a weight (out, in), or the transpose of that to a
    weight stored as (in, out). */
-static enum gm_status product_add(float *weight, const struct gm_tensor_desc *desc, bool in_out,
-                                  const float *a, const float *b, uint64_t rank, float scale,
-                                  struct gm_error *err)
+static enum gm_status lora_product_add(float *weight, const struct gm_tensor_desc *desc,
+                                       bool in_out, const float *a, const float *b, uint64_t rank,
+                                       float scale, struct gm_error *err)
 {
     const uint64_t rows = desc->dims[0], columns = desc->dims[1];
     double *sums = gm_mem_new(columns, sizeof *sums);
@@ -310,8 +311,8 @@ enum gm_status gm_pretrained_read(const struct gm_pretrained *pretrained, uint32
     if (status == GM_OK)
         status = gm_weights_read(pretrained->adapter, at + 1, b, err);
     if (status == GM_OK)
-        status = product_add(out, &param->desc, gm_adapter_is_in_out(model, param), a, b,
-                             adapted->params[at].desc.dims[0], adapted->adapter_scale, err);
+        status = lora_product_add(out, &param->desc, gm_adapter_is_in_out(model, param), a, b,
+                                  adapted->params[at].desc.dims[0], adapted->adapter_scale, err);
     gm_mem_free(a);
     gm_mem_free(b);
     return status;

@@ -45,20 +45,20 @@ bool gm_stack_alias(char out[static GM_SAFETENSORS_NAME_MAX + 1], const char *na
     return i < ALIAS_COUNT;
 }
 
-static uint32_t members_each(const struct gm_safetensors_entry *first)
+static uint32_t tensors_per_expert(const struct gm_safetensors_entry *first)
 {
     return ends_with(first->name, GATE) ? 2 : 1;
 }
 
 /* Returns the length of a tensor's name up to the expert's number. */
-static size_t stem_size(const struct gm_safetensors_entry *first)
+static size_t name_prefix_length(const struct gm_safetensors_entry *first)
 {
     return (size_t)(strstr(first->name, FIRST) - first->name) + strlen(FIRST) - strlen("0.");
 }
 
-static const char *member_end(const struct gm_safetensors_entry *first, uint32_t index)
+static const char *member_name_suffix(const struct gm_safetensors_entry *first, uint32_t index)
 {
-    return members_each(first) == 1 ? DOWN : index % 2 == 0 ? GATE : UP;
+    return tensors_per_expert(first) == 1 ? DOWN : index % 2 == 0 ? GATE : UP;
 }
 
 const struct gm_safetensors_entry *gm_stack_member(const struct gm_safetensors *file,
@@ -66,8 +66,9 @@ const struct gm_safetensors_entry *gm_stack_member(const struct gm_safetensors *
                                                    uint32_t index,
                                                    char out[static GM_SAFETENSORS_NAME_MAX + 1])
 {
-    (void)snprintf(out, GM_SAFETENSORS_NAME_MAX + 1, "%.*s%u.%s", (int)stem_size(first),
-                   first->name, index / members_each(first), member_end(first, index));
+    (void)snprintf(out, GM_SAFETENSORS_NAME_MAX + 1, "%.*s%u.%s", (int)name_prefix_length(first),
+                   first->name, index / tensors_per_expert(first),
+                   member_name_suffix(first, index));
     return gm_safetensors_find(file, out);
 }
 
@@ -80,12 +81,12 @@ struct gm_stack gm_stack_of(const struct gm_safetensors *file,
     if (entry->rank == 3 && entry->dims[0] <= GM_EXPERTS_MAX &&
         alias_find(entry->name) < ALIAS_COUNT)
         return (struct gm_stack){(uint32_t)entry->dims[0], 0};
-    if (first == NULL || strcmp(first + strlen(FIRST), member_end(entry, 0)) != 0)
+    if (first == NULL || strcmp(first + strlen(FIRST), member_name_suffix(entry, 0)) != 0)
         return stack;
     while (stack.experts < GM_EXPERTS_MAX &&
            gm_stack_member(file, entry, stack.members, name) != NULL) {
         stack.experts++;
-        stack.members += members_each(entry);
+        stack.members += tensors_per_expert(entry);
     }
     return stack;
 }
@@ -94,11 +95,11 @@ bool gm_stack_has(const struct gm_stack *stack, const struct gm_safetensors_entr
                   const char *name)
 {
     char *end;
-    if (stack->members == 0 || strncmp(name, first->name, stem_size(first)) != 0 ||
-        strtoul(name + stem_size(first), &end, 10) >= stack->experts || *end++ != '.')
+    if (stack->members == 0 || strncmp(name, first->name, name_prefix_length(first)) != 0 ||
+        strtoul(name + name_prefix_length(first), &end, 10) >= stack->experts || *end++ != '.')
         return false;
-    for (uint32_t i = 0; i < members_each(first); i++) {
-        if (strncmp(end, member_end(first, i), strlen(member_end(first, i))) == 0)
+    for (uint32_t i = 0; i < tensors_per_expert(first); i++) {
+        if (strncmp(end, member_name_suffix(first, i), strlen(member_name_suffix(first, i))) == 0)
             return true;
     }
     return false;

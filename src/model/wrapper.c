@@ -18,23 +18,24 @@ static const struct spelling {
 enum { SPELLINGS = sizeof spellings / sizeof *spellings };
 
 /* Returns the length of `start` if the name begins with it, and otherwise 0. */
-static size_t start_size(const char *name, const char *start)
+static size_t prefix_match_length(const char *name, const char *start)
 {
     return strncmp(name, start, strlen(start)) == 0 ? strlen(start) : 0;
 }
 
-bool gm_wrapper_is(const struct gm_model *model)
+bool gm_wrapper_is_multimodal(const struct gm_model *model)
 {
-    return model->family->table != NULL && start_size(model->family->table, spellings[0].text) > 0;
+    return model->family->table != NULL &&
+           prefix_match_length(model->family->table, spellings[0].text) > 0;
 }
 
-static const char *respell(char out[static GM_SAFETENSORS_NAME_MAX + 1],
-                           const struct gm_model *model, const char *name,
-                           const struct spelling *to)
+static const char *name_prefix_replace(char out[static GM_SAFETENSORS_NAME_MAX + 1],
+                                       const struct gm_model *model, const char *name,
+                                       const struct spelling *to)
 {
-    const size_t peft = start_size(name, "base_model.model.");
-    const size_t text = start_size(name + peft, model->family->prefix);
-    const size_t head = start_size(name + peft, spellings[0].head);
+    const size_t peft = prefix_match_length(name, "base_model.model.");
+    const size_t text = prefix_match_length(name + peft, model->family->prefix);
+    const size_t head = prefix_match_length(name + peft, spellings[0].head);
     (void)snprintf(out, GM_SAFETENSORS_NAME_MAX + 1, "%.*s%s%s", (int)peft, name,
                    text > 0   ? to->text
                    : head > 0 ? to->head
@@ -50,18 +51,19 @@ const struct gm_safetensors_entry *gm_wrapper_find(const struct gm_model *model,
     char other[GM_SAFETENSORS_NAME_MAX + 1];
     const struct gm_safetensors_entry *entry = gm_safetensors_find(file, name);
     for (size_t i = 0; i < SPELLINGS && entry == NULL && model->family->tower != NULL; i++)
-        entry = gm_safetensors_find(file, respell(other, model, name, &spellings[i]));
+        entry = gm_safetensors_find(file, name_prefix_replace(other, model, name, &spellings[i]));
     return entry;
 }
 
-void gm_wrapper_spell(char out[static GM_SAFETENSORS_NAME_MAX + 1], const struct gm_model *model,
-                      const struct gm_safetensors *file, const char *name)
+void gm_wrapper_tensor_name(char out[static GM_SAFETENSORS_NAME_MAX + 1],
+                            const struct gm_model *model, const struct gm_safetensors *file,
+                            const char *name)
 {
     size_t i = SPELLINGS - 1;
-    while (i > 0 && gm_safetensors_find(
-                        file, respell(out, model, model->family->table, &spellings[i])) == NULL)
+    while (i > 0 && gm_safetensors_find(file, name_prefix_replace(out, model, model->family->table,
+                                                                  &spellings[i])) == NULL)
         i--;
-    (void)respell(out, model, name, &spellings[i]);
+    (void)name_prefix_replace(out, model, name, &spellings[i]);
 }
 
 bool gm_wrapper_bnb_skips(const struct gm_model *model, const json_t *config, const char *layer)
@@ -69,7 +71,8 @@ bool gm_wrapper_bnb_skips(const struct gm_model *model, const json_t *config, co
     char other[GM_SAFETENSORS_NAME_MAX + 1];
     bool skips = gm_bnb_config_skips(config, layer);
     for (size_t i = 0; i < SPELLINGS && !skips && model->family->tower != NULL; i++)
-        skips = gm_bnb_config_skips(config, respell(other, model, layer, &spellings[i]));
+        skips =
+            gm_bnb_config_skips(config, name_prefix_replace(other, model, layer, &spellings[i]));
     return skips;
 }
 

@@ -11,7 +11,7 @@
 #include "model/safetensors/safetensors.h"
 
 /* Returns whether the model, or an adapter's base model, comes from a multimodal checkpoint. */
-bool gm_wrapper_is(const struct gm_model *model);
+bool gm_wrapper_is_multimodal(const struct gm_model *model);
 
 /* Returns the tensor of a parameter or of an adapter's matrix, under any spelling of the name that
    the model's files may use, or NULL if the file has none. */
@@ -20,8 +20,9 @@ const struct gm_safetensors_entry *gm_wrapper_find(const struct gm_model *model,
                                                    const char *name);
 
 /* Writes a parameter's name as `file`, a checkpoint of the model, would spell it. */
-void gm_wrapper_spell(char out[static GM_SAFETENSORS_NAME_MAX + 1], const struct gm_model *model,
-                      const struct gm_safetensors *file, const char *name);
+void gm_wrapper_tensor_name(char out[static GM_SAFETENSORS_NAME_MAX + 1],
+                            const struct gm_model *model, const struct gm_safetensors *file,
+                            const char *name);
 
 /* Whether the config of a bitsandbytes checkpoint leaves the layer unquantized, in any spelling. */
 bool gm_wrapper_bnb_skips(const struct gm_model *model, const json_t *config, const char *layer);

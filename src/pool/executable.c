@@ -49,7 +49,7 @@ enum gm_status gm_executable_start(struct gm_child *child, const char *const *ar
     const bool is_self = library_path() == NULL;
     if (!is_self)
         GM_TRY(gm_executable_find(path, err));
-    const struct gm_child_setup setup = {.program = is_self ? gm_process_program_again() : path,
+    const struct gm_child_setup setup = {.program = is_self ? gm_process_reexec_path() : path,
                                          .words = words,
                                          .environment = environment,
                                          .output = GM_CHILD_TO_LOG,

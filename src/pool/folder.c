@@ -24,24 +24,24 @@ struct visit {
     struct gm_private_pool pool;
 };
 
-static bool out_find(const char *folder, char out[static GM_PATH_MAX])
+static bool run_folder_find(const char *folder, char out[static GM_PATH_MAX])
 {
     out[0] = '\0';
     if (folder == NULL || folder[0] == '\0')
         return false;
     gm_text_append(out, GM_PATH_MAX, "%s", folder);
-    if (gm_train_over_ssh_is_in(out))
+    if (gm_train_ssh_run_exists(out))
         return true;
     char above[GM_PATH_MAX] = "";
     gm_text_append(above, sizeof above, "%s/..", folder);
     return gm_pretrained_has(folder, GM_SUBMISSION_FILE) &&
-           gm_pretrained_has(above, "sweep.json") && gm_train_over_ssh_is_in(above) &&
+           gm_pretrained_has(above, "sweep.json") && gm_train_ssh_run_exists(above) &&
            gm_path_resolve(above, out, NULL) == GM_OK;
 }
 
-bool gm_pool_folder_is(const char *folder)
+bool gm_pool_folder_has_run(const char *folder)
 {
-    return out_find(folder, (char[GM_PATH_MAX]){0});
+    return run_folder_find(folder, (char[GM_PATH_MAX]){0});
 }
 
 static bool is_sweep(const struct visit *visit)
@@ -49,7 +49,7 @@ static bool is_sweep(const struct visit *visit)
     return gm_pretrained_has(visit->folder, "sweep.json");
 }
 
-static enum gm_status job_check(const struct visit *visit, struct gm_error *err)
+static enum gm_status submitted_job_check(const struct visit *visit, struct gm_error *err)
 {
     if (is_sweep(visit))
         return gm_error_set(err, GM_USAGE, "%s is a sweep: name the subfolder of one of its jobs",
@@ -73,7 +73,7 @@ static enum gm_status outcome_pass(struct visit *visit, gradmill_status status,
 
 /* Replaces a stopped job's status text. The broker would explain which workers it waits for, but it
    really waits for its train command. */
-static void stop_note(json_t *job)
+static void stopped_job_text_set(json_t *job)
 {
     if (strcmp(gm_sweep_job_text(job, "state"), "running") == 0 &&
         gm_sweep_job_text(job, "waiting")[0] == '\0' &&
@@ -91,7 +91,7 @@ static enum gm_status status_get(struct visit *visit, struct gm_error *err)
                     "ends it",
                     visit->out);
     if (!is_sweep(visit))
-        GM_TRY(job_check(visit, err));
+        GM_TRY(submitted_job_check(visit, err));
     const gradmill_status status =
         is_sweep(visit) ? gm_buyer_run(pool->context, pool->broker, "status", NULL, NULL, NULL,
                                        gm_buyer_jobs_list)
@@ -99,9 +99,9 @@ static enum gm_status status_get(struct visit *visit, struct gm_error *err)
     if (status == GRADMILL_OK && pool->has_supervisor) {
         json_t *result = gradmill_context_result(pool->context)->object;
         const json_t *jobs = json_object_get(result, "jobs");
-        stop_note(result);
+        stopped_job_text_set(result);
         for (size_t i = 0; i < json_array_size(jobs); i++)
-            stop_note(json_array_get(jobs, i));
+            stopped_job_text_set(json_array_get(jobs, i));
     }
     return outcome_pass(visit, status, err);
 }
@@ -109,7 +109,7 @@ static enum gm_status status_get(struct visit *visit, struct gm_error *err)
 static enum gm_status job_verify(struct visit *visit, struct gm_error *err)
 {
     struct gm_private_pool *pool = &visit->pool;
-    GM_TRY(job_check(visit, err));
+    GM_TRY(submitted_job_check(visit, err));
     return outcome_pass(
         visit, gm_job_verify_call(pool->context, pool->broker, visit->folder, visit->options), err);
 }
@@ -136,7 +136,7 @@ static enum gm_status job_fetch(struct visit *visit, struct gm_error *err)
     const bool half = gm_args_given(args, "--half") != NULL;
     if (!gm_args_has(args, "--out") && args->repeat_count == (half ? 1 : 0))
         return weights_write(visit, half, false, err);
-    GM_TRY(job_check(visit, err));
+    GM_TRY(submitted_job_check(visit, err));
     return outcome_pass(
         visit, gm_job_fetch_call(pool->context, pool->broker, visit->folder, visit->options), err);
 }
@@ -190,11 +190,11 @@ static enum gm_status visit_run(struct gm_call *call, void *ctx, struct gm_error
 {
     struct visit *visit = ctx;
     char folder[GM_PATH_MAX] = "";
-    if (!out_find(visit->folder, visit->out))
+    if (!run_folder_find(visit->folder, visit->out))
         return gm_error_set(err, GM_NOT_FOUND, "%s has no unfinished run over SSH", visit->folder);
     gm_text_append(folder, sizeof folder, "%s/pool", visit->out);
     enum gm_status status =
-        gm_private_pool_visit(&visit->pool, call, folder, visit->only_looks, err);
+        gm_private_pool_open_broker_only(&visit->pool, call, folder, visit->only_looks, err);
     if (status == GM_OK)
         status = visit->work(visit, err);
     gm_private_pool_close(&visit->pool, GM_HOSTS_PAUSE);

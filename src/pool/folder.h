@@ -9,7 +9,7 @@
 #include "call/context.h"
 
 /* Returns whether `folder`, which may be NULL, belongs to an unfinished run over SSH. */
-bool gm_pool_folder_is(const char *folder);
+bool gm_pool_folder_has_run(const char *folder);
 
 /* Reports the job's status, or for a sweep a list of "jobs". Only this function also works while
    the run is going on. */

@@ -34,7 +34,7 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-static uint32_t port_of(const struct gm_host *host, uint32_t index)
+static uint32_t tunnel_port_of(const struct gm_host *host, uint32_t index)
 {
     return PORT_FIRST + gm_load_u32(host->key.bytes) % PORT_SPAN + index;
 }
@@ -58,7 +58,7 @@ static enum gm_status tunnel_open(struct gm_host *host, struct gm_error *err)
     const char *target = host->hosts->line.address + strlen("tcp://");
     for (uint32_t tried = 0; tried < PORTS; tried++) {
         const enum gm_status status =
-            gm_ssh_forward(&host->remote.link, port_of(host, host->port_index), target, err);
+            gm_ssh_forward(&host->remote.link, tunnel_port_of(host, host->port_index), target, err);
         host->had_tunnel |= status == GM_OK;
         if (status != GM_REFUSED)
             return status;
@@ -69,7 +69,7 @@ static enum gm_status tunnel_open(struct gm_host *host, struct gm_error *err)
     return gm_error_set(err, GM_REFUSED,
                         "its SSH server allows no reverse tunnel to the ports from %u on: see "
                         "AllowTcpForwarding in its sshd_config, and the options in authorized_keys",
-                        port_of(host, 0));
+                        tunnel_port_of(host, 0));
 }
 
 static enum gm_life_task task_parse(const char *word)
@@ -87,7 +87,7 @@ static enum gm_life_task task_parse(const char *word)
 }
 
 /* Stores one line of the replies to host.sh's `greet`, `start` and `clean` in a gm_life_event. */
-static void answer_take(void *ctx, const char *name, const char *value)
+static void host_reply_parse(void *ctx, const char *name, const char *value)
 {
     struct gm_life_event *event = ctx;
     struct gm_life_greeting *greeting = &event->greeting;
@@ -116,7 +116,7 @@ struct task {
     char log[GM_ERROR_TEXT_SIZE / 2]; /* This is the last line of the task's log. */
 };
 
-static void task_take(void *ctx, const char *name, const char *value)
+static void task_status_parse(void *ctx, const char *name, const char *value)
 {
     struct task *task = ctx;
     if (strcmp(name, "log") == 0) {
@@ -133,11 +133,11 @@ static void task_take(void *ctx, const char *name, const char *value)
 
 /* Exchanges heartbeats with the host until its task ends. Heartbeats are counted rather than timed,
    so that a suspend of this machine does not look like silence from the host. */
-static enum gm_status beats_exchange(struct task *task, struct gm_ssh_process *watch, bool stops,
-                                     struct gm_error *err)
+static enum gm_status heartbeats_exchange(struct task *task, struct gm_ssh_process *watch,
+                                          bool stops, struct gm_error *err)
 {
     struct gm_host *host = task->host;
-    struct gm_remote_reader reader = {.take = task_take, .ctx = task};
+    struct gm_remote_reader reader = {.take = task_status_parse, .ctx = task};
     for (uint32_t beats = 0; !(stops && beats == DRAIN_BEATS); beats++) {
         const char *beat = beats % LOG_BEATS == LOG_BEATS - 1 ? "log\n" : "beat\n";
         beat = stops && beats == 0 ? "stop\n" : beat;
@@ -169,7 +169,7 @@ static enum gm_status task_watch(struct gm_host *host, bool stops, struct task *
     struct gm_ssh_process watch = {.is_open = false};
     *out = (struct task){.host = host, .runs = true};
     GM_TRY(gm_remote_start(&host->remote, "watch", &watch, err));
-    const enum gm_status status = beats_exchange(out, &watch, stops, err);
+    const enum gm_status status = heartbeats_exchange(out, &watch, stops, err);
     gm_ssh_process_end(&watch);
     return status;
 }
@@ -179,7 +179,7 @@ static enum gm_status task_start(struct gm_host *host, const char *task, const c
                                  struct gm_life_event *event, struct gm_error *err)
 {
     char words[WORDS_CHARS];
-    struct gm_remote_reader reader = {.take = answer_take, .ctx = event};
+    struct gm_remote_reader reader = {.take = host_reply_parse, .ctx = event};
     (void)snprintf(words, sizeof words, "start %s %s", host->program, task);
     return gm_remote_run(&host->remote, words,
                          (struct gm_bytes){(const uint8_t *)arguments, strlen(arguments)}, &reader,
@@ -193,7 +193,7 @@ static enum gm_status base_pull(struct gm_host *host, struct gm_life_event *even
     char arguments[ARGUMENTS_CHARS] = "", text[GM_HOST_WORD_CHARS];
     struct task task;
     gm_text_append(arguments, sizeof arguments, "HF_ENDPOINT=%.1000s\npull\n%s@%s\n",
-                   gm_hosts_hub(), need->base.name, need->base.revision);
+                   gm_hosts_hub_url(), need->base.name, need->base.revision);
     if (host->facts.hub.held_bytes < need->download_bytes)
         gm_host_log(host, GM_LOG_INFO, "fetching %s from the Hub (%s)", need->base.name,
                     gm_text_from_size(text, need->download_bytes));
@@ -234,7 +234,7 @@ static enum gm_status worker_start(struct gm_host *host, struct gm_life_event *e
                    gm_key_public_hex(key, &hosts->line.broker));
     for (uint32_t i = 0; i < PORTS; i++)
         gm_text_append(arguments, sizeof arguments, "%stcp://127.0.0.1:%u", i > 0 ? "," : "",
-                       port_of(host, (host->port_index + i) % PORTS));
+                       tunnel_port_of(host, (host->port_index + i) % PORTS));
     gm_text_append(arguments, sizeof arguments,
                    "\n--key\n/proc/self/fd/3\n--dir\nworker\n--priority\nnormal\n--label\n%s\n"
                    "--disk\n%llu\n",
@@ -266,7 +266,7 @@ static enum gm_status worker_watch(struct gm_host *host, bool stops, struct gm_l
 static enum gm_status order_do(struct gm_host *host, enum gm_life_order order,
                                struct gm_life_event *event, struct gm_error *err)
 {
-    struct gm_remote_reader reader = {.take = answer_take, .ctx = event};
+    struct gm_remote_reader reader = {.take = host_reply_parse, .ctx = event};
     switch (order) {
     case GM_LIFE_LOGIN:
         return gm_ssh_login(&host->remote.link, NULL, NULL, err);
@@ -275,8 +275,8 @@ static enum gm_status order_do(struct gm_host *host, enum gm_life_order order,
     case GM_LIFE_GREET:
         return gm_remote_greet(&host->remote, &reader, err);
     case GM_LIFE_CHECK:
-        GM_TRY(gm_host_equip(host, err));
-        return gm_host_inspect(host, err);
+        GM_TRY(gm_host_program_ensure(host, err));
+        return gm_host_devices_inspect(host, err);
     case GM_LIFE_AWAIT:
         while (!atomic_load(&host->hosts->serving))
             GM_TRY(pause_until(host, now_ms() + NAP_MS, err));
@@ -285,7 +285,7 @@ static enum gm_status order_do(struct gm_host *host, enum gm_life_order order,
     case GM_LIFE_DRAIN:
         return worker_watch(host, order == GM_LIFE_DRAIN, event, err);
     case GM_LIFE_EQUIP:
-        return gm_host_equip(host, err);
+        return gm_host_program_ensure(host, err);
     case GM_LIFE_PULL:
         return base_pull(host, event, err);
     case GM_LIFE_START:
@@ -299,7 +299,8 @@ static enum gm_status order_do(struct gm_host *host, enum gm_life_order order,
     return GM_OK;
 }
 
-static void world_read(struct gm_host *host, const struct gm_life *life, struct gm_life_event *out)
+static void pool_state_read(struct gm_host *host, const struct gm_life *life,
+                            struct gm_life_event *out)
 {
     const struct gm_hosts *hosts = host->hosts;
     out->is_linked = gm_ssh_link_check(&host->remote.link, NULL) == GM_OK;
@@ -343,7 +344,7 @@ static void life_run(struct gm_host *host, struct gm_life *life)
         if (status == GM_OK)
             status = order_do(host, orders.order, &event, &event.result);
         event.result.status = status;
-        world_read(host, life, &event);
+        pool_state_read(host, life, &event);
         gm_life_step(life, &event, now_ms(), &orders);
         for (size_t i = 0; i < orders.note_count; i++)
             gm_host_log(host, orders.notes[i].level, "%s", orders.notes[i].text);

@@ -43,8 +43,8 @@ const char *gm_host_upload_time(uint64_t size_bytes, char out[static GM_HOST_WOR
 
 /* ---- the --ssh argument ---- */
 
-static enum gm_status same_refuse(const struct gm_host *host, const struct gm_host *other,
-                                  struct gm_error *err)
+static enum gm_status duplicate_host_refuse(const struct gm_host *host, const struct gm_host *other,
+                                            struct gm_error *err)
 {
     return gm_error_set(err, GM_USAGE, "--ssh: %s and %s are the same host",
                         other->remote.link.name, host->remote.link.name);
@@ -65,7 +65,7 @@ enum gm_status gm_host_open(struct gm_host *host, struct gm_error *err)
         if (strcmp(other->remote.link.address, link->address) != 0)
             continue;
         if (strcmp(other->remote.link.user, link->user) == 0)
-            return same_refuse(host, other, err);
+            return duplicate_host_refuse(host, other, err);
         host->shares_address = other->shares_address = true;
     }
     if (link->destination.ignored[0] != '\0')
@@ -84,7 +84,7 @@ enum gm_status gm_host_compare(const struct gm_host *host, const struct gm_host 
     if (host->facts.boot[0] == '\0' || strcmp(host->facts.boot, other->facts.boot) != 0)
         return GM_OK;
     if (strcmp(host->facts.processes, other->facts.processes) == 0)
-        return same_refuse(host, other, err);
+        return duplicate_host_refuse(host, other, err);
     gm_host_log(host, GM_LOG_INFO, "it shares a machine with %s, so one owner controls both",
                 other->remote.link.name);
     return GM_OK;
@@ -127,7 +127,7 @@ static enum gm_status variables_ask(struct gm_host *host, struct gm_error *err)
 
 /* Parses a GPU's compute capability and driver, as in "8.9, 550.54.14". Only numbers are kept,
    since they go into a command that the user may run. */
-static void card_take(struct gm_host_facts *facts, const char *card)
+static void gpu_info_parse(struct gm_host_facts *facts, const char *card)
 {
     char digits[GM_HOST_WORD_CHARS];
     const char *driver = strstr(card, ", "), *dot = strchr(card, '.');
@@ -149,12 +149,12 @@ static void disk_take(struct gm_host_disk *disk, const char *name, const char *v
     else if (strcmp(name, "held_kib") == 0)
         disk->held_bytes = size_bytes;
     else
-        gm_host_text_keep(disk->mount, sizeof disk->mount, value);
+        gm_host_text_sanitize(disk->mount, sizeof disk->mount, value);
 }
 
 /* Parses "KIB FOLDER", and keeps the folder with the most free space. Its name must be plain, since
    it goes into an argument for the user to paste. */
-static void spare_take(struct gm_host_disk *spare, const char *value)
+static void spare_disk_parse(struct gm_host_disk *spare, const char *value)
 {
     char digits[GM_HOST_WORD_CHARS];
     struct gm_host_disk disk = {.free_bytes = 0};
@@ -172,17 +172,17 @@ static void fact_take(void *ctx, const char *name, const char *value)
 {
     struct gm_host_facts *facts = ctx;
     if (strcmp(name, "system") == 0)
-        gm_host_text_keep(facts->system, sizeof facts->system, value);
+        gm_host_text_sanitize(facts->system, sizeof facts->system, value);
     else if (strcmp(name, "libc") == 0)
-        gm_host_text_keep(facts->libc, sizeof facts->libc, value);
+        gm_host_text_sanitize(facts->libc, sizeof facts->libc, value);
     else if (strcmp(name, "gpu") == 0)
         facts->has_gpu = true;
     else if (strcmp(name, "amd") == 0)
         facts->has_gpu = facts->has_amd = true;
     else if (strcmp(name, "boot") == 0)
-        gm_host_text_keep(facts->boot, sizeof facts->boot, value);
+        gm_host_text_sanitize(facts->boot, sizeof facts->boot, value);
     else if (strcmp(name, "processes") == 0)
-        gm_host_text_keep(facts->processes, sizeof facts->processes, value);
+        gm_host_text_sanitize(facts->processes, sizeof facts->processes, value);
     else if (strcmp(name, "scheduler") == 0)
         facts->has_scheduler = true;
     else if (strcmp(name, "noexec") == 0)
@@ -190,9 +190,9 @@ static void fact_take(void *ctx, const char *name, const char *value)
     else if (strcmp(name, "exposed") == 0)
         facts->exposes_tunnel = true;
     else if (strcmp(name, "spare") == 0)
-        spare_take(&facts->spare, value);
+        spare_disk_parse(&facts->spare, value);
     else if (strcmp(name, "card") == 0)
-        card_take(facts, value);
+        gpu_info_parse(facts, value);
     else if (strstr(name, "work_") == name)
         disk_take(&facts->work, name + strlen("work_"), value);
     else if (strstr(name, "hub_") == name)
@@ -240,8 +240,8 @@ static enum gm_status folder_advise(const struct gm_host *host, uint64_t needed_
     return status;
 }
 
-static enum gm_status room_check(const struct gm_host_disk *disk, uint64_t needed_bytes,
-                                 struct gm_error *err)
+static enum gm_status disk_space_check(const struct gm_host_disk *disk, uint64_t needed_bytes,
+                                       struct gm_error *err)
 {
     char needed[GM_TEXT_SIZE_CHARS], spare[GM_TEXT_SIZE_CHARS];
     if (needed_bytes <= disk->free_bytes)
@@ -259,15 +259,15 @@ enum gm_status gm_host_disks_check(const struct gm_host *host, const struct gm_h
     const uint64_t hub_bytes =
         need->download_bytes - gm_u64_min(need->download_bytes, hub->held_bytes);
     const bool shared = strcmp(work->mount, hub->mount) == 0;
-    if (room_check(work, work_bytes + (shared ? hub_bytes : 0), err) == GM_OK &&
-        room_check(hub, hub_bytes, err) == GM_OK)
+    if (disk_space_check(work, work_bytes + (shared ? hub_bytes : 0), err) == GM_OK &&
+        disk_space_check(hub, hub_bytes, err) == GM_OK)
         return GM_OK;
     return folder_advise(host, need->work_bytes + need->download_bytes, GM_NO_SPACE, err);
 }
 
 /* Refuses what looks like a cluster's login node, which all users share and which is not meant for
    computing. */
-static enum gm_status node_check(const struct gm_host *host, struct gm_error *err)
+static enum gm_status login_node_refuse(const struct gm_host *host, struct gm_error *err)
 {
     if (!host->facts.has_scheduler || host->facts.has_gpu || host->hosts->config.devices[0] != '\0')
         return GM_OK;
@@ -290,13 +290,14 @@ void gm_host_build_advise(const struct gm_host *host, char *text, size_t size_by
 static void commit_take(void *out, const char *name, const char *value)
 {
     if (strcmp(name, "commit") == 0)
-        gm_host_text_keep(out, GM_HOST_WORD_CHARS, value);
+        gm_host_text_sanitize(out, GM_HOST_WORD_CHARS, value);
 }
 
 /* Asks which commit a gradmill on the host was built from. `commit` is empty if that program is
    missing or does not run. */
-static enum gm_status program_ask(struct gm_host *host, const char *program,
-                                  char commit[static GM_HOST_WORD_CHARS], struct gm_error *err)
+static enum gm_status remote_commit_ask(struct gm_host *host, const char *program,
+                                        char commit[static GM_HOST_WORD_CHARS],
+                                        struct gm_error *err)
 {
     char words[WORDS_CHARS];
     struct gm_remote_reader reader = {.take = commit_take, .ctx = commit};
@@ -352,7 +353,7 @@ static enum gm_status program_upload(struct gm_host *host, struct gm_error *err)
     const struct gm_portable *portable = &host->hosts->portable;
     struct gm_remote_reader reader = {.take = NULL};
     char words[WORDS_CHARS], text[GM_HOST_WORD_CHARS];
-    GM_TRY(program_ask(host, portable->name, text, err));
+    GM_TRY(remote_commit_ask(host, portable->name, text, err));
     if (text[0] != '\0')
         return GM_OK;
     gm_host_log(host, GM_LOG_INFO, "uploading this version of gradmill, once (%s)",
@@ -370,7 +371,7 @@ static enum gm_status program_upload(struct gm_host *host, struct gm_error *err)
 }
 
 /* The host's own gradmill is used if it is from this commit, or if none can be uploaded. */
-enum gm_status gm_host_equip(struct gm_host *host, struct gm_error *err)
+enum gm_status gm_host_program_ensure(struct gm_host *host, struct gm_error *err)
 {
     const bool is_first = atomic_load(&host->phase) == GM_HOST_CHECKING;
     char commit[GM_HOST_WORD_CHARS];
@@ -378,10 +379,10 @@ enum gm_status gm_host_equip(struct gm_host *host, struct gm_error *err)
         host->facts = (struct gm_host_facts){.has_gpu = false};
         GM_TRY(variables_ask(host, err));
         GM_TRY(facts_ask(host, err));
-        GM_TRY(node_check(host, err));
+        GM_TRY(login_node_refuse(host, err));
         GM_TRY(gm_host_disks_check(host, &host->hosts->config.need, err));
     }
-    GM_TRY(program_ask(host, "own", commit, err));
+    GM_TRY(remote_commit_ask(host, "own", commit, err));
     const bool is_same = strcmp(commit, gm_commit) == 0 && strcmp(commit, "unknown") != 0;
     const enum gm_status status = upload_check(host, err);
     if (is_first)

@@ -35,7 +35,7 @@ struct gm_host_facts {
     struct gm_host_disk spare;
 };
 
-static inline void gm_host_text_keep(char *out, size_t size_bytes, const char *text)
+static inline void gm_host_text_sanitize(char *out, size_t size_bytes, const char *text)
 {
     gm_plain_copy(out, size_bytes, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
 }
@@ -49,11 +49,11 @@ enum gm_status gm_host_open(struct gm_host *host, struct gm_error *err) GM_MUST_
 enum gm_status gm_host_compare(const struct gm_host *host, const struct gm_host *other,
                                struct gm_error *err) GM_MUST_USE;
 
-/* gm_host_equip makes sure that the host has a gradmill program, and gm_host_inspect lists its
-   devices. Both need a login and host.sh's `greet`. The first also runs after a reconnection, since
-   the host may have lost its disk. */
-enum gm_status gm_host_equip(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_host_inspect(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
+/* gm_host_program_ensure makes sure that the host has a gradmill program, and
+   gm_host_devices_inspect lists its devices. Both need a login and host.sh's `greet`. The first
+   also runs after a reconnection, since the host may have lost its disk. */
+enum gm_status gm_host_program_ensure(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_host_devices_inspect(struct gm_host *host, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_host_disks_check(const struct gm_host *host, const struct gm_host_need *need,
                                    struct gm_error *err) GM_MUST_USE;
 /* Appends advice with the command that builds gradmill for the host's GPUs. */

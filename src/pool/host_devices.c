@@ -42,7 +42,7 @@ static void device_note(struct gm_host_devices *devices, const gradmill_record *
     const uint64_t memory_bytes = bytes > 0 ? (uint64_t)bytes : 0;
     if (devices->gpu_count > 1 && memory_bytes >= devices->memory_bytes)
         return;
-    gm_host_text_keep(devices->name, sizeof devices->name, gradmill_record_text(row, "name"));
+    gm_host_text_sanitize(devices->name, sizeof devices->name, gradmill_record_text(row, "name"));
     devices->memory_bytes = memory_bytes;
     devices->native = GM_PROFILE_EXACT;
     for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_TENSOR_END; p++) {
@@ -58,17 +58,17 @@ static bool is_exact(const gradmill_record *row)
     return strcmp(gradmill_record_text(row, "profiles.0"), gm_profile_name(GM_PROFILE_EXACT)) == 0;
 }
 
-static void list_make(const json_t *rows, struct gm_device_list *out)
+static void device_list_from_json(const json_t *rows, struct gm_device_list *out)
 {
     for (out->count = 0; out->count < gm_u64_min(json_array_size(rows), GM_DEVICES_MAX);) {
         const gradmill_record row = {.object = json_array_get(rows, out->count)};
         struct gm_device_info *info = &out->devices[out->count++];
         *info =
             (struct gm_device_info){.cpu_again = gradmill_record_number(&row, "cpu_again") == 1};
-        gm_host_text_keep(info->backend, sizeof info->backend,
-                          gradmill_record_text(&row, "backend"));
-        gm_host_text_keep(info->id, sizeof info->id, gradmill_record_text(&row, "id"));
-        gm_host_text_keep(info->pci, sizeof info->pci, gradmill_record_text(&row, "pci"));
+        gm_host_text_sanitize(info->backend, sizeof info->backend,
+                              gradmill_record_text(&row, "backend"));
+        gm_host_text_sanitize(info->id, sizeof info->id, gradmill_record_text(&row, "id"));
+        gm_host_text_sanitize(info->pci, sizeof info->pci, gradmill_record_text(&row, "pci"));
     }
 }
 
@@ -81,7 +81,7 @@ static enum gm_status devices_choose(const char *wanted, struct inventory *inven
     struct gm_device_list list;
     if (wanted[0] == '\0' || strcmp(wanted, "all") == 0)
         return GM_OK;
-    list_make(json_object_get(inventory->said, "devices"), &list);
+    device_list_from_json(json_object_get(inventory->said, "devices"), &list);
     memset(inventory->left_out, true, sizeof inventory->left_out);
     (void)snprintf(names, sizeof names, "%s", wanted);
     for (char *rest = names; rest != NULL;) {
@@ -115,8 +115,8 @@ static void devices_count(struct inventory *inventory, struct gm_host_devices *o
                    (i < GM_DEVICES_MAX && inventory->left_out[i])) {
             continue; /* A device without compute units is the CPU, listed again through OpenCL. */
         } else if (!is_exact(&row)) {
-            gm_host_text_keep(inventory->fault, sizeof inventory->fault,
-                              gradmill_record_text(&row, "reason"));
+            gm_host_text_sanitize(inventory->fault, sizeof inventory->fault,
+                                  gradmill_record_text(&row, "reason"));
         } else {
             inventory->has_cuda |= strcmp(backend, "cuda") == 0;
             out->gpu_count++;
@@ -147,7 +147,7 @@ static void fault_explain(const struct gm_host *host, const struct inventory *in
 /* Writes the worker's --device and --threads arguments. A worker that does not use the CPU refuses
    a thread count, so it gets 0, which overrides both a count meant for other hosts and the host's
    GRADMILL_THREADS. */
-static void words_write(struct gm_host *host, const struct inventory *inventory)
+static void worker_arguments_write(struct gm_host *host, const struct inventory *inventory)
 {
     const struct gm_hosts_config *config = &host->hosts->config;
     const bool uses_cpu = inventory->wants_cpu || host->devices.gpu_count == 0;
@@ -162,8 +162,8 @@ static void words_write(struct gm_host *host, const struct inventory *inventory)
         gm_host_log(host, GM_LOG_INFO, "--threads is for the CPU, which is not among its devices");
 }
 
-static enum gm_status devices_judge(struct gm_host *host, struct inventory *inventory,
-                                    struct gm_error *err)
+static enum gm_status devices_select_and_report(struct gm_host *host, struct inventory *inventory,
+                                                struct gm_error *err)
 {
     const struct gm_host_devices *devices = &host->devices;
     char why[GM_ERROR_TEXT_SIZE] = "", size[GM_TEXT_SIZE_CHARS];
@@ -173,7 +173,7 @@ static enum gm_status devices_judge(struct gm_host *host, struct inventory *inve
         return gm_error_set(err, GM_UNAVAILABLE, "its list of devices cannot be read");
     fault_explain(host, inventory, why);
     (void)gm_text_from_size(size, devices->memory_bytes);
-    words_write(host, inventory);
+    worker_arguments_write(host, inventory);
     if (inventory->wants_cpu && !inventory->wants_gpu) {
         gm_host_log(host, GM_LOG_INFO, "its CPU is used: %s, %s", devices->name, size);
         return GM_OK;
@@ -195,7 +195,7 @@ static enum gm_status devices_judge(struct gm_host *host, struct inventory *inve
     return GM_OK;
 }
 
-enum gm_status gm_host_inspect(struct gm_host *host, struct gm_error *err)
+enum gm_status gm_host_devices_inspect(struct gm_host *host, struct gm_error *err)
 {
     char words[WORDS_CHARS];
     struct inventory inventory = {.said = NULL};
@@ -205,7 +205,7 @@ enum gm_status gm_host_inspect(struct gm_host *host, struct gm_error *err)
     if (status == GM_UNAVAILABLE)
         (void)gm_error_at(err, status, "its devices cannot be tested");
     if (status == GM_OK)
-        status = devices_judge(host, &inventory, err);
+        status = devices_select_and_report(host, &inventory, err);
     json_decref(inventory.said);
     return status;
 }

@@ -33,7 +33,7 @@ struct step {
 };
 
 GM_PRINTF(3, 4)
-static void tell(const struct step *step, enum gm_log_level level, const char *format, ...)
+static void user_note_add(const struct step *step, enum gm_log_level level, const char *format, ...)
 {
     assert(step->out->note_count < GM_LIFE_NOTES_MAX);
     struct gm_life_note *note = &step->out->notes[step->out->note_count++];
@@ -56,13 +56,14 @@ static void name_set(char out[static GM_HOST_WORD_CHARS], const char *name)
 
 /* ---- recording the outcome of the last order ---- */
 
-static void stray_note(const struct step *step, const char *node)
+static void unreachable_worker_note(const struct step *step, const char *node)
 {
     if (!is_same(step->life->stray, node))
-        tell(step, GM_LOG_WARN,
-             "this login has reached %s, and has no sign of life from the worker that was started "
-             "on %s. If the name leads to several nodes, name one of them",
-             step->event->greeting.node, node);
+        user_note_add(
+            step, GM_LOG_WARN,
+            "this login has reached %s, and has no sign of life from the worker that was started "
+            "on %s. If the name leads to several nodes, name one of them",
+            step->event->greeting.node, node);
     name_set(step->life->stray, node);
 }
 
@@ -70,20 +71,23 @@ static void greeting_tell(const struct step *step)
 {
     const struct gm_life_greeting *now = &step->event->greeting, *before = &step->life->seen;
     if (now->removed_count > 0)
-        tell(step, GM_LOG_INFO,
-             "removed the files of %u earlier run%s, which had outlasted their 12 hours there",
-             now->removed_count, gm_text_s(now->removed_count));
+        user_note_add(
+            step, GM_LOG_INFO,
+            "removed the files of %u earlier run%s, which had outlasted their 12 hours there",
+            now->removed_count, gm_text_s(now->removed_count));
     if (now->task == GM_LIFE_TASK_KILLED)
-        tell(step, GM_LOG_WARN,
-             "its worker and the timer for its files were killed, although it has not restarted");
+        user_note_add(
+            step, GM_LOG_WARN,
+            "its worker and the timer for its files were killed, although it has not restarted");
     if (now->logind_kills && (!before->logind_kills || now->task == GM_LIFE_TASK_KILLED))
-        tell(step, GM_LOG_WARN,
-             "its logind is set to kill processes at a logout (KillUserProcesses), so a cut link "
-             "can cost the steps since the last upload; its administrator can exempt you with "
-             "KillExcludeUsers");
+        user_note_add(
+            step, GM_LOG_WARN,
+            "its logind is set to kill processes at a logout (KillUserProcesses), so a cut link "
+            "can cost the steps since the last upload; its administrator can exempt you with "
+            "KillExcludeUsers");
     if (is_same(now->node, before->node) && !is_same(now->boot, before->boot) &&
         now->task != GM_LIFE_TASK_RUNS && now->task != GM_LIFE_TASK_ELSEWHERE)
-        tell(step, GM_LOG_WARN, "it has restarted, or another machine has taken its name");
+        user_note_add(step, GM_LOG_WARN, "it has restarted, or another machine has taken its name");
 }
 
 static void greeting_note(const struct step *step)
@@ -93,9 +97,9 @@ static void greeting_note(const struct step *step)
     const char *origin = now->origin[0] != '\0' ? now->origin : "another node";
     greeting_tell(step);
     if (life->home[0] != '\0' && !is_same(life->home, now->node) && !is_same(life->home, origin))
-        stray_note(step, life->home);
+        unreachable_worker_note(step, life->home);
     else if (now->task == GM_LIFE_TASK_SILENT && !is_same(origin, now->node))
-        stray_note(step, origin);
+        unreachable_worker_note(step, origin);
     name_set(life->home, now->task == GM_LIFE_TASK_RUNS        ? now->node
                          : now->task == GM_LIFE_TASK_ELSEWHERE ? origin
                                                                : "");
@@ -167,11 +171,11 @@ static void leaving_begin(struct gm_life *life, enum gm_hosts_end end)
 
 /* Gives the host up, but drains its worker first, which may be healthy whatever has failed, unless
    it is banned. */
-static void host_lose(const struct step *step, const struct gm_error *why)
+static void host_give_up(const struct step *step, const struct gm_error *why)
 {
     struct gm_life *life = step->life;
     if (!step->event->is_banned && step->event->is_serving)
-        tell(step, GM_LOG_WARN, "it is given up: %s", why->text);
+        user_note_add(step, GM_LOG_WARN, "it is given up: %s", why->text);
     life->is_lost = true;
     life->failure = *why;
     leaving_begin(life, GM_HOSTS_DRAIN);
@@ -182,11 +186,12 @@ static enum gm_life_order failure_quit(const struct step *step, const struct gm_
     struct gm_life *life = step->life;
     const bool is_unreached = life->order == GM_LIFE_LOGIN || !step->event->is_linked;
     const bool has_ended = step->event->is_idle && life->stray[0] == '\0';
-    tell(step, GM_LOG_WARN, "%s (%s). %s; " TIMER_ADVICE ". If you rent it, the rent still runs",
-         is_unreached ? "it could not be reached" : "it is not cleaned up", why->text,
-         has_ended ? "Its worker has ended, and a login after 12 hours tries again to delete the "
-                     "job's files"
-                   : "Its worker may still run, and ends with the job's files after 12 hours");
+    user_note_add(
+        step, GM_LOG_WARN, "%s (%s). %s; " TIMER_ADVICE ". If you rent it, the rent still runs",
+        is_unreached ? "it could not be reached" : "it is not cleaned up", why->text,
+        has_ended ? "Its worker has ended, and a login after 12 hours tries again to delete the "
+                    "job's files"
+                  : "Its worker may still run, and ends with the job's files after 12 hours");
     if (life->only_cleans)
         life->failure = *why;
     return GM_LIFE_QUIT;
@@ -197,12 +202,14 @@ static enum gm_life_order success_quit(const struct step *step, bool keeps)
     const struct gm_life *life = step->life;
     const char *files = keeps ? "are kept for 12 hours; " TIMER_ADVICE : "are deleted";
     if (life->stray[0] != '\0')
-        tell(step, GM_LOG_WARN,
-             "no worker runs on %s, and the job's files there %s. The end of the worker on %s was "
-             "not seen, so it may still run for up to 12 hours",
-             life->seen.node, files, life->stray);
+        user_note_add(
+            step, GM_LOG_WARN,
+            "no worker runs on %s, and the job's files there %s. The end of the worker on %s was "
+            "not seen, so it may still run for up to 12 hours",
+            life->seen.node, files, life->stray);
     else if (step->event->is_serving || life->only_cleans)
-        tell(step, GM_LOG_INFO, "its worker has ended, and the job's files there %s", files);
+        user_note_add(step, GM_LOG_INFO, "its worker has ended, and the job's files there %s",
+                      files);
     return GM_LIFE_QUIT;
 }
 
@@ -216,7 +223,7 @@ static void elsewhere_describe(const struct gm_life *life, struct gm_error *out)
 
 /* Returns the next order during shutdown. A worker with steps to upload is either drained or left
    running, never killed. */
-static enum gm_life_order leaving_order(const struct step *step)
+static enum gm_life_order shutdown_next_order(const struct step *step)
 {
     struct gm_life *life = step->life;
     const bool drains = life->end != GM_HOSTS_DONE && !step->event->is_banned;
@@ -243,14 +250,14 @@ static enum gm_life_order leaving_continue(const struct step *step)
     struct gm_life *life = step->life;
     const struct gm_error *result = &step->event->result;
     if (result->status == GM_OK)
-        return life->order == GM_LIFE_CLEAN ? success_quit(step, false) : leaving_order(step);
+        return life->order == GM_LIFE_CLEAN ? success_quit(step, false) : shutdown_next_order(step);
     if (life->order == GM_LIFE_DRAIN && step->event->is_banned)
-        return leaving_order(step);
+        return shutdown_next_order(step);
     if (life->order == GM_LIFE_LOGIN || !gm_retry_is_passing(result->status) ||
         life->last_retries++ == LAST_RETRIES_MAX)
         return failure_quit(step, result);
     life->is_linked = false;
-    return leaving_order(step);
+    return shutdown_next_order(step);
 }
 
 /* ---- normal operation ---- */
@@ -259,7 +266,7 @@ static void retry_plan(const struct step *step, const struct gm_error *why, uint
 {
     struct gm_life *life = step->life;
     if (!is_same(life->told, why->text))
-        tell(step, GM_LOG_WARN, "%s; trying again", why->text);
+        user_note_add(step, GM_LOG_WARN, "%s; trying again", why->text);
     memcpy(life->told, why->text, sizeof life->told);
     step->out->due_ms = step->now_ms + wait_ms;
     life->is_greeted = false;
@@ -274,7 +281,7 @@ static uint64_t failure_wait_ms(uint32_t count)
 /* Returns whether to give the host up. Network errors are retried forever. Other errors get as long
    as a lost connection is excused, since an SSH agent may be locked or the host still booting,
    unless the worker has never joined. */
-static bool is_final(const struct step *step, const struct gm_error *why)
+static bool failure_is_final(const struct step *step, const struct gm_error *why)
 {
     const struct gm_life *life = step->life;
     if (step->event->is_lasting)
@@ -287,7 +294,7 @@ static bool is_final(const struct step *step, const struct gm_error *why)
            step->now_ms >= life->failing_ms + GM_OUTAGE_ALLOWANCE_MS;
 }
 
-static void trouble_meet(const struct step *step, const struct gm_error *why)
+static void error_handle(const struct step *step, const struct gm_error *why)
 {
     struct gm_life *life = step->life;
     const bool passes = gm_retry_is_passing(why->status);
@@ -297,8 +304,8 @@ static void trouble_meet(const struct step *step, const struct gm_error *why)
     } else if (life->failures++ == 0) {
         life->failing_ms = step->now_ms;
     }
-    if (is_final(step, why))
-        host_lose(step, why);
+    if (failure_is_final(step, why))
+        host_give_up(step, why);
     else
         retry_plan(step, why,
                    passes ? gm_retry_wait_ms(GM_RETRY_WORKER, life->retries++)
@@ -308,13 +315,13 @@ static void trouble_meet(const struct step *step, const struct gm_error *why)
 /* Handles a login that reached another node than the worker's. The worker can upload its steps only
    through a tunnel to its own node, so further logins look for that node as long as the broker
    waits. A worker left by an earlier command is replaced at once. */
-static void elsewhere_meet(const struct step *step)
+static void wrong_node_handle(const struct step *step)
 {
     struct gm_life *life = step->life;
     struct gm_error why;
     elsewhere_describe(life, &why);
     if (!life->is_checked || step->now_ms >= life->elsewhere_until_ms) {
-        tell(step, GM_LOG_WARN, "%s. That worker is to be replaced by one here", why.text);
+        user_note_add(step, GM_LOG_WARN, "%s. That worker is to be replaced by one here", why.text);
         return;
     }
     life->is_linked = false;
@@ -322,27 +329,27 @@ static void elsewhere_meet(const struct step *step)
     retry_plan(step, &why, failure_wait_ms(life->retries++));
 }
 
-static void outcome_meet(const struct step *step)
+static void outcome_handle(const struct step *step)
 {
     struct gm_life *life = step->life;
     const struct gm_life_event *event = step->event;
     struct gm_error why;
     if (event->result.status != GM_OK) {
-        trouble_meet(step, &event->result);
+        error_handle(step, &event->result);
     } else if (life->order == GM_LIFE_GREET && life->seen.task == GM_LIFE_TASK_ELSEWHERE) {
-        elsewhere_meet(step);
+        wrong_node_handle(step);
     } else if (life->order == GM_LIFE_WATCH && (life->has_started || event->saw_worker)) {
         life->has_started = false;
         life->crashes++;
         (void)gm_error_set(&why, GM_UNAVAILABLE, "its worker has ended%s%s",
                            event->log[0] != '\0' ? ": " : "", event->log);
-        trouble_meet(step, &why);
+        error_handle(step, &why);
     }
 }
 
 /* Returns the next order in normal operation. A running worker needs only the tunnel, so that is
    restored before anything else that could fail. */
-static enum gm_life_order working_order(const struct step *step)
+static enum gm_life_order working_next_order(const struct step *step)
 {
     struct gm_life *life = step->life;
     if (!life->is_linked)
@@ -354,7 +361,7 @@ static enum gm_life_order working_order(const struct step *step)
     if (!life->is_checked)
         return GM_LIFE_CHECK;
     if (life->was_away) {
-        tell(step, GM_LOG_INFO, "the tunnel is back");
+        user_note_add(step, GM_LOG_INFO, "the tunnel is back");
         life->was_away = false;
         life->told[0] = '\0';
     }
@@ -375,13 +382,13 @@ static enum gm_life_order working_continue(const struct step *step)
     life->has_folder |= life->only_cleans;
     if (event->is_banned) {
         (void)gm_error_set(&ban, GM_UNTRUSTED, "it is banned");
-        host_lose(step, &ban);
+        host_give_up(step, &ban);
     } else if (event->is_ending) {
         leaving_begin(life, event->end);
     } else {
-        outcome_meet(step);
+        outcome_handle(step);
     }
-    return life->is_leaving ? leaving_order(step) : working_order(step);
+    return life->is_leaving ? shutdown_next_order(step) : working_next_order(step);
 }
 
 void gm_life_step(struct gm_life *life, const struct gm_life_event *event, uint64_t now_ms,

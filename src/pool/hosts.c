@@ -38,8 +38,8 @@ void gm_host_log(const struct gm_host *host, enum gm_log_level level, const char
     gm_log(host->hosts->config.log, level, "%s: %s", host->remote.link.name, text);
 }
 
-static enum gm_status host_blame(const struct gm_host *host, enum gm_status status,
-                                 struct gm_error *err)
+static enum gm_status error_prefix_with_host(const struct gm_host *host, enum gm_status status,
+                                             struct gm_error *err)
 {
     return status == GM_OK || status == GM_CANCELLED
                ? status
@@ -62,14 +62,14 @@ static enum gm_status nap(const struct gm_hosts *hosts, struct gm_error *err)
 
 /* ---- logging in ---- */
 
-const char *gm_hosts_hub(void)
+const char *gm_hosts_hub_url(void)
 {
     const char *hub = getenv("HF_ENDPOINT");
     return hub != NULL && hub[0] != '\0' && strpbrk(hub, "@\n") == NULL ? hub
                                                                         : "https://huggingface.co";
 }
 
-void gm_hosts_name(struct gm_hosts_config *config, const struct gm_args *args)
+void gm_hosts_config_from_args(struct gm_hosts_config *config, const struct gm_args *args)
 {
     const char *name;
     for (size_t at = 0; (name = gm_args_next(args, "--ssh", &at)) != NULL;)
@@ -88,7 +88,7 @@ static const char *name_path(const struct gm_hosts *hosts, const char *key,
     return out;
 }
 
-static enum gm_status name_keep(const struct gm_host *host, struct gm_error *err)
+static enum gm_status host_name_store(const struct gm_host *host, struct gm_error *err)
 {
     char key[GM_KEY_HEX_SIZE], path[GM_PATH_MAX];
     const char *name = host->remote.link.name;
@@ -128,7 +128,7 @@ static enum gm_status key_find(struct gm_host *host, struct gm_error *err)
         GM_TRY(gm_join_key_ensure(host->key_path, &key, err));
         host->key = key.public_key;
         gm_key_wipe(&key);
-        GM_TRY(name_keep(host, err));
+        GM_TRY(host_name_store(host, err));
     }
     gm_hex_encode(host->remote.id, host->key.bytes, GM_REMOTE_ID_BYTES);
     return GM_OK;
@@ -179,7 +179,7 @@ enum gm_status gm_hosts_open(const struct gm_hosts_config *config, struct gm_hos
            reports it. */
         const enum gm_status status = gm_ssh_login(&host->remote.link, ssh_line_show, host, err);
         if (!config->tolerant || status == GM_CANCELLED)
-            GM_TRY(host_blame(host, status, err));
+            GM_TRY(error_prefix_with_host(host, status, err));
         if (status == GM_OK && config->folder != NULL && !config->tolerant)
             reconnection_try(host);
     }
@@ -188,11 +188,11 @@ enum gm_status gm_hosts_open(const struct gm_hosts_config *config, struct gm_hos
 
 /* ---- checking ---- */
 
-static enum gm_status failure_tell(const struct gm_host *host, struct gm_error *err)
+static enum gm_status host_failure_get(const struct gm_host *host, struct gm_error *err)
 {
     if (gm_host_ban_check(host, err) == GM_OK)
         *err = host->failure;
-    return host_blame(host, err->status, err);
+    return error_prefix_with_host(host, err->status, err);
 }
 
 enum gm_status gm_hosts_check(struct gm_hosts *hosts, const char *line, struct gm_error *err)
@@ -212,7 +212,7 @@ enum gm_status gm_hosts_check(struct gm_hosts *hosts, const char *line, struct g
         for (const struct gm_host *host = hosts->all; host < end; host++) {
             const enum gm_host_phase phase = atomic_load(&host->phase);
             if (phase == GM_HOST_LOST)
-                return failure_tell(host, err);
+                return host_failure_get(host, err);
             waits |= phase == GM_HOST_CHECKING;
         }
     }
@@ -232,7 +232,7 @@ enum gm_status gm_hosts_disks_check(const struct gm_hosts *hosts, const struct g
                                     struct gm_error *err)
 {
     for (const struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++)
-        GM_TRY(host_blame(host, gm_host_disks_check(host, need, err), err));
+        GM_TRY(error_prefix_with_host(host, gm_host_disks_check(host, need, err), err));
     return GM_OK;
 }
 
@@ -259,7 +259,7 @@ static enum gm_status members_call(struct gm_hosts *hosts, const char *action, c
                : gm_error_set(err, (enum gm_status)status, "%s", gradmill_context_error(context));
 }
 
-static void earlier_host_tell(const struct gm_hosts *hosts, const char *key)
+static void unused_host_warn(const struct gm_hosts *hosts, const char *key)
 {
     char path[GM_PATH_MAX];
     struct gm_buf name;
@@ -288,7 +288,7 @@ static enum gm_status members_review(struct gm_hosts *hosts, const json_t *rows,
             gm_host_log(host, GM_LOG_WARN, "it is left out, because it is banned");
         } else if (host == NULL && !is_banned &&
                    strcmp(gradmill_record_text(&row, "groups.0"), GROUP) == 0) {
-            earlier_host_tell(hosts, key);
+            unused_host_warn(hosts, key);
             GM_TRY(members_call(hosts, "remove", key, NULL, err));
         }
     }
@@ -313,7 +313,7 @@ static enum gm_status keys_admit(struct gm_hosts *hosts, struct gm_error *err)
 
 /* Updates which hosts have joined or are banned, and returns whether one has yet to join. The
    broker is asked, since a cheating host would not report its own ban. */
-static bool workers_look(struct gm_hosts *hosts, gradmill_context *context)
+static bool worker_states_poll(struct gm_hosts *hosts, gradmill_context *context)
 {
     bool awaits = false;
     (void)gm_broker_workers_call(context, hosts->broker);
@@ -339,10 +339,10 @@ static void *watcher_main(void *arg)
     struct gm_error err;
     for (uint64_t due_ms = 0; !atomic_load(&hosts->ending); gm_clock_wait_ms(NAP_MS)) {
         if (now_ms() >= due_ms) {
-            const bool awaits = workers_look(hosts, hosts->watch_context);
+            const bool awaits = worker_states_poll(hosts, hosts->watch_context);
             due_ms = now_ms() + (awaits ? ARRIVAL_POLL_MS : BAN_POLL_MS);
         }
-        if (gm_hosts_verdict(hosts, &err) != GM_OK)
+        if (gm_hosts_enough_check(hosts, &err) != GM_OK)
             gradmill_context_cancel(hosts->dependent);
     }
     return NULL;
@@ -363,42 +363,43 @@ enum gm_status gm_hosts_serve(struct gm_hosts *hosts, gradmill_broker *broker, s
     return hosts->has_watcher ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
 }
 
-static bool is_out(const struct gm_host *host)
+static bool host_is_lost_or_banned(const struct gm_host *host)
 {
     return atomic_load(&host->banned) || atomic_load(&host->phase) == GM_HOST_LOST;
 }
 
-enum gm_status gm_hosts_verdict(const struct gm_hosts *hosts, struct gm_error *err)
+enum gm_status gm_hosts_enough_check(const struct gm_hosts *hosts, struct gm_error *err)
 {
     const struct gm_host *worst = NULL;
     size_t left = hosts->config.count;
     for (const struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++) {
-        if (!is_out(host))
+        if (!host_is_lost_or_banned(host))
             continue;
         left--;
         if (worst == NULL || atomic_load(&host->banned))
             worst = host;
     }
-    return left >= hosts->needed || worst == NULL ? GM_OK : failure_tell(worst, err);
+    return left >= hosts->needed || worst == NULL ? GM_OK : host_failure_get(worst, err);
 }
 
 enum gm_status gm_hosts_bans_check(struct gm_hosts *hosts, gradmill_context *context,
                                    struct gm_error *err)
 {
-    (void)workers_look(hosts, context);
+    (void)worker_states_poll(hosts, context);
     for (const struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++) {
         if (atomic_load(&host->banned))
-            return gm_hosts_verdict(hosts, err);
+            return gm_hosts_enough_check(hosts, err);
     }
     return GM_OK;
 }
 
 /* Warns about workers that run but have not joined. A host that is still downloading its base model
    is skipped, since it reports its own progress. */
-static void late_tell(const struct gm_hosts *hosts)
+static void late_workers_warn(const struct gm_hosts *hosts)
 {
     for (const struct gm_host *h = hosts->all; h < hosts->all + hosts->config.count; h++) {
-        if (!is_out(h) && !atomic_load(&h->arrived) && atomic_load(&h->heard_ms) != 0)
+        if (!host_is_lost_or_banned(h) && !atomic_load(&h->arrived) &&
+            atomic_load(&h->heard_ms) != 0)
             gm_host_log(h, GM_LOG_WARN,
                         "its worker runs, but has not joined yet; see %s/%s/log there",
                         gm_remote_root(&h->remote, (char[GM_REMOTE_ROOT_CHARS]){0}), h->remote.id);
@@ -410,17 +411,17 @@ enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err)
     uint64_t late_ms = now_ms() + LATE_MS;
     for (uint64_t due_ms = UINT64_MAX; now_ms() < due_ms;) {
         size_t arrived = 0, lost = 0;
-        GM_TRY(gm_hosts_verdict(hosts, err));
+        GM_TRY(gm_hosts_enough_check(hosts, err));
         for (const struct gm_host *h = hosts->all; h < hosts->all + hosts->config.count; h++) {
-            lost += is_out(h);
-            arrived += !is_out(h) && atomic_load(&h->arrived);
+            lost += host_is_lost_or_banned(h);
+            arrived += !host_is_lost_or_banned(h) && atomic_load(&h->arrived);
         }
         if (arrived >= hosts->needed && arrived + lost == hosts->config.count)
             break;
         if (arrived >= hosts->needed && due_ms == UINT64_MAX)
             due_ms = now_ms() + STRAGGLERS_MS;
         if (now_ms() >= late_ms) {
-            late_tell(hosts);
+            late_workers_warn(hosts);
             late_ms = now_ms() + LATE_MS;
         }
         GM_TRY(nap(hosts, err));
@@ -432,7 +433,7 @@ bool gm_hosts_have_outage(struct gm_hosts *hosts, uint64_t now_ms)
 {
     bool excused = false;
     for (struct gm_host *host = hosts->all; host < hosts->all + hosts->config.count; host++)
-        excused |= gm_outage_excuse(&host->outage, atomic_load(&host->heard_ms), now_ms);
+        excused |= gm_outage_should_report(&host->outage, atomic_load(&host->heard_ms), now_ms);
     return excused;
 }
 
@@ -470,7 +471,7 @@ enum gm_status gm_hosts_clean(const struct gm_hosts_config *config, struct gm_er
         const enum gm_status cleaned = gm_host_clean(&hosts->all[i], &failure);
         if (cleaned != GM_OK && status == GM_OK) {
             *err = failure;
-            status = host_blame(&hosts->all[i], cleaned, err);
+            status = error_prefix_with_host(&hosts->all[i], cleaned, err);
         }
     }
     gm_hosts_close(hosts, GM_HOSTS_DONE);

@@ -69,9 +69,9 @@ struct gm_hosts;
 const char *gm_host_upload_time(uint64_t size_bytes, char out[static GM_HOST_WORD_CHARS]);
 /* Returns the Hugging Face endpoint that hosts use, without a token. It is the user's HF_ENDPOINT,
    unless that URL holds a password. */
-const char *gm_hosts_hub(void);
+const char *gm_hosts_hub_url(void);
 /* Adds the values of --ssh, --device and --threads to the config. */
-void gm_hosts_name(struct gm_hosts_config *config, const struct gm_args *args);
+void gm_hosts_config_from_args(struct gm_hosts_config *config, const struct gm_args *args);
 void gm_hosts_device_add(struct gm_hosts_config *config, const char *names);
 
 /* Logs in to one host after the other, since ssh may prompt. Call gm_hosts_close even after a
@@ -97,9 +97,10 @@ enum gm_status gm_hosts_serve(struct gm_hosts *hosts, gradmill_broker *broker, s
 enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err) GM_MUST_USE;
 /* Fails if too few hosts are left, with the reason why one was given up. A ban is reported in
    preference to other reasons. */
-enum gm_status gm_hosts_verdict(const struct gm_hosts *hosts, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hosts_enough_check(const struct gm_hosts *hosts,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Asks the broker at once which hosts are banned. If any is, returns the result of
-   gm_hosts_verdict. */
+   gm_hosts_enough_check. */
 enum gm_status gm_hosts_bans_check(struct gm_hosts *hosts, gradmill_context *context,
                                    struct gm_error *err) GM_MUST_USE;
 /* Returns whether a host's tunnel is down and the broker should extend its deadlines for that. One

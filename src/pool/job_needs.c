@@ -34,7 +34,7 @@ struct listing {
 };
 
 /* Records the download's size, and cancels the download, since only the size is wanted. */
-static enum gm_status size_take(void *ctx, uint64_t total_bytes, struct gm_error *err)
+static enum gm_status download_size_record(void *ctx, uint64_t total_bytes, struct gm_error *err)
 {
     struct listing *listing = ctx;
     listing->size_bytes = total_bytes;
@@ -59,8 +59,10 @@ static enum gm_status download_size(struct gm_call *call, const char *base,
                                     struct gm_host_need *need, struct gm_error *err)
 {
     struct listing listing = {.call = call};
-    const struct gm_hub_watch watch = {
-        .admit = size_take, .config_check = config_check, .stopped = is_stopped, .ctx = &listing};
+    const struct gm_hub_watch watch = {.admit = download_size_record,
+                                       .config_check = config_check,
+                                       .stopped = is_stopped,
+                                       .ctx = &listing};
     char *folder = NULL;
     GM_TRY(gm_hub_model_read(base, NULL, &need->base, err));
     const enum gm_status status = gm_hub_pull(&need->base, &watch, &folder, err);
@@ -89,7 +91,7 @@ static enum gm_status unpulled_measure(struct gm_call *call, const struct gm_job
 
 /* ---- a job that can be planned ---- */
 
-static uint64_t published_bytes(const char *folder)
+static uint64_t safetensors_files_bytes(const char *folder)
 {
     struct gm_names files = {0};
     uint64_t size_bytes = 0;
@@ -133,13 +135,13 @@ static enum gm_status composed_measure(const struct gm_composed *composed, struc
     (void)snprintf(host->base.revision, sizeof host->base.revision, "%s",
                    /* The Hub's cache names a snapshot's folder after its commit. */
                    gm_path_name(job->base));
-    host->download_bytes = published_bytes(job->base);
+    host->download_bytes = safetensors_files_bytes(job->base);
     return GM_OK;
 }
 
-static enum gm_status outline_measure(struct gm_call *call, const struct gm_job_source *source,
-                                      const char *scratch, struct gm_job_needs *out,
-                                      struct gm_error *err)
+static enum gm_status job_plan_measure(struct gm_call *call, const struct gm_job_source *source,
+                                       const char *scratch, struct gm_job_needs *out,
+                                       struct gm_error *err)
 {
     struct gm_blob_store *store;
     struct gm_composed composed;
@@ -198,7 +200,7 @@ static enum gm_status source_measure(struct gm_call *call, const struct gm_job_s
     if (is_missing && !gm_args_has(&call->args, "--dry-run"))
         return unpulled_measure(call, source, out, err);
     GM_TRY(gm_scratch_make(&scratch, err));
-    const enum gm_status status = outline_measure(call, source, scratch, out, err);
+    const enum gm_status status = job_plan_measure(call, source, scratch, out, err);
     gm_scratch_remove(scratch);
     if (status == GM_OK && is_missing)
         download_add(call, source, out);
@@ -294,7 +296,7 @@ struct place {
 
 /* Finds the path's disk and its free space. A folder that does not exist yet will be on the disk of
    its nearest existing parent. */
-static void place_look(struct place *place)
+static void place_disk_find(struct place *place)
 {
     char path[GM_PATH_MAX];
     struct gm_file_info info = {.id.disk = 0};
@@ -311,7 +313,7 @@ static enum gm_status places_check(struct place *places, size_t count, struct gm
 {
     char needed[GM_TEXT_SIZE_CHARS], spare[GM_TEXT_SIZE_CHARS];
     for (size_t i = 0; i < count; i++)
-        place_look(&places[i]);
+        place_disk_find(&places[i]);
     for (const struct place *place = places; place < places + count; place++) {
         uint64_t needed_bytes = 0;
         for (size_t i = 0; i < count; i++)

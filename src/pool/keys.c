@@ -51,7 +51,7 @@ static enum gm_status text_write(const char *place, const char *name, const char
 
 /* Writes the path of the key folder for the pool with this id. `out` is empty if the user has no
    state folder. */
-static bool place_of(const char *id, char out[static GM_PATH_MAX])
+static bool key_folder_path(const char *id, char out[static GM_PATH_MAX])
 {
     const bool found = gm_user_folder(GM_USER_STATE, out) == GM_OK && strlen(out) < GM_PATH_MAX / 2;
     if (found)
@@ -63,8 +63,8 @@ static bool place_of(const char *id, char out[static GM_PATH_MAX])
 
 /* Checks that the key folder exists, and that no other copy of the pool uses it. Keys are removed
    with their pool, so a copy that shared them would destroy the original's. */
-static enum gm_status place_check(const char *folder, const char *mark, const char *keys,
-                                  struct gm_error *err)
+static enum gm_status key_folder_check(const char *folder, const char *mark, const char *keys,
+                                       struct gm_error *err)
 {
     char last[GM_PATH_MAX], other[GM_PATH_MAX];
     if (keys[0] == '\0' || text_read(keys, "folder", last, NULL) != GM_OK)
@@ -95,8 +95,8 @@ enum gm_status gm_pool_keys_find(const char *folder, char out[static GM_PATH_MAX
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "%s/" GM_PRIVATE_POOL_MARK " is damaged, or of a newer gradmill",
                                 folder);
-        (void)place_of(mark + strlen(MARK_START), keys);
-        GM_TRY(place_check(folder, mark, keys, err));
+        (void)key_folder_path(mark + strlen(MARK_START), keys);
+        GM_TRY(key_folder_check(folder, mark, keys, err));
     }
     gm_text_append(out, GM_PATH_MAX, "%s", mark[0] != '\0' ? keys : folder);
     return GM_OK;
@@ -109,7 +109,7 @@ static enum gm_status mark_make(const char *folder, char keys[static GM_PATH_MAX
     uint8_t id[ID_BYTES];
     gm_random_fill(id, sizeof id);
     gm_hex_encode(hex, id, sizeof id);
-    const bool is_apart = !has_file(folder, "broker.key") && place_of(hex, keys) &&
+    const bool is_apart = !has_file(folder, "broker.key") && key_folder_path(hex, keys) &&
                           gm_dir_make(keys, 0700, NULL) == GM_OK &&
                           text_write(keys, "folder", folder, NULL) == GM_OK;
     return text_write(folder, GM_PRIVATE_POOL_MARK, is_apart ? mark : "", err);

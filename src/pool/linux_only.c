@@ -28,7 +28,7 @@ bool gm_pool_address_find(const struct gm_key_public *broker, char out[static GM
 }
 
 /* On Windows no folder belongs to a pool, so the functions after this one are never called. */
-bool gm_pool_folder_is(const char *folder)
+bool gm_pool_folder_has_run(const char *folder)
 {
     (void)folder;
     return false;

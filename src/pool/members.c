@@ -22,8 +22,8 @@ const struct gm_option gm_members_options[] = {GM_MEMBERS_OPTIONS, {NULL, NULL, 
 /* Reads an option from the command line only, because an environment variable that was set for
    another command must not change a member. The values of a repeated option are joined by
    commas. */
-static enum gm_status given_read(const struct gm_args *args, const char *option,
-                                 char out[static GM_WIRE_TEXT_MAX], struct gm_error *err)
+static enum gm_status explicit_option_read(const struct gm_args *args, const char *option,
+                                           char out[static GM_WIRE_TEXT_MAX], struct gm_error *err)
 {
     size_t size = 0;
     out[0] = '\0';
@@ -42,13 +42,13 @@ struct traits {
     uint64_t roles; /* This is GM_AS_IT_IS if --role was not given. */
 };
 
-static enum gm_status traits_read(const struct gm_args *args, struct traits *out,
-                                  struct gm_error *err)
+static enum gm_status member_options_read(const struct gm_args *args, struct traits *out,
+                                          struct gm_error *err)
 {
     char roles[GM_WIRE_TEXT_MAX];
-    GM_TRY(given_read(args, "--name", out->name, err));
-    GM_TRY(given_read(args, "--group", out->groups, err));
-    GM_TRY(given_read(args, "--role", roles, err));
+    GM_TRY(explicit_option_read(args, "--name", out->name, err));
+    GM_TRY(explicit_option_read(args, "--group", out->groups, err));
+    GM_TRY(explicit_option_read(args, "--role", roles, err));
     out->roles = strcmp(roles, "buyer,worker") == 0 ? GM_ROLES_ALL : GM_AS_IT_IS;
     for (uint64_t set = 1; set <= GM_ROLES_ALL; set++) {
         if (strcmp(roles, gm_roles_name(set)) == 0)
@@ -65,7 +65,7 @@ static enum gm_status limit_read(const struct gm_args *args, const char *option,
                                  uint64_t *out, struct gm_error *err)
 {
     char text[GM_WIRE_TEXT_MAX];
-    GM_TRY(given_read(args, option, text, err));
+    GM_TRY(explicit_option_read(args, option, text, err));
     *out = GM_AS_IT_IS;
     if (text[0] == '\0')
         return GM_OK;
@@ -108,7 +108,7 @@ static enum gm_status change_ask(struct gm_buyer *buyer, enum gm_member_action a
     struct gm_msg_member_set *set = &request.member_set;
     struct traits traits;
     struct gm_buf who;
-    GM_TRY(traits_read(args, &traits, err));
+    GM_TRY(member_options_read(args, &traits, err));
     GM_TRY(limit_read(args, "--weight", GM_MEMBER_WEIGHT_MAX, &set->weight, err));
     GM_TRY(limit_read(args, "--max-jobs", UINT32_MAX, &set->jobs_max, err));
     GM_TRY(limit_read(args, "--max-staged", 0, &set->stage_bytes_max, err));
@@ -126,7 +126,7 @@ static enum gm_status change_ask(struct gm_buyer *buyer, enum gm_member_action a
             err, GM_USAGE,
             "options such as --name and --role go with add and set, and set needs one");
     gm_buf_init(&who, GM_WIRE_TEXT_MAX);
-    enum gm_status status = gm_member_word_add(&who, buyer->operand, err);
+    enum gm_status status = gm_member_list_append(&who, buyer->operand, err);
     set->who = gm_buf_view(&who);
     if (status == GM_OK)
         status = listing_get(&buyer->market, &request, NULL, out, err);
@@ -158,7 +158,7 @@ static enum gm_status members_ask(struct gm_buyer *buyer, json_t *out, struct gm
     return gm_error_set(err, GM_USAGE, "expected " GM_MEMBERS_USAGE);
 }
 
-static enum gm_status members_do(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status members_command_run(struct gm_buyer *buyer, struct gm_error *err)
 {
     const bool invitations = strcmp(buyer->value, "invitations") == 0;
     const bool all = buyer->operand != NULL || gm_args_has(&buyer->call->args, "--all");
@@ -179,7 +179,7 @@ gradmill_status gm_broker_members_call(gradmill_context *context, gradmill_broke
                                        gradmill_options options)
 {
     return gm_buyer_run_with(context, broker, "members", gm_members_options, options, who, action,
-                             members_do);
+                             members_command_run);
 }
 
 /* ---- invitations ---- */
@@ -194,7 +194,7 @@ static enum gm_status address_check(struct gm_call *call, const char *list, stru
         list = gm_address_first(list, address);
         GM_TRY(gm_address_split(address, host, port, err));
     }
-    if (gm_reach_of(address) == GM_REACH_MACHINE)
+    if (gm_addresses_widest_reach(address) == GM_REACH_MACHINE)
         gm_call_log(call, GM_LOG_INFO,
                     "%s works only on this machine; --address names the broker as others reach it",
                     address);
@@ -211,10 +211,10 @@ enum gm_status gm_pool_invitation_make(struct gm_buyer *buyer, struct gm_error *
     char key[GM_KEY_HEX_SIZE], code[2 * GM_INVITATION_CODE_BYTES + 1], line[2 * GM_ADDRESSES_CHARS];
     const char *address = gm_args_value(args, "--address");
     char known[GM_ADDRESSES_CHARS], published[GM_ADDRESSES_CHARS];
-    if (address == NULL && gm_reach_of(market->address) == GM_REACH_MACHINE &&
+    if (address == NULL && gm_addresses_widest_reach(market->address) == GM_REACH_MACHINE &&
         gm_pool_address_find(&market->broker, published))
         address = published;
-    GM_TRY(traits_read(args, &traits, err));
+    GM_TRY(member_options_read(args, &traits, err));
     GM_TRY(gm_args_u64(args, "--uses", 1, 1000000, &invite->uses, err));
     GM_TRY(gm_args_duration(args, "--expires", &invite->valid_ms, err));
     if (invite->valid_ms == 0 || invite->valid_ms > UINT64_C(3650) * 24 * 3600 * 1000)

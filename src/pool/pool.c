@@ -102,7 +102,7 @@ static bool is_list_of_texts(const json_t *list)
     return json_is_array(list);
 }
 
-static enum gm_status record_read(struct gm_pool *pool, struct gm_error *err)
+static enum gm_status up_json_read(struct gm_pool *pool, struct gm_error *err)
 {
     char path[GM_PATH_MAX];
     json_error_t why = {.text = "not enough memory"};
@@ -134,7 +134,7 @@ static json_t *value_json(const struct gm_option *option, const char *value)
     if (is_path && !gm_path_is_absolute(value) && gm_path_current(here, NULL) == GM_OK)
         return json_sprintf("%s/%s", here, value);
     if (strcmp(option->name, "--ssh") == 0)
-        return json_string(gm_ssh_argument_anchor(value, (char[GM_SSH_TEXT_CHARS]){0}));
+        return json_string(gm_ssh_argument_make_absolute(value, (char[GM_SSH_TEXT_CHARS]){0}));
     return json_string(value);
 }
 
@@ -148,8 +148,8 @@ static void change_note(struct gm_pool *pool, const struct gm_option *option, co
                        gm_pool_option(pool, option->name, "its default"), value);
 }
 
-static enum gm_status option_take(struct gm_pool *pool, const struct gm_args *args,
-                                  const struct gm_option *option, struct gm_error *err)
+static enum gm_status option_remember(struct gm_pool *pool, const struct gm_args *args,
+                                      const struct gm_option *option, struct gm_error *err)
 {
     const char *value;
     if (gm_args_given(args, option->name) == NULL ||
@@ -207,7 +207,7 @@ enum gm_status gm_pool_open_private(struct gm_pool *pool, const char *folder, bo
         return gm_error_set(err, GM_NOT_FOUND, "%s is gone, and the run in %s needs it", path,
                             folder);
     GM_TRY(keys_ensure(pool, is_temporary ? "TMPDIR" : "XDG_STATE_HOME", err));
-    return record_read(pool, err);
+    return up_json_read(pool, err);
 }
 
 enum gm_status gm_pool_open(struct gm_pool *pool, const char *folder, const struct gm_args *args,
@@ -217,9 +217,9 @@ enum gm_status gm_pool_open(struct gm_pool *pool, const char *folder, const stru
     GM_TRY(folder_open(pool, folder, err));
     memcpy(pool->keys, pool->folder, GM_PATH_MAX);
     GM_TRY(secrets_ensure(pool, err));
-    GM_TRY(record_read(pool, err));
+    GM_TRY(up_json_read(pool, err));
     for (const struct gm_option *option = args->text->options; option->name != NULL; option++)
-        GM_TRY(option_take(pool, args, option, err));
+        GM_TRY(option_remember(pool, args, option, err));
     const enum gm_status status =
         gm_file_lock(gm_pool_path(pool, "up.lock", path), &pool->lock, err);
     if (status != GM_BUSY)
@@ -266,7 +266,7 @@ static bool folder_is_pool(struct gm_pool *pool, const char *folder)
 
 /* Finds the user's own pool, and reads only its up.json. The caller closes the pool even after a
    failure. */
-static bool own_read(struct gm_pool *pool)
+static bool own_pool_read(struct gm_pool *pool)
 {
     struct gm_config config;
     char link[GM_CONFIG_TEXT_SIZE];
@@ -277,7 +277,7 @@ static bool own_read(struct gm_pool *pool)
     const bool found = folder_is_pool(pool, joined) ||
                        (gm_config_path("pool", link, NULL) == GM_OK && folder_is_pool(pool, link));
     gm_mem_free(joined);
-    return found && record_read(pool, NULL) == GM_OK;
+    return found && up_json_read(pool, NULL) == GM_OK;
 }
 
 static bool ports_clash(const char *first, const char *second)
@@ -294,7 +294,7 @@ enum gm_pool_choice gm_pool_choose(const struct gm_args *args, char own[static G
     if (gm_path_resolve(gm_args_value(args, "--dir"), pool.folder, NULL) == GM_OK &&
         (has_file(&pool, "broker.key") || has_file(&pool, "state.db")))
         return GM_POOL_GIVEN;
-    const bool found = own_read(&pool);
+    const bool found = own_pool_read(&pool);
     const bool clash = ports_clash(gm_args_value(args, "--listen"),
                                    gm_pool_option(&pool, "--listen", GM_POOL_LISTEN));
     memcpy(own, pool.folder, GM_PATH_MAX);
@@ -311,7 +311,7 @@ bool gm_pool_address_find(const struct gm_key_public *broker, char out[static GM
     struct gm_pool pool;
     struct gm_join_line line;
     const char *text;
-    const bool found = own_read(&pool) &&
+    const bool found = own_pool_read(&pool) &&
                        json_unpack(pool.invitations, "{s:{s:s}}", "worker", "line", &text) == 0 &&
                        gm_join_line_parse(text, &line, NULL) == GM_OK &&
                        gm_key_public_equal(&line.broker, broker);

@@ -8,14 +8,14 @@
 #include "pool/keys.h"
 #include "pool/ssh/link.h"
 
-static void line_pass(void *call, enum gm_log_level level, const char *text)
+static void log_line_forward(void *call, enum gm_log_level level, const char *text)
 {
     gm_call_log(call, level, "%s", text);
 }
 
 static struct gm_log log_of(struct gm_call *call)
 {
-    return (struct gm_log){.level = GM_LOG_INFO, .take = line_pass, .take_ctx = call};
+    return (struct gm_log){.level = GM_LOG_INFO, .take = log_line_forward, .take_ctx = call};
 }
 
 enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out, size_t *count,
@@ -24,7 +24,7 @@ enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out
     const struct gm_log log = log_of(call);
     struct gm_hosts_config config = {.log = &log, .stop = call->cancelled};
     struct gm_hosts *hosts;
-    gm_hosts_name(&config, &call->args);
+    gm_hosts_config_from_args(&config, &call->args);
     enum gm_status status = gm_hosts_open(&config, &hosts, err);
     if (status == GM_OK)
         status = gm_hosts_check(hosts, NULL, err);
@@ -75,7 +75,7 @@ static enum gm_status broker_dial(struct gm_private_pool *pool, struct gm_error 
     GM_TRY(gm_private_pool_status(
         pool, gm_broker_open_call(pool->context, pool->processes.line, options, &pool->broker),
         err));
-    gm_buyer_privatize(pool->broker);
+    gm_buyer_pool_wording_enable(pool->broker);
     return GM_OK;
 }
 
@@ -109,12 +109,13 @@ static enum gm_status pool_begin(struct gm_private_pool *pool, struct gm_call *c
     pool->last_context = gm_call_context_new(call);
     if (pool->first_context == NULL || pool->last_context == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    GM_TRY(gm_call_wake_begin(call, context_cancel, pool->context, err));
+    GM_TRY(gm_call_cancel_hook_add(call, context_cancel, pool->context, err));
     return folder_open(pool, folder, err);
 }
 
-enum gm_status gm_private_pool_visit(struct gm_private_pool *pool, struct gm_call *call,
-                                     const char *folder, bool only_looks, struct gm_error *err)
+enum gm_status gm_private_pool_open_broker_only(struct gm_private_pool *pool, struct gm_call *call,
+                                                const char *folder, bool only_looks,
+                                                struct gm_error *err)
 {
     const enum gm_status status = pool_begin(pool, call, folder, err);
     if (status != GM_BUSY)
@@ -133,12 +134,12 @@ enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call
     GM_TRY(pool_begin(pool, call, folder, err));
     struct gm_hosts_config config = {
         .folder = pool->pool.keys, .need = *need, .log = &pool->log, .stop = call->cancelled};
-    gm_hosts_name(&config, &call->args);
+    gm_hosts_config_from_args(&config, &call->args);
     GM_TRY(gm_hosts_open(&config, &pool->hosts, err));
     for (size_t i = 0; i < config.count; i++)
         GM_TRY(gm_pool_host_remember(
-            pool->pool.keys, gm_ssh_argument_anchor(config.names[i], (char[GM_SSH_TEXT_CHARS]){0}),
-            err));
+            pool->pool.keys,
+            gm_ssh_argument_make_absolute(config.names[i], (char[GM_SSH_TEXT_CHARS]){0}), err));
     GM_TRY(broker_start(pool, err));
     return gm_hosts_check(pool->hosts, pool->processes.line, err);
 }
@@ -150,7 +151,7 @@ enum gm_status gm_private_pool_status(struct gm_private_pool *pool, gradmill_sta
         return GM_OK;
     if (status == GRADMILL_CANCELLED && !atomic_load(pool->call->cancelled)) {
         if (pool->hosts != NULL && !pool->is_released)
-            GM_TRY(gm_hosts_verdict(pool->hosts, err));
+            GM_TRY(gm_hosts_enough_check(pool->hosts, err));
         if (atomic_load(&pool->has_failed))
             return gm_error_set(err, pool->failure.status, "%s", pool->failure.text);
     }
@@ -163,11 +164,11 @@ bool gm_private_pool_release(struct gm_private_pool *pool, enum gm_hosts_end end
     if (pool->call == NULL || pool->is_released)
         return has_broker;
     pool->is_released = true;
-    gm_call_wake_end(pool->call);
+    gm_call_cancel_hook_remove(pool->call);
     gm_hosts_close(pool->hosts, has_broker || end == GM_HOSTS_PAUSE ? end : GM_HOSTS_DONE);
     pool->context = pool->last_context;
     if (has_broker)
-        gm_buyer_hurry(pool->broker);
+        gm_buyer_fail_fast_enable(pool->broker);
     return has_broker;
 }
 

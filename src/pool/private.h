@@ -46,9 +46,9 @@ enum gm_status gm_private_pool_open(struct gm_private_pool *pool, struct gm_call
 /* Starts only the broker of a stopped pool, whose jobs make no progress meanwhile. With
    `only_looks`, it can also attach to a running pool. Call gm_private_pool_close even after a
    failure. */
-enum gm_status gm_private_pool_visit(struct gm_private_pool *pool, struct gm_call *call,
-                                     const char *folder, bool only_looks,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_private_pool_open_broker_only(struct gm_private_pool *pool, struct gm_call *call,
+                                                const char *folder, bool only_looks,
+                                                struct gm_error *err) GM_MUST_USE;
 /* Converts the status of a request that used the pool's context. If the pool itself cancelled the
    request, the error gives the pool's reason. */
 enum gm_status gm_private_pool_status(struct gm_private_pool *pool, gradmill_status status,

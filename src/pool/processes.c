@@ -116,7 +116,7 @@ static void option_add(struct command *command, const char *name, const char *va
     word_add(command, value);
 }
 
-static void remembered_add(struct command *command, const struct gm_pool *pool)
+static void remembered_options_add(struct command *command, const struct gm_pool *pool)
 {
     const char *name;
     json_t *values;
@@ -175,7 +175,7 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
         option_add(&command, "--http", usual ? "127.0.0.1:7780" : "127.0.0.1:0");
         option_add(&command, "--http-token", gm_pool_path(pool, "page.token", token));
     }
-    remembered_add(&command, pool);
+    remembered_options_add(&command, pool);
     /* A restarted broker keeps the ports that the system chose at first. */
     if (p->listening[0] != '\0')
         option_add(&command, "--listen", p->listening);
@@ -206,7 +206,7 @@ static enum gm_status worker_start(struct gm_pool_processes *p, struct gm_error 
     return command_start(p, &p->worker, &command, gm_pool_path(p->pool, "trusted.log", log), err);
 }
 
-static enum gm_status line_make(struct gm_pool_processes *p, struct gm_error *err)
+static enum gm_status join_line_make(struct gm_pool_processes *p, struct gm_error *err)
 {
     char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
     GM_TRY(gm_address_split(p->listening, host, port, err));
@@ -228,7 +228,7 @@ enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const str
     struct gm_hosts_config config = {.count = gm_u64_min(json_array_size(names), GM_HOSTS_MAX),
                                      .folder = pool->folder,
                                      .tolerant = gm_args_given(args, "--ssh") == NULL,
-                                     .hub = gm_pool_option(pool, "--hub", gm_hosts_hub()),
+                                     .hub = gm_pool_option(pool, "--hub", gm_hosts_hub_url()),
                                      .threads = gm_pool_option(pool, "--threads", NULL),
                                      .log = processes->log,
                                      .stop = processes->stop};
@@ -250,7 +250,7 @@ enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_erro
             return broker_error(processes, err);
     }
     warnings_show(processes);
-    GM_TRY(line_make(processes, err));
+    GM_TRY(join_line_make(processes, err));
     return processes->is_idle ? GM_OK : worker_start(processes, err);
 }
 
@@ -259,7 +259,7 @@ enum gm_status gm_pool_attach(struct gm_pool_processes *processes, struct gm_err
     if (processes->pool->broker_key[0] == '\0' || !ready_read(processes))
         return gm_error_set(err, GM_BUSY, "%s: another run is starting in this folder",
                             processes->pool->folder);
-    return line_make(processes, err);
+    return join_line_make(processes, err);
 }
 
 /* ---- running ---- */
@@ -283,7 +283,7 @@ static bool restart_is_due(const struct gm_pool_processes *p, struct gm_child *c
 
 /* Sends SIGUSR1 to tell the broker of an outage, so that it extends its deadlines. It waits until
    the broker is ready, since the signal would kill one that is still starting. */
-static void outage_pass(struct gm_pool_processes *p, uint64_t now_ms)
+static void outage_signal_send(struct gm_pool_processes *p, uint64_t now_ms)
 {
     char line[LINE_CHARS];
     p->is_ready = p->is_ready || line_find(p, READY_LINE, line);
@@ -308,7 +308,7 @@ enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_
         if (!processes->is_idle &&
             restart_is_due(processes, &processes->worker, &processes->worker_restart, now_ms))
             GM_TRY(worker_start(processes, err));
-        outage_pass(processes, now_ms);
+        outage_signal_send(processes, now_ms);
     }
     return GM_OK;
 }

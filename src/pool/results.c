@@ -13,7 +13,7 @@ enum { CHECKPOINTS_KEPT = 5 /* as many as a broker keeps */, WORD_CHARS = 64 };
 
 bool gm_pool_has_model(const char *folder)
 {
-    char *weights = gm_result_files_weights(folder);
+    char *weights = gm_result_weights_path(folder);
     const bool found = weights != NULL && gm_path_exists(weights);
     gm_mem_free(weights);
     return found;
@@ -111,8 +111,8 @@ static enum gm_status checkpoint_fetch(const struct gm_pool_results *results, co
     return step_fetch(results, job, below, option, is_fed, err);
 }
 
-enum gm_status gm_pool_earlier_fetch(const struct gm_pool_results *results, const char *job,
-                                     uint64_t save_every, json_t *last, struct gm_error *err)
+enum gm_status gm_pool_checkpoints_fetch(const struct gm_pool_results *results, const char *job,
+                                         uint64_t save_every, json_t *last, struct gm_error *err)
 {
     const uint64_t count = save_every != 0 ? count_of(last, "step") / save_every : 0;
     if (count_of(last, "best_step") != 0) {
@@ -149,8 +149,8 @@ static enum gm_status model_fetch(const struct gm_pool_results *results, const c
 
 /* Fetches all weights that the broker has kept of a job. The latest come first, since a batch
    scheduler may kill the process before all are written. */
-static enum gm_status kept_fetch(const struct gm_pool_results *results, const char *job,
-                                 json_t *kept, bool is_over, struct gm_error *err)
+static enum gm_status kept_weights_fetch(const struct gm_pool_results *results, const char *job,
+                                         json_t *kept, bool is_over, struct gm_error *err)
 {
     const bool is_fed = json_is_true(json_object_get(kept, "fed"));
     const uint64_t step = count_of(kept, "step"), updates = count_of(kept, "updates");
@@ -166,7 +166,7 @@ static enum gm_status kept_fetch(const struct gm_pool_results *results, const ch
         else if (every == 0 || step % every != 0)
             GM_TRY(checkpoint_fetch(results, job, step, updates, is_fed, err));
     }
-    return is_fed ? GM_OK : gm_pool_earlier_fetch(results, job, every, kept, err);
+    return is_fed ? GM_OK : gm_pool_checkpoints_fetch(results, job, every, kept, err);
 }
 
 /* Skips a job that the pool does not know, because it ended in an earlier pool or was never
@@ -177,12 +177,12 @@ static enum gm_status job_fetch(const struct gm_pool_results *results, const cha
     struct gm_private_pool *pool = results->pool;
     if (!gm_job_of_folder(job, (uint8_t[GM_ID_BYTES]){0}))
         return GM_OK;
-    const gradmill_status asked = gm_job_kept_call(pool->context, pool->broker, job);
+    const gradmill_status asked = gm_job_checkpoints_call(pool->context, pool->broker, job);
     if (asked == GRADMILL_NOT_FOUND)
         return GM_OK;
     GM_TRY(gm_private_pool_status(pool, asked, err));
     json_t *kept = json_incref(result_of(results));
-    const enum gm_status status = kept_fetch(results, job, kept, is_over, err);
+    const enum gm_status status = kept_weights_fetch(results, job, kept, is_over, err);
     json_decref(kept);
     return status;
 }

@@ -34,9 +34,9 @@ enum gm_status gm_pool_weights_fetch(const struct gm_pool_results *results, cons
                                      struct gm_error *err) GM_MUST_USE;
 /* Fetches best/ and the checkpoints. `last` has the job's "step" and "best_step", and gets its
    "best_path". Do not use this for a job that its buyer feeds (GRPO), which writes best/ itself. */
-enum gm_status gm_pool_earlier_fetch(const struct gm_pool_results *results, const char *job,
-                                     uint64_t save_every, json_t *last,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_pool_checkpoints_fetch(const struct gm_pool_results *results, const char *job,
+                                         uint64_t save_every, json_t *last,
+                                         struct gm_error *err) GM_MUST_USE;
 /* Fetches best/, the checkpoints and the latest weights of each job in `out`, which is one job or a
    sweep. The latest weights become checkpoint-STEP, or the job's model if the run `is_over`. A job
    whose weights may depend on a wrong result is skipped. */

@@ -30,7 +30,7 @@ static bool ipv4_is_private(const uint8_t ip[static 4])
            (ip[0] == 169 && ip[1] == 254);
 }
 
-static enum gm_reach host_reach(const char *host)
+static enum gm_reach host_reachability(const char *host)
 {
     struct gm_ip ip;
     const char *domain = strrchr(host, '.');
@@ -45,14 +45,15 @@ static enum gm_reach host_reach(const char *host)
     return is_private ? GM_REACH_NETWORK : GM_REACH_ANYWHERE;
 }
 
-enum gm_reach gm_reach_of(const char *addresses)
+enum gm_reach gm_addresses_widest_reach(const char *addresses)
 {
     char address[GM_ADDRESS_CHARS], host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
     enum gm_reach widest = GM_REACH_MACHINE;
     while (addresses != NULL) {
         addresses = gm_address_first(addresses, address);
-        if (gm_address_split(address, host, port, NULL) == GM_OK && host_reach(host) > widest)
-            widest = host_reach(host);
+        if (gm_address_split(address, host, port, NULL) == GM_OK &&
+            host_reachability(host) > widest)
+            widest = host_reachability(host);
     }
     return widest;
 }
@@ -78,7 +79,7 @@ bool gm_restart_helps(int exit_code)
 /* Returns whether to tell the broker that a host's tunnel is down. Each report gives workers a
    whole GM_BROKER_RETURN_MS to reconnect, so even a short outage takes that much from the host's
    allowance. */
-bool gm_outage_excuse(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms)
+bool gm_outage_should_report(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms)
 {
     if (heard_ms == 0 || now_ms < heard_ms + SILENT_MS ||
         now_ms + GM_BROKER_RETURN_MS < outage->until_ms + RENEW_MS)
@@ -95,7 +96,7 @@ bool gm_outage_excuse(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_
 
 /* ---- arrivals and departures ---- */
 
-static const char *text_of(json_t *object, const char *name)
+static const char *json_text_field(json_t *object, const char *name)
 {
     return gradmill_record_text(&(gradmill_record){.object = object}, name);
 }
@@ -103,7 +104,7 @@ static const char *text_of(json_t *object, const char *name)
 static const json_t *machines_of(const json_t *workers, const char *key)
 {
     for (size_t i = 0; i < json_array_size(workers); i++) {
-        if (strcmp(text_of(json_array_get(workers, i), "worker"), key) == 0)
+        if (strcmp(json_text_field(json_array_get(workers, i), "worker"), key) == 0)
             return json_object_get(json_array_get(workers, i), "machines");
     }
     return NULL;
@@ -111,47 +112,50 @@ static const json_t *machines_of(const json_t *workers, const char *key)
 
 static bool is_gone(json_t *machine)
 {
-    return strcmp(text_of(machine, "activity"), "gone") == 0;
+    return strcmp(json_text_field(machine, "activity"), "gone") == 0;
 }
 
 /* Counts the connected machines with this label among the first `end` of the list. Machines may
    share a key and a label, so two lists can only be compared by counting. */
-static size_t present_count(const json_t *machines, size_t end, const char *label,
-                            const char **why_gone)
+static size_t connected_machines_count(const json_t *machines, size_t end, const char *label,
+                                       const char **why_gone)
 {
     size_t count = 0;
     for (size_t i = 0; i < end && i < json_array_size(machines); i++) {
         json_t *machine = json_array_get(machines, i);
-        if (strcmp(text_of(machine, "label"), label) != 0)
+        if (strcmp(json_text_field(machine, "label"), label) != 0)
             continue;
         count += !is_gone(machine);
         if (is_gone(machine) && why_gone != NULL)
-            *why_gone = text_of(machine, "activity_why");
+            *why_gone = json_text_field(machine, "activity_why");
     }
     return count;
 }
 
 /* A restarted broker may list a machine before it has learned its label. */
-static bool has_one_present(const json_t *machines)
+static bool is_single_connected_machine(const json_t *machines)
 {
     return json_array_size(machines) == 1 && !is_gone(json_array_get(machines, 0));
 }
 
 /* Calls `tell` for each machine that is connected in the list `workers`, but not in `others`. */
-static void surplus_tell(const json_t *workers, const json_t *others, bool arrived,
-                         void (*tell)(void *ctx, const struct gm_roster_change *change), void *ctx)
+static void extra_machines_report(const json_t *workers, const json_t *others, bool arrived,
+                                  void (*tell)(void *ctx, const struct gm_roster_change *change),
+                                  void *ctx)
 {
     for (size_t i = 0; i < json_array_size(workers); i++) {
-        const char *key = text_of(json_array_get(workers, i), "worker");
+        const char *key = json_text_field(json_array_get(workers, i), "worker");
         const json_t *own = json_object_get(json_array_get(workers, i), "machines");
-        if (has_one_present(own) && has_one_present(machines_of(others, key)))
+        if (is_single_connected_machine(own) &&
+            is_single_connected_machine(machines_of(others, key)))
             continue;
         for (size_t j = 0; j < json_array_size(own); j++) {
             json_t *machine = json_array_get(own, j);
-            struct gm_roster_change change = {key, text_of(machine, "label"), "", arrived};
-            if (!is_gone(machine) && present_count(own, j, change.label, NULL) >=
-                                         present_count(machines_of(others, key), SIZE_MAX,
-                                                       change.label, arrived ? NULL : &change.why))
+            struct gm_roster_change change = {key, json_text_field(machine, "label"), "", arrived};
+            if (!is_gone(machine) &&
+                connected_machines_count(own, j, change.label, NULL) >=
+                    connected_machines_count(machines_of(others, key), SIZE_MAX, change.label,
+                                             arrived ? NULL : &change.why))
                 tell(ctx, &change);
         }
     }
@@ -160,6 +164,6 @@ static void surplus_tell(const json_t *workers, const json_t *others, bool arriv
 void gm_roster_compare(const json_t *before, const json_t *after,
                        void (*tell)(void *ctx, const struct gm_roster_change *change), void *ctx)
 {
-    surplus_tell(before, after, false, tell, ctx);
-    surplus_tell(after, before, true, tell, ctx);
+    extra_machines_report(before, after, false, tell, ctx);
+    extra_machines_report(after, before, true, tell, ctx);
 }

@@ -11,7 +11,7 @@
 enum gm_reach { GM_REACH_MACHINE, GM_REACH_NETWORK, GM_REACH_ANYWHERE };
 
 /* Returns the widest reach among the list's addresses. */
-enum gm_reach gm_reach_of(const char *addresses);
+enum gm_reach gm_addresses_widest_reach(const char *addresses);
 
 /* The backoff for restarting a process. It starts zeroed. */
 struct gm_restart {
@@ -38,7 +38,7 @@ struct gm_outage {
 
 /* Returns whether to tell the broker of an outage now. The host has last answered at `heard_ms`;
    0 means that no worker runs there. */
-bool gm_outage_excuse(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms);
+bool gm_outage_should_report(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms);
 
 struct gm_roster_change {
     const char *key, *label; /* The label is untrusted text from the worker, and may be empty. */

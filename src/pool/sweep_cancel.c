@@ -33,7 +33,7 @@ static json_t *curves_get(struct gm_buyer *buyer, const struct gm_job_view *view
 
 /* Sets the call's result to a description of the job as it will be once cancelled, and returns the
    job's outcome as a status. */
-static enum gm_status end_describe(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status cancelled_job_describe(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct gm_job_view view;
     uint8_t id[GM_ID_BYTES];
@@ -52,7 +52,7 @@ static enum gm_status end_describe(struct gm_buyer *buyer, struct gm_error *err)
     return gm_job_view_clean(&view, err);
 }
 
-static const char *folder_of(const char *out, json_t *job, char folder[static GM_PATH_MAX])
+static const char *job_folder_path(const char *out, json_t *job, char folder[static GM_PATH_MAX])
 {
     folder[0] = '\0';
     gm_text_append(folder, GM_PATH_MAX, "%s/%s", out, gm_sweep_job_text(job, "name"));
@@ -61,7 +61,7 @@ static const char *folder_of(const char *out, json_t *job, char folder[static GM
 
 /* Ends a job that this pool's broker does not know, because it ended in an earlier pool or was
    never submitted. It is marked as cancelled unless it has a final state already. */
-static enum gm_status unknown_end(struct gm_call *call, json_t *job, struct gm_error *err)
+static enum gm_status unknown_job_cancel(struct gm_call *call, json_t *job, struct gm_error *err)
 {
     const char *state = gm_sweep_job_text(job, "state");
     struct gm_error why;
@@ -80,13 +80,15 @@ static enum gm_status job_end(const struct gm_pool_results *results, const char 
     struct gm_private_pool *pool = results->pool;
     struct gm_error why;
     if (!gm_job_of_folder(folder, (uint8_t[GM_ID_BYTES]){0}))
-        return unknown_end(pool->call, job, err);
-    const enum gm_status outcome = gm_private_pool_status(
-        pool, gm_buyer_run(pool->context, pool->broker, "cancel", NULL, NULL, folder, end_describe),
-        &why);
+        return unknown_job_cancel(pool->call, job, err);
+    const enum gm_status outcome =
+        gm_private_pool_status(pool,
+                               gm_buyer_run(pool->context, pool->broker, "cancel", NULL, NULL,
+                                            folder, cancelled_job_describe),
+                               &why);
     json_t *end = gradmill_context_result(pool->context)->object;
     if (json_object_get(end, "state") == NULL)
-        return outcome == GM_NOT_FOUND ? unknown_end(pool->call, job, err)
+        return outcome == GM_NOT_FOUND ? unknown_job_cancel(pool->call, job, err)
                                        : gm_error_set(err, outcome, "%s", why.text);
     gm_sweep_fields_copy(job, end,
                          "step replicas loss_last cost currency assurance single_steps "
@@ -104,7 +106,7 @@ static enum gm_status job_end(const struct gm_pool_results *results, const char 
     return gm_sweep_job_state_set(pool->call, job, state, outcome != GM_OK ? &why : NULL, err);
 }
 
-static void table_tell(struct gm_call *call, const char *text)
+static void lines_log(struct gm_call *call, const char *text)
 {
     for (size_t length; *text != '\0'; text += length + (text[length] != '\0')) {
         length = strcspn(text, "\n");
@@ -124,17 +126,18 @@ static enum gm_status jobs_end(const struct gm_pool_results *results, const char
     GM_TRY(gm_sweep_record_read(out, jobs, err));
     json_array_foreach(jobs, index, job)
     {
-        GM_TRY(job_end(results, folder_of(out, job, folder), job, err));
+        GM_TRY(job_end(results, job_folder_path(out, job, folder), job, err));
     }
     GM_TRY(gm_sweep_record_write(out, jobs, err));
     GM_TRY(gm_sweep_compare(out, jobs, &comparison, err));
     gm_sweep_fields_copy(summary, comparison, "jobs page text");
-    table_tell(results->pool->call, gm_sweep_job_text(comparison, "text"));
+    lines_log(results->pool->call, gm_sweep_job_text(comparison, "text"));
     json_decref(comparison);
     json_array_foreach(jobs, index, job)
     {
         if (json_object_get(job, "fingerprint") == NULL)
-            (void)gm_pool_submissions_move(folder_of(out, job, folder), GM_SUBMISSION_FILE, NULL);
+            (void)gm_pool_submissions_move(job_folder_path(out, job, folder), GM_SUBMISSION_FILE,
+                                           NULL);
     }
     return GM_OK;
 }

@@ -11,15 +11,15 @@
 #include "train/result/provenance_inputs.h"
 #include "train/run/job_options.h"
 
-static bool have_same(const json_t *first, const json_t *second, const char *name)
+static bool fields_equal(const json_t *first, const json_t *second, const char *name)
 {
     return json_equal(json_object_get(first, name), json_object_get(second, name)) != 0;
 }
 
 /* Returns whether the job's settings or data differ from those submitted from `folder`. If that
    cannot be determined, it returns false and leaves the check to the submission. */
-static bool origin_differs(struct gm_call *call, const struct gm_job_source *source,
-                           const char *folder)
+static bool submitted_inputs_differ(struct gm_call *call, const struct gm_job_source *source,
+                                    const char *folder)
 {
     json_t *then = NULL, *now = NULL;
     struct gm_job *job = NULL;
@@ -29,7 +29,7 @@ static bool origin_differs(struct gm_call *call, const struct gm_job_source *sou
         gm_job_open(source, &job, &ignored) == GM_OK &&
         (job->model.base == NULL || gm_job_base_find(job, &ignored) == GM_OK) &&
         gm_origin_make(job, call->cancelled, &now, &ignored) == GM_OK &&
-        !(have_same(then, now, "job") && have_same(then, now, "inputs"));
+        !(fields_equal(then, now, "job") && fields_equal(then, now, "inputs"));
     gm_job_free(job);
     json_decref(then);
     json_decref(now);
@@ -48,7 +48,7 @@ static enum gm_status job_check(struct gm_call *call, const struct gm_job_source
                                   folder)
                    : GM_OK;
     enum gm_status status = gm_sweep_source_make(shared, job, &source, err);
-    if (status == GM_OK && origin_differs(call, &source.job, folder))
+    if (status == GM_OK && submitted_inputs_differ(call, &source.job, folder))
         status = gm_error_set(
             err, GM_EXISTS, "%s has a sweep with other settings or data: name another --out", out);
     json_decref(source.texts);

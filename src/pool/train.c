@@ -39,7 +39,8 @@ struct run {
     struct gm_pool_results results;
 };
 
-static enum gm_status status_of(struct run *run, gradmill_status status, struct gm_error *err)
+static enum gm_status pool_call_status(struct run *run, gradmill_status status,
+                                       struct gm_error *err)
 {
     return gm_private_pool_status(&run->pool, status, err);
 }
@@ -88,10 +89,10 @@ static enum gm_status options_check(const struct gm_args *args, struct gm_error 
 
 /* Describes whatever is in the --out folder that this command must not overwrite, or returns
    NULL. */
-static const char *out_content(const struct run *run)
+static const char *out_folder_conflict(const struct run *run)
 {
     const char *out = run->out;
-    if (gm_train_over_ssh_is_in(out))
+    if (gm_train_ssh_run_exists(out))
         return run->is_sweep && has_file(out, GM_SUBMISSION_FILE) ? "an unfinished single job"
                : !run->is_sweep && has_file(out, "sweep.json")    ? "an unfinished sweep"
                                                                   : NULL;
@@ -108,14 +109,14 @@ static enum gm_status out_check(struct run *run, struct gm_error *err)
     GM_TRY(gm_args_required(&run->call->args, "--out", &run->out, err));
     if (snprintf(run->folder, sizeof run->folder, "%s/pool", run->out) >= GM_PATH_MAX / 2)
         return gm_error_set(err, GM_USAGE, "--out: the path is too long");
-    const char *content = out_content(run);
-    run->is_new = !gm_train_over_ssh_is_in(run->out);
+    const char *content = out_folder_conflict(run);
+    run->is_new = !gm_train_ssh_run_exists(run->out);
     return content == NULL ? GM_OK
                            : gm_error_set(err, GM_EXISTS, "%s has %s already: name another --out",
                                           run->out, content);
 }
 
-static size_t twins_count(const struct run *run)
+static size_t replicated_jobs_count(const struct run *run)
 {
     size_t count = 0;
     for (size_t i = 0; i < run->needs.count; i++)
@@ -125,15 +126,15 @@ static size_t twins_count(const struct run *run)
 
 static size_t hosts_needed(const struct run *run)
 {
-    return twins_count(run) > 0 ? 2 : 1;
+    return replicated_jobs_count(run) > 0 ? 2 : 1;
 }
 
-static enum gm_status trust_tell(const struct run *run, struct gm_error *err)
+static enum gm_status replication_check(const struct run *run, struct gm_error *err)
 {
     if (run->host_count < hosts_needed(run))
         return gm_error_set(err, GM_USAGE,
                             "twins need two hosts: add another --ssh, or --set verify.replicate=0");
-    if (twins_count(run) < run->needs.count)
+    if (replicated_jobs_count(run) < run->needs.count)
         gm_call_log(run->call, GM_LOG_WARN,
                     "%s only audited, which deters skipping work but rarely finds a forgery; with "
                     "%s--set verify.replicate=1, each step is computed on two hosts",
@@ -178,22 +179,22 @@ static enum gm_status memory_check(const struct run *run, struct gm_error *err)
 
 /* Downloads the base model to this machine. The hosts download it at the same time, so neither
    download waits for the other. */
-static enum gm_status base_pull(struct run *run, const struct gm_job_needs *job,
-                                struct gm_error *err)
+static enum gm_status base_model_pull(struct run *run, const struct gm_job_needs *job,
+                                      struct gm_error *err)
 {
     char name[GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE], size[GM_TEXT_SIZE_CHARS];
     (void)snprintf(name, sizeof name, "%s@%s", job->base.name, job->base.revision);
     gm_call_log(run->call, GM_LOG_INFO,
                 "fetching %s (%s) from the Hub, since this machine audits the hosts with it",
                 job->base.name, gm_text_from_size(size, job->weights_bytes));
-    GM_TRY(status_of(run, gm_pull_call(run->pool.context, name, NULL), err));
+    GM_TRY(pool_call_status(run, gm_pull_call(run->pool.context, name, NULL), err));
     GM_TRY(gm_run_needs_find(run->call, run->job_path, &run->needs, err));
     GM_TRY(gm_run_needs_disks_check(&run->needs, run->folder, err));
     GM_TRY(gm_hosts_disks_check(run->pool.hosts, &gm_run_needs_largest(&run->needs)->host, err));
     return memory_check(run, err);
 }
 
-static enum gm_status hosts_ready(struct run *run, struct gm_error *err)
+static enum gm_status hosts_prepare(struct run *run, struct gm_error *err)
 {
     struct gm_private_pool *pool = &run->pool;
     const struct gm_job_needs *largest = gm_run_needs_largest(&run->needs);
@@ -209,7 +210,7 @@ static enum gm_status hosts_ready(struct run *run, struct gm_error *err)
     GM_TRY(gm_hosts_serve(pool->hosts, pool->broker, hosts_needed(run), pool->context, err));
     for (size_t i = 0; i < run->needs.count; i++) {
         if (run->needs.jobs[i].lacks_base)
-            GM_TRY(base_pull(run, &run->needs.jobs[i], err));
+            GM_TRY(base_model_pull(run, &run->needs.jobs[i], err));
     }
     largest = gm_run_needs_largest(&run->needs);
     if (largest->host.base.name[0] == '\0' && largest->host.tunnel_bytes >= 1 << 20)
@@ -228,7 +229,7 @@ static enum gm_status job_submit(struct run *run, struct gm_error *err)
     gm_buyer_queue(run->pool.broker);
     enum gm_status status = gm_option_list_pick(&options, &run->call->args, gm_submit_options, err);
     if (status == GM_OK)
-        status = status_of(
+        status = pool_call_status(
             run,
             gm_broker_submit_call(run->pool.context, run->pool.broker, run->job_path, options.list),
             err);
@@ -241,11 +242,13 @@ static enum gm_status job_submit(struct run *run, struct gm_error *err)
 
 /* Fetches the best weights and the checkpoints that a local `train` would have written, because the
    pool is about to be deleted. `last` describes the job's result. */
-static enum gm_status earlier_fetch(struct run *run, const struct gm_job_needs *needs,
-                                    const char *job, json_t *last, struct gm_error *err)
+static enum gm_status best_and_checkpoints_fetch(struct run *run, const struct gm_job_needs *needs,
+                                                 const char *job, json_t *last,
+                                                 struct gm_error *err)
 {
-    return needs->is_fed ? GM_OK
-                         : gm_pool_earlier_fetch(&run->results, job, needs->save_every, last, err);
+    return needs->is_fed
+               ? GM_OK
+               : gm_pool_checkpoints_fetch(&run->results, job, needs->save_every, last, err);
 }
 
 /* Fetches the best weights and the checkpoints of a job that has diverged, since a local run leaves
@@ -253,16 +256,17 @@ static enum gm_status earlier_fetch(struct run *run, const struct gm_job_needs *
 static enum gm_status diverged_fetch(struct run *run, const struct gm_job_needs *needs,
                                      const char *job, struct gm_error *err)
 {
-    GM_TRY(status_of(run, gm_job_status_call(run->pool.context, run->pool.broker, job), err));
+    GM_TRY(
+        pool_call_status(run, gm_job_status_call(run->pool.context, run->pool.broker, job), err));
     json_t *last =
         json_pack("{s:O?, s:i}", "step", json_object_get(result_of(run), "step"), "best_step", 1);
-    const enum gm_status status = earlier_fetch(run, needs, job, last, err);
+    const enum gm_status status = best_and_checkpoints_fetch(run, needs, job, last, err);
     json_decref(last);
     return status;
 }
 
-static const char *folder_of(const struct run *run, const struct gm_job_needs *job,
-                             char out[static GM_PATH_MAX])
+static const char *job_folder_path(const struct run *run, const struct gm_job_needs *job,
+                                   char out[static GM_PATH_MAX])
 {
     out[0] = '\0';
     gm_text_append(out, GM_PATH_MAX, "%s%s%s", run->out, run->is_sweep ? "/" : "", job->name);
@@ -272,13 +276,13 @@ static const char *folder_of(const struct run *run, const struct gm_job_needs *j
 /* Recomputes the steps that are doubtful because their host was banned. A continued run must ask
    for this itself, since nobody else can reach its broker. Steps that stay doubtful are reported
    with the result. */
-static enum gm_status doubts_resolve(struct run *run, struct gm_error *err)
+static enum gm_status doubtful_steps_recompute(struct run *run, struct gm_error *err)
 {
     static const char *const options[] = {"wait", NULL};
     const struct gm_private_pool *pool = &run->pool;
     char folder[GM_PATH_MAX];
     for (size_t i = 0; i < run->needs.count; i++) {
-        if (!has_file(folder_of(run, &run->needs.jobs[i], folder), GM_SUBMISSION_FILE) ||
+        if (!has_file(job_folder_path(run, &run->needs.jobs[i], folder), GM_SUBMISSION_FILE) ||
             gm_job_status_call(pool->context, pool->broker, folder) != GRADMILL_OK)
             continue;
         const gradmill_record *job = gradmill_context_result(pool->context);
@@ -289,7 +293,7 @@ static enum gm_status doubts_resolve(struct run *run, struct gm_error *err)
         const gradmill_status status =
             gm_job_recheck_call(pool->context, pool->broker, folder, options);
         if (status != GRADMILL_UNTRUSTED)
-            GM_TRY(status_of(run, status, err));
+            GM_TRY(pool_call_status(run, status, err));
     }
     return GM_OK;
 }
@@ -308,13 +312,13 @@ static enum gm_status sweep_job_finish(struct run *run, json_t *job, struct gm_e
     const gradmill_status status = gm_job_status_call(run->pool.context, run->pool.broker, id);
     if (status == GRADMILL_NOT_FOUND)
         return GM_OK;
-    GM_TRY(status_of(run, status, err));
+    GM_TRY(pool_call_status(run, status, err));
     if (strcmp(gradmill_record_text(gradmill_context_result(run->pool.context), "state"),
                "running") == 0 ||
         strcmp(state, "doubtful") == 0)
         run->has_ended = false;
-    if (gm_pool_has_model(folder_of(run, needs, folder)))
-        return earlier_fetch(run, needs, folder, job, err);
+    if (gm_pool_has_model(job_folder_path(run, needs, folder)))
+        return best_and_checkpoints_fetch(run, needs, folder, job, err);
     return strcmp(state, "diverged") == 0 ? diverged_fetch(run, needs, folder, err) : GM_OK;
 }
 
@@ -334,8 +338,8 @@ static enum gm_status sweep_finish(struct run *run, const json_t *jobs, enum gm_
 
 static enum gm_status job_watch(struct run *run, struct gm_error *err)
 {
-    const enum gm_status status =
-        status_of(run, gm_job_watch_call(run->pool.context, run->pool.broker, run->out), err);
+    const enum gm_status status = pool_call_status(
+        run, gm_job_watch_call(run->pool.context, run->pool.broker, run->out), err);
     struct gm_error ignored;
     if (status == GM_DIVERGED)
         run->has_ended = diverged_fetch(run, run->needs.jobs, run->out, &ignored) == GM_OK;
@@ -355,10 +359,10 @@ static enum gm_status result_get(struct run *run, struct gm_error *err)
                                  err));
     json_t *result = result_of(run);
     GM_TRY(gm_call_result(run->call, json_incref(result), err));
-    GM_TRY(earlier_fetch(run, run->needs.jobs, run->out, result, err));
+    GM_TRY(best_and_checkpoints_fetch(run, run->needs.jobs, run->out, result, err));
     const gradmill_status status = gm_job_verify_call(pool->context, pool->broker, run->out, NULL);
     (void)json_object_set(result, "verify", result_of(run));
-    return status_of(run, status, err);
+    return pool_call_status(run, status, err);
 }
 
 static enum gm_status job_run(struct run *run, struct gm_error *err)
@@ -371,10 +375,10 @@ static enum gm_status job_run(struct run *run, struct gm_error *err)
             gm_pool_submissions_move(run->out, GM_SUBMISSION_ENDED, GM_SUBMISSION_FILE);
         GM_TRY(gm_pool_sweep_check(run->call, run->job_path, run->out, err));
     }
-    GM_TRY(trust_tell(run, err));
-    GM_TRY(hosts_ready(run, err));
+    GM_TRY(replication_check(run, err));
+    GM_TRY(hosts_prepare(run, err));
     if (!run->is_quote)
-        GM_TRY(doubts_resolve(run, err));
+        GM_TRY(doubtful_steps_recompute(run, err));
     if (!run->is_quote && !run->is_sweep && gm_pool_has_model(run->out)) {
         gm_call_log(run->call, GM_LOG_INFO, "%s has the weights of its job, which is checked again",
                     run->out);
@@ -399,7 +403,7 @@ static enum gm_status job_run(struct run *run, struct gm_error *err)
 
 /* Writes the weights of an unfinished job to the output folder. People stop when the loss is good
    enough, or lose their host, and may never continue the job. */
-static void weights_leave(struct run *run)
+static void unfinished_weights_write(struct run *run)
 {
     struct gm_error why;
     run->results.written = json_array();
@@ -438,10 +442,10 @@ static void run_end(struct run *run, enum gm_status status, struct gm_error *err
                                   : goes_on            ? GM_HOSTS_DRAIN
                                                        : GM_HOSTS_DONE;
     if (gm_private_pool_release(pool, end) && goes_on && !is_foreign)
-        weights_leave(run);
+        unfinished_weights_write(run);
     pool->is_spent = was_ours && !goes_on && !pauses && !is_foreign;
     gm_private_pool_close(pool, end);
-    if ((pool->is_spent && is_used) || (run->is_revived && !gm_train_over_ssh_is_in(run->out)))
+    if ((pool->is_spent && is_used) || (run->is_revived && !gm_train_ssh_run_exists(run->out)))
         gm_pool_submissions_end(run->out, run->is_sweep);
     if (pool->is_spent)
         (void)gm_dir_remove(run->out, NULL);

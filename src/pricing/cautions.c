@@ -4,7 +4,7 @@
 
 #include "hw/conditions.h"
 
-static enum gm_caution worse(enum gm_caution so_far, bool known, bool found)
+static enum gm_caution caution_combine(enum gm_caution so_far, bool known, bool found)
 {
     const enum gm_caution now = found ? GM_CAUTION_YES : known ? GM_CAUTION_NO : GM_CAUTION_UNKNOWN;
     return now > so_far ? now : so_far;
@@ -12,8 +12,9 @@ static enum gm_caution worse(enum gm_caution so_far, bool known, bool found)
 
 enum gm_caution gm_caution_disturbed(const struct gm_report *report, json_t *sentences)
 {
-    double share = gm_conditions_share(report, GM_CONDITIONS_CPUS);
-    enum gm_caution answer = worse(GM_CAUTION_NO, share >= 0, share > GM_CONDITIONS_SHARE_MAX);
+    double share = gm_conditions_others_share(report, GM_CONDITIONS_CPUS);
+    enum gm_caution answer =
+        caution_combine(GM_CAUTION_NO, share >= 0, share > GM_CONDITIONS_SHARE_MAX);
     if (answer == GM_CAUTION_YES)
         (void)json_array_append_new(sentences,
                                     json_sprintf("other programs used %.0f %% of the CPUs during "
@@ -23,8 +24,8 @@ enum gm_caution gm_caution_disturbed(const struct gm_report *report, json_t *sen
         const struct gm_report_device *device = &report->devices[i];
         if (device->info.cpu_again || strcmp(device->info.backend, "cpu") == 0)
             continue;
-        share = gm_conditions_share(report, i);
-        answer = worse(answer, share >= 0, share > GM_CONDITIONS_SHARE_MAX);
+        share = gm_conditions_others_share(report, i);
+        answer = caution_combine(answer, share >= 0, share > GM_CONDITIONS_SHARE_MAX);
         if (share > GM_CONDITIONS_SHARE_MAX)
             (void)json_array_append_new(sentences,
                                         json_sprintf("other programs used %s during %.0f %% of its "
@@ -41,7 +42,7 @@ enum gm_caution gm_caution_throttled(const struct gm_report *report, json_t *sen
         char text[GM_THROTTLE_TEXT_SIZE];
         uint64_t reasons;
         const bool known = gm_conditions_throttle(&report->devices[i].sustained, &reasons);
-        answer = worse(answer, known, reasons != 0);
+        answer = caution_combine(answer, known, reasons != 0);
         if (reasons != 0)
             (void)json_array_append_new(sentences, json_sprintf("%s was throttled (%s)",
                                                                 report->devices[i].label,

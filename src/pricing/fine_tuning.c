@@ -4,7 +4,7 @@ struct gm_fine_tuning gm_fine_tuning_reported(const struct gm_report_device *dev
 {
     struct gm_fine_tuning tuning = {.memory_bytes = device->info.memory_bytes};
     for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
-        const struct gm_figure *figure = gm_lora_find(&device->figures, kind);
+        const struct gm_figure *figure = gm_lora_measurement_find(&device->figures, kind);
         tuning.tokens_per_s[kind] = figure != NULL ? gm_figure_spread(figure).median : 0;
     }
     return tuning;
@@ -28,11 +28,11 @@ static json_t *method_json(const struct gm_fine_tuning *tuning, enum gm_lora_kin
     const double rate = tuning->tokens_per_s[kind];
     json_t *json = json_pack("{s:s, s:o, s:o}", "reference", gm_shapes[job->shape].name,
                              "tokens_per_s", rate > 0 ? json_real(rate) : json_null(), "fits",
-                             fit_json(gm_fit_find(kind, tuning->memory_bytes, 0)));
+                             fit_json(gm_fitting_models_find(kind, tuning->memory_bytes, 0)));
     if (tuning->host_bytes > 0)
         (void)json_object_set_new(
             json, "fits_with_host_memory",
-            fit_json(gm_fit_find(kind, tuning->memory_bytes, tuning->host_bytes)));
+            fit_json(gm_fitting_models_find(kind, tuning->memory_bytes, tuning->host_bytes)));
     return json;
 }
 

@@ -15,7 +15,8 @@ const size_t gm_fit_row_count = sizeof gm_fit_rows / sizeof *gm_fit_rows;
 
 /* The table's rows are sorted by model size and then by context length, so the last row that fits
    wins. */
-struct gm_fit gm_fit_find(enum gm_lora_kind kind, uint64_t memory_bytes, uint64_t host_bytes)
+struct gm_fit gm_fitting_models_find(enum gm_lora_kind kind, uint64_t memory_bytes,
+                                     uint64_t host_bytes)
 {
     const struct gm_task_room room = {.recomputes = true, .host_bytes = host_bytes};
     struct gm_fit fit = {.largest = GM_SHAPE_COUNT};

@@ -23,6 +23,7 @@ struct gm_fit {
     enum gm_shape_id largest; /* the largest model that fits, or GM_SHAPE_COUNT if none does */
 };
 
-struct gm_fit gm_fit_find(enum gm_lora_kind kind, uint64_t memory_bytes, uint64_t host_bytes);
+struct gm_fit gm_fitting_models_find(enum gm_lora_kind kind, uint64_t memory_bytes,
+                                     uint64_t host_bytes);
 
 #endif

@@ -20,21 +20,21 @@ struct pricing {
     struct gm_quote *quote;
 };
 
-static struct gm_bytes token_of(const struct gm_report_proof *proof, enum gm_report_token token)
+static struct gm_bytes proof_token(const struct gm_report_proof *proof, enum gm_report_token token)
 {
     return (struct gm_bytes){proof->tokens[token], proof->token_sizes[token]};
 }
 
-struct gm_capacity_proof gm_quote_proof(const struct gm_report_proof *proof)
+struct gm_capacity_proof gm_report_proof_tokens(const struct gm_report_proof *proof)
 {
     return (struct gm_capacity_proof){
         .shape = {.size = proof->size, .steps = proof->steps},
-        .lease = token_of(proof, GM_REPORT_LEASE),
-        .attestation = token_of(proof, GM_REPORT_ATTESTATION),
-        .receipt = token_of(proof, GM_REPORT_RECEIPT),
-        .challenge = token_of(proof, GM_REPORT_CHALLENGE),
-        .answer = token_of(proof, GM_REPORT_ANSWER),
-        .verdict = token_of(proof, GM_REPORT_VERDICT),
+        .lease = proof_token(proof, GM_REPORT_LEASE),
+        .attestation = proof_token(proof, GM_REPORT_ATTESTATION),
+        .receipt = proof_token(proof, GM_REPORT_RECEIPT),
+        .challenge = proof_token(proof, GM_REPORT_CHALLENGE),
+        .answer = proof_token(proof, GM_REPORT_ANSWER),
+        .verdict = proof_token(proof, GM_REPORT_VERDICT),
     };
 }
 
@@ -43,7 +43,7 @@ struct gm_capacity_proof gm_quote_proof(const struct gm_report_proof *proof)
 static enum gm_status proof_check(const struct pricing *pricing, const struct gm_report_proof *at,
                                   struct gm_capacity_proven *out, struct gm_error *err)
 {
-    const struct gm_capacity_proof proof = gm_quote_proof(at);
+    const struct gm_capacity_proof proof = gm_report_proof_tokens(at);
     enum gm_status status = gm_error_set(err, GM_UNTRUSTED, "no key is trusted: see --trust");
     for (size_t i = 0; i < pricing->basis->trusted_count && status != GM_OK; i++)
         status = gm_capacity_proof_check(&proof, &pricing->report->worker,
@@ -65,9 +65,9 @@ static enum gm_status age_check(const struct pricing *pricing,
 }
 
 /* Checks one proof's signatures and age, without regard to the report's other proofs. */
-static enum gm_status proof_take(const struct pricing *pricing, const struct gm_report_proof *proof,
-                                 struct valid *out, struct gm_capacity_part *part,
-                                 struct gm_error *err)
+static enum gm_status proof_validate(const struct pricing *pricing,
+                                     const struct gm_report_proof *proof, struct valid *out,
+                                     struct gm_capacity_part *part, struct gm_error *err)
 {
     *out = (struct valid){.proof = proof};
     if (pricing->report->devices[proof->device].info.cpu_again)
@@ -75,11 +75,11 @@ static enum gm_status proof_take(const struct pricing *pricing, const struct gm_
     GM_TRY(proof_check(pricing, proof, &out->proven, err));
     GM_TRY(age_check(pricing, &out->proven, err));
     part->flops_per_s = out->proven.flops_per_s;
-    return gm_receipt_token_open(&part->receipt, gm_quote_proof(proof).receipt, err);
+    return gm_receipt_token_open(&part->receipt, gm_report_proof_tokens(proof).receipt, err);
 }
 
-static void proof_use(struct gm_quote_device *priced, const struct valid *valid,
-                      const struct gm_capacity_part *part)
+static void proof_apply(struct gm_quote_device *priced, const struct valid *valid,
+                        const struct gm_capacity_part *part)
 {
     if (part->use != GM_CAPACITY_COUNTS) {
         (void)snprintf(priced->note, sizeof priced->note, "%s",
@@ -99,8 +99,8 @@ static void proof_use(struct gm_quote_device *priced, const struct valid *valid,
 /* Prices the devices by their proven tensor-core rates, if that gives a higher total than the
    proven f32 rates. A device without a tensor-core proof contributes its f32 rate. One device's two
    rates are never added, since that would count it twice. */
-static void natives_use(const struct pricing *pricing, const struct valid *valid,
-                        const struct gm_capacity_part *all, uint32_t all_count)
+static void tensor_core_proofs_apply(const struct pricing *pricing, const struct valid *valid,
+                                     const struct gm_capacity_part *all, uint32_t all_count)
 {
     struct gm_quote_device *devices = pricing->quote->devices;
     struct gm_capacity_part parts[GM_REPORT_PROOFS_MAX];
@@ -128,8 +128,8 @@ static void natives_use(const struct pricing *pricing, const struct valid *valid
     }
 }
 
-static void exact_use(const struct pricing *pricing, const struct valid *valid,
-                      const struct gm_capacity_part *all, uint32_t all_count)
+static void f32_proofs_apply(const struct pricing *pricing, const struct valid *valid,
+                             const struct gm_capacity_part *all, uint32_t all_count)
 {
     struct gm_capacity_part parts[GM_REPORT_PROOFS_MAX];
     const struct valid *chosen[GM_REPORT_PROOFS_MAX];
@@ -148,12 +148,12 @@ static void exact_use(const struct pricing *pricing, const struct valid *valid,
             struct gm_quote_device *priced = &pricing->quote->devices[chosen[i]->proof->device];
             if (parts[i].use == GM_CAPACITY_COUNTS ? counts
                                                    : !counts && !priced->facts.flops_proven)
-                proof_use(priced, chosen[i], &parts[i]);
+                proof_apply(priced, chosen[i], &parts[i]);
         }
     }
 }
 
-static void proofs_use(const struct pricing *pricing)
+static void proofs_apply(const struct pricing *pricing)
 {
     struct valid valid[GM_REPORT_PROOFS_MAX];
     struct gm_capacity_part parts[GM_REPORT_PROOFS_MAX];
@@ -162,7 +162,7 @@ static void proofs_use(const struct pricing *pricing)
         const struct gm_report_proof *proof = &pricing->report->proofs[i];
         struct gm_error err = {.text = ""};
         struct gm_quote_device *priced = &pricing->quote->devices[proof->device];
-        if (proof_take(pricing, proof, &valid[count], &parts[count], &err) != GM_OK) {
+        if (proof_validate(pricing, proof, &valid[count], &parts[count], &err) != GM_OK) {
             memcpy(priced->note, err.text, sizeof err.text);
             continue;
         }
@@ -173,14 +173,14 @@ static void proofs_use(const struct pricing *pricing)
            out of the rates. */
         count += proven->recall_ns == 0;
     }
-    exact_use(pricing, valid, parts, count);
-    natives_use(pricing, valid, parts, count);
+    f32_proofs_apply(pricing, valid, parts, count);
+    tensor_core_proofs_apply(pricing, valid, parts, count);
 }
 
 /* Credits proven memory only to the device that proves the most, because several devices could use
    the same memory one after the other. The proof is used only where it is worth more than the
    claim. */
-static void memory_use(const struct pricing *pricing)
+static void proven_memory_apply(const struct pricing *pricing)
 {
     struct gm_quote_device *most = NULL;
     for (uint32_t i = 0; i < pricing->report->device_count; i++) {
@@ -199,7 +199,7 @@ static void memory_use(const struct pricing *pricing)
 }
 
 /* Starts from the device's claimed results, but drops them all if they contradict one another. */
-static void claims_use(struct gm_quote_device *priced, const struct gm_report_device *device)
+static void claims_apply(struct gm_quote_device *priced, const struct gm_report_device *device)
 {
     const struct gm_figure *outside = gm_price_outside(device);
     char label[GM_FIGURE_LABEL_SIZE];
@@ -215,9 +215,9 @@ static void devices_price(const struct pricing *pricing)
 {
     const struct gm_report *report = pricing->report;
     for (uint32_t i = 0; i < report->device_count; i++)
-        claims_use(&pricing->quote->devices[i], &report->devices[i]);
-    proofs_use(pricing);
-    memory_use(pricing);
+        claims_apply(&pricing->quote->devices[i], &report->devices[i]);
+    proofs_apply(pricing);
+    proven_memory_apply(pricing);
     for (uint32_t i = 0; i < report->device_count; i++) {
         struct gm_quote_device *priced = &pricing->quote->devices[i];
         priced->price = gm_price_of(&priced->facts, &pricing->basis->file->policy);

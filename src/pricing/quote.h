@@ -46,6 +46,6 @@ double gm_quote_per_tflops_hour(const struct gm_quote *quote);
 
 /* Returns the signed tokens of one proof in a report. They point into the report, and are not
    copied. */
-struct gm_capacity_proof gm_quote_proof(const struct gm_report_proof *proof);
+struct gm_capacity_proof gm_report_proof_tokens(const struct gm_report_proof *proof);
 
 #endif

@@ -39,7 +39,7 @@ void gm_ranking_fini(struct gm_ranking *ranking)
 
 /* ---- rows ---- */
 
-static json_t *plain_json(const char *text)
+static json_t *printable_json_string(const char *text)
 {
     char plain[TEXT_SIZE];
     gm_plain_copy(plain, sizeof plain, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
@@ -55,7 +55,7 @@ static enum gm_status row_add(struct gm_ranking *ranking, const char *name, json
     for (size_t i = 0; i < COLUMN_COUNT; i++)
         failed |= json_object_set_new(row, COLUMNS[i], json_null());
     failed |= json_object_update(row, fields);
-    failed |= json_object_set_new(row, "report", plain_json(name));
+    failed |= json_object_set_new(row, "report", printable_json_string(name));
     json_decref(fields);
     if (ranking->rows == NULL)
         ranking->rows = json_array();
@@ -65,7 +65,7 @@ static enum gm_status row_add(struct gm_ranking *ranking, const char *name, json
 
 enum gm_status gm_ranking_refuse(struct gm_ranking *ranking, const char *name, const char *problem)
 {
-    return row_add(ranking, name, json_pack("{s:o}", "problem", plain_json(problem)));
+    return row_add(ranking, name, json_pack("{s:o}", "problem", printable_json_string(problem)));
 }
 
 /* These are sums over a machine's devices. A device's claimed rate is taken in the same numeric
@@ -102,7 +102,7 @@ static void device_add(struct totals *totals, const struct gm_report_device *dev
                        priced->note);
     else
         (void)snprintf(note, sizeof note, "%s has no proof", device->label);
-    (void)json_array_append_new(totals->notes, plain_json(note));
+    (void)json_array_append_new(totals->notes, printable_json_string(note));
 }
 
 static json_t *caution_json(enum gm_caution caution)
@@ -142,12 +142,12 @@ enum { MARK_SIZE = 2 * GM_HASH_SIZE + 1 };
 /* Writes the hash by which a duplicate of proof `number` is recognized, or of the whole file if
    `number` is the count of proofs. A proof's hash includes the report's key, so that nobody can
    push a report out of the ranking by copying its proof. */
-static char *mark_of(char out[static MARK_SIZE], const struct gm_hash *file,
-                     const struct gm_report *report, uint32_t number)
+static char *duplicate_key(char out[static MARK_SIZE], const struct gm_hash *file,
+                           const struct gm_report *report, uint32_t number)
 {
     struct gm_hash hash = *file;
     if (number < report->proof_count) {
-        const struct gm_bytes lease = gm_quote_proof(&report->proofs[number]).lease;
+        const struct gm_bytes lease = gm_report_proof_tokens(&report->proofs[number]).lease;
         struct gm_blake3 hasher;
         gm_blake3_init_keyed(&hasher, report->worker.bytes);
         gm_blake3_update(&hasher, lease.data, lease.size_bytes);
@@ -165,7 +165,7 @@ enum gm_status gm_ranking_add(struct gm_ranking *ranking, const char *name,
     if (ranking->seen == NULL)
         ranking->seen = json_object();
     for (uint32_t i = report->proof_count + 1; i-- > 0;) {
-        const json_t *first = json_object_get(ranking->seen, mark_of(mark, file, report, i));
+        const json_t *first = json_object_get(ranking->seen, duplicate_key(mark, file, report, i));
         if (first == NULL)
             continue;
         (void)snprintf(problem, sizeof problem, "it repeats %s%s",
@@ -173,8 +173,8 @@ enum gm_status gm_ranking_add(struct gm_ranking *ranking, const char *name,
         return gm_ranking_refuse(ranking, name, problem);
     }
     for (uint32_t i = 0; i <= report->proof_count; i++) {
-        if (json_object_set_new(ranking->seen, mark_of(mark, file, report, i), plain_json(name)) !=
-            0)
+        if (json_object_set_new(ranking->seen, duplicate_key(mark, file, report, i),
+                                printable_json_string(name)) != 0)
             return GM_NO_MEMORY;
     }
     return row_add(ranking, name, machine_json(report, quote));
@@ -229,7 +229,7 @@ static void text_put(struct gm_buf *out, const char *text)
 
 /* A spreadsheet evaluates a cell that begins with = + - or @, even if it is quoted, unless an
    apostrophe comes first. Where the semicolon is the separator, a cell also begins after each. */
-static void quoted_put(struct gm_buf *out, const char *text)
+static void csv_escaped_put(struct gm_buf *out, const char *text)
 {
     bool begins = true;
     for (const char *c = text; *c != '\0'; c++) {
@@ -253,10 +253,10 @@ static void cell_put(struct gm_buf *out, const json_t *value)
     } else if (!json_is_null(value)) {
         text_put(out, "\"");
         if (json_is_string(value))
-            quoted_put(out, json_string_value(value));
+            csv_escaped_put(out, json_string_value(value));
         for (size_t i = 0; i < json_array_size(value); i++) {
             text_put(out, i > 0 ? " | " : "");
-            quoted_put(out, json_string_value(json_array_get(value, i)));
+            csv_escaped_put(out, json_string_value(json_array_get(value, i)));
         }
         text_put(out, "\"");
     }

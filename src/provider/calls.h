@@ -13,9 +13,9 @@ enum gm_status gm_provider_open(struct gm_call *call, void *ctx, struct gm_error
 void gm_provider_close(gradmill_worker *worker); /* NULL is allowed. */
 /* For the next two functions, `ctx` is the gradmill_worker. */
 enum gm_status gm_provider_run(struct gm_call *call, void *ctx, struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_provider_status_tell(struct gm_call *call, void *ctx,
-                                       struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_provider_price_run(struct gm_call *call, void *ctx,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_provider_status_get(struct gm_call *call, void *ctx,
+                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_provider_earnings_estimate(struct gm_call *call, void *ctx,
+                                             struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -11,8 +11,8 @@ static const char *const beginnings[][2] = {
     {"cooling down ", "hot"},
 };
 
-struct gm_condition gm_condition_of(const struct gm_limits_order *order,
-                                    const struct gm_runner_look *look, uint32_t device)
+struct gm_condition gm_device_condition_find(const struct gm_limits_order *order,
+                                             const struct gm_runner_look *look, uint32_t device)
 {
     struct gm_condition out = {.word = order->word == GM_LIMITS_YIELD ? "yields" : ""};
     for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++) {

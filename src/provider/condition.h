@@ -18,7 +18,7 @@ struct gm_condition {
 
 /* `order` is what the owner's limits have decided for this device, not for the whole worker. The
    function is pure. */
-struct gm_condition gm_condition_of(const struct gm_limits_order *order,
-                                    const struct gm_runner_look *look, uint32_t device);
+struct gm_condition gm_device_condition_find(const struct gm_limits_order *order,
+                                             const struct gm_runner_look *look, uint32_t device);
 
 #endif

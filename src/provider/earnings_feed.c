@@ -12,7 +12,7 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-static bool terms_ask(struct gm_market *market, uint64_t *price)
+static bool broker_price_ask(struct gm_market *market, uint64_t *price)
 {
     const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
     struct gm_reply reply;
@@ -39,7 +39,7 @@ static void *feed_main(void *arg)
         const bool answered =
             gm_market_earned(&feed->market, &feed->market.key.public_key, &earned, &err) == GM_OK;
         uint64_t price = 0;
-        const bool has_price = answered && terms_ask(&feed->market, &price);
+        const bool has_price = answered && broker_price_ask(&feed->market, &price);
         (void)pthread_mutex_lock(&feed->lock);
         if (answered) {
             feed->earned = earned;
@@ -75,7 +75,7 @@ enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struc
 
 /* Wakes the feed's thread if the earnings are older than `fresh_ms`. The lock must be held. With
    `wait`, all callers share one deadline, which is WAIT_MS after the request began. */
-static void refresh(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
+static void earnings_refresh(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
 {
     if (!feed->wanted && (feed->answered_ms == 0 || now_ms() - feed->answered_ms >= fresh_ms)) {
         feed->wanted = true;
@@ -93,7 +93,7 @@ static void refresh(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
 static json_t *feed_json(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
 {
     (void)pthread_mutex_lock(&feed->lock);
-    refresh(feed, fresh_ms, wait);
+    earnings_refresh(feed, fresh_ms, wait);
     const bool late = feed->wanted && feed->trouble[0] == '\0';
     json_t *json = gm_earnings_json(feed->known ? &feed->earned : NULL,
                                     late ? "it has not answered yet" : feed->trouble);
@@ -108,7 +108,7 @@ json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh)
     return feed_json(feed, FRESH_MS, fresh);
 }
 
-json_t *gm_earnings_feed_glance(struct gm_earnings_feed *feed)
+json_t *gm_earnings_feed_cached_json(struct gm_earnings_feed *feed)
 {
     return feed_json(feed, TERMS_FRESH_MS, false);
 }
@@ -117,7 +117,7 @@ bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint
 {
     (void)pthread_mutex_lock(&feed->lock);
     const bool known = feed->has_price;
-    refresh(feed, known ? TERMS_FRESH_MS : TERMS_RETRY_MS, false);
+    earnings_refresh(feed, known ? TERMS_FRESH_MS : TERMS_RETRY_MS, false);
     *price = feed->price;
     *fee_ppm = feed->earned.fee_ppm;
     (void)pthread_mutex_unlock(&feed->lock);

@@ -31,7 +31,7 @@ enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struc
 json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh);
 /* Returns the earnings without waiting, and refreshes them only every five minutes. This is for a
    caller that polls all day. */
-json_t *gm_earnings_feed_glance(struct gm_earnings_feed *feed);
+json_t *gm_earnings_feed_cached_json(struct gm_earnings_feed *feed);
 /* Gets the broker's price and fee, which are refreshed every five minutes. Returns false until the
    broker has reported them. It never waits, and any thread may call it. */
 bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint64_t *fee_ppm);

@@ -75,18 +75,18 @@ void gm_energy_close(struct gm_energy *energy)
 
 /* ---- saving and restoring the state ---- */
 
-static double number_of(const json_t *object, const char *name, double max)
+static double stored_number(const json_t *object, const char *name, double max)
 {
     const double number = json_number_value(json_object_get(object, name));
     return number > 0 && number <= max ? number : 0;
 }
 
-static struct gm_profit_mean mean_of(const json_t *object, const char *name)
+static struct gm_profit_mean stored_mean(const json_t *object, const char *name)
 {
     const json_t *mean = json_object_get(object, name);
-    return (struct gm_profit_mean){number_of(mean, "amount", AMOUNT_MAX),
-                                   number_of(mean, "seconds", COUNT_MAX),
-                                   (uint64_t)number_of(mean, "time", COUNT_MAX)};
+    return (struct gm_profit_mean){stored_number(mean, "amount", AMOUNT_MAX),
+                                   stored_number(mean, "seconds", COUNT_MAX),
+                                   (uint64_t)stored_number(mean, "time", COUNT_MAX)};
 }
 
 static json_t *mean_json(const struct gm_profit_mean *mean)
@@ -97,15 +97,15 @@ static json_t *mean_json(const struct gm_profit_mean *mean)
 
 void gm_energy_restore(struct gm_energy *energy, const json_t *stored)
 {
-    if (number_of(stored, "since", COUNT_MAX) < 1)
+    if (stored_number(stored, "since", COUNT_MAX) < 1)
         return;
     (void)pthread_mutex_lock(&energy->lock);
-    energy->since_s = (uint64_t)number_of(stored, "since", COUNT_MAX);
-    energy->joules = number_of(stored, "joules", COUNT_MAX);
-    energy->cost_nano = number_of(stored, "cost_nano", COUNT_MAX);
-    energy->unmetered_s = number_of(stored, "unmetered_seconds", COUNT_MAX);
-    energy->profit.fee_ppm = (uint64_t)number_of(stored, "fee_ppm", COUNT_MAX);
-    energy->profit.rate = mean_of(stored, "rate");
+    energy->since_s = (uint64_t)stored_number(stored, "since", COUNT_MAX);
+    energy->joules = stored_number(stored, "joules", COUNT_MAX);
+    energy->cost_nano = stored_number(stored, "cost_nano", COUNT_MAX);
+    energy->unmetered_s = stored_number(stored, "unmetered_seconds", COUNT_MAX);
+    energy->profit.fee_ppm = (uint64_t)stored_number(stored, "fee_ppm", COUNT_MAX);
+    energy->profit.rate = stored_mean(stored, "rate");
     energy->earlier = json_deep_copy(json_object_get(stored, "devices"));
     (void)pthread_mutex_unlock(&energy->lock);
 }
@@ -140,15 +140,15 @@ void gm_energy_device_add(struct gm_energy *energy, const char *name,
     energy->profit.devices[energy->profit.count++] =
         (struct gm_profit_device){.flops_per_s = slot->flops_per_s,
                                   .native_flops_per_s = slot->native_flops_per_s,
-                                  .draw = mean_of(stored, "draw"),
-                                  .own_s = number_of(stored, "own_seconds", COUNT_MAX),
-                                  .lent_s = number_of(stored, "lent_seconds", COUNT_MAX)};
+                                  .draw = stored_mean(stored, "draw"),
+                                  .own_s = stored_number(stored, "own_seconds", COUNT_MAX),
+                                  .lent_s = stored_number(stored, "lent_seconds", COUNT_MAX)};
     (void)pthread_mutex_unlock(&energy->lock);
 }
 
 /* ---- measuring ---- */
 
-void gm_energy_terms_note(struct gm_energy *energy, uint64_t price, uint64_t fee_ppm)
+void gm_energy_price_and_fee_set(struct gm_energy *energy, uint64_t price, uint64_t fee_ppm)
 {
     (void)pthread_mutex_lock(&energy->lock);
     energy->profit.has_price = true;
@@ -165,7 +165,7 @@ void gm_energy_lease_note(struct gm_energy *energy, uint64_t paid_flops, uint64_
     (void)pthread_mutex_unlock(&energy->lock);
 }
 
-static bool computes(const struct gm_runner_look *look, uint32_t device)
+static bool is_computing(const struct gm_runner_look *look, uint32_t device)
 {
     const enum gm_worker_phase phase = look->phases[device];
     return (phase == GM_WORKER_RUNNING || phase == GM_WORKER_ANSWERING) &&
@@ -175,7 +175,7 @@ static bool computes(const struct gm_runner_look *look, uint32_t device)
 
 /* Returns whether a computing device is a helper in another device's multi-GPU group. That is so if
    another device runs a segment, while this one's own request for work has failed. */
-static bool is_lent(const struct gm_runner_look *look, uint32_t device)
+static bool is_group_helper(const struct gm_runner_look *look, uint32_t device)
 {
     bool segment = false;
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++)
@@ -197,10 +197,10 @@ uint64_t gm_energy_tick(struct gm_energy *energy, uint32_t device,
     if (reading->has_power || !look->closed[device])
         own->blind = !reading->has_power;
     const struct gm_profit_estimate estimate = gm_profit_estimate(&energy->profit, device, unix_s);
-    if (computes(look, device) && seconds <= TICK_MAX_S) {
+    if (is_computing(look, device) && seconds <= TICK_MAX_S) {
         const double joules =
             seconds * (reading->has_power ? (double)reading->power_mw / 1000 : estimate.watts);
-        gm_profit_time_add(&energy->profit, device, seconds, is_lent(look, device));
+        gm_profit_time_add(&energy->profit, device, seconds, is_group_helper(look, device));
         if (reading->has_power)
             gm_profit_mean_add(&own->draw, joules, seconds, GM_PROFIT_DRAW_LASTS_S, unix_s);
         else if (estimate.watts <= 0)
@@ -233,7 +233,8 @@ json_t *gm_energy_json(struct gm_energy *energy, uint64_t pay_nano)
 {
     char amount[GM_TEXT_CREDITS_CHARS];
     (void)pthread_mutex_lock(&energy->lock);
-    const uint64_t pay = rounded((double)pay_nano * gm_profit_kept_share(energy->profit.fee_ppm));
+    const uint64_t pay =
+        rounded((double)pay_nano * gm_profit_share_after_fee(energy->profit.fee_ppm));
     const uint64_t cost = rounded(energy->cost_nano);
     json_t *json = json_pack(
         "{s:I, s:o, s:I, s:I, s:o, s:o, s:s+}", "since", (json_int_t)energy->since_s, "power_price",

@@ -47,7 +47,7 @@ void gm_energy_store(struct gm_energy *energy, json_t *stored);
 /* Adds the worker's next device. `name` is borrowed, and identifies it across restarts. */
 void gm_energy_device_add(struct gm_energy *energy, const char *name,
                           const struct gm_runner_slot *slot);
-void gm_energy_terms_note(struct gm_energy *energy, uint64_t price, uint64_t fee_ppm);
+void gm_energy_price_and_fee_set(struct gm_energy *energy, uint64_t price, uint64_t fee_ppm);
 /* Records a paid lease (a task assignment) on which the broker has given its verdict. `paid_flops`
    is 0 if the result was not accepted. */
 void gm_energy_lease_note(struct gm_energy *energy, uint64_t paid_flops, uint64_t busy_ns);

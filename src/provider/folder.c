@@ -32,8 +32,8 @@ static enum gm_status key_path_find(const struct gm_args *args, char out[static 
 }
 
 /* Only its owner can read worker.json, because a proxy's URL may hold a password. */
-enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm_market *market,
-                                     struct gm_error *err)
+enum gm_status gm_worker_json_write(const struct gm_args *args, const struct gm_market *market,
+                                    struct gm_error *err)
 {
     char path[PATH_SIZE], hex[GM_KEY_HEX_SIZE];
     GM_TRY(key_path_find(args, path, err));

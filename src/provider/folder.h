@@ -8,7 +8,7 @@
 
 /* Writes worker.json. `args` are the worker's options, and `market` has the broker's address and
    key that they led to. */
-enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm_market *market,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_worker_json_write(const struct gm_args *args, const struct gm_market *market,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -44,8 +44,8 @@ enum gm_status gm_join_redeem(const char *invitation, struct gm_market *market,
     struct gm_member_view member;
     market->transfer.patience_ms = UINT64_MAX;
     market->transfer.stop = &lending->ending;
-    gm_lending_await(lending, market->client);
+    gm_lending_waiting_client_set(lending, market->client);
     const enum gm_status status = gm_market_redeem(market, invitation, NULL, &member, err);
-    gm_lending_await(lending, NULL);
+    gm_lending_waiting_client_set(lending, NULL);
     return atomic_load(&lending->ending) ? GM_CANCELLED : status;
 }

@@ -24,8 +24,8 @@ static enum gm_status count_read(const struct gm_args *args, const char *name, u
     return gm_args_has(args, name) ? gm_args_u64(args, name, 1, max, out, err) : GM_OK;
 }
 
-static enum gm_status end_read(const struct gm_args *args, struct gm_limits *out,
-                               struct gm_error *err)
+static enum gm_status exit_limits_read(const struct gm_args *args, struct gm_limits *out,
+                                       struct gm_error *err)
 {
     struct gm_time_limit limit;
     GM_TRY(gm_time_limit_read(args, gm_clock_monotonic_ns() / 1000000, gm_clock_unix_s(), &limit,
@@ -48,7 +48,7 @@ static enum gm_status limits_read(const struct gm_args *args, struct gm_limits *
         .allows_sleep = gm_args_has(args, "--allow-sleep"),
     };
     GM_TRY(duration_read(args, "--idle", &out->idle_ms, err));
-    GM_TRY(end_read(args, out, err));
+    GM_TRY(exit_limits_read(args, out, err));
     GM_TRY(count_read(args, "--max-temperature", DEGREES_MAX, &degrees, err));
     GM_TRY(count_read(args, "--max-power", WATTS_MAX, &watts, err));
     out->temperature_mc = (int64_t)degrees * 1000;
@@ -79,7 +79,7 @@ uint64_t gm_lending_traffic_left(void *ctx)
     return gm_traffic_left_bytes(&lending->caps, &reading.month);
 }
 
-bool gm_lending_leases(struct gm_lending *lending, struct gm_buf *out)
+bool gm_lending_open_leases_list(struct gm_lending *lending, struct gm_buf *out)
 {
     (void)pthread_mutex_lock(&lending->lock);
     const bool runs = lending->runner != NULL;
@@ -89,7 +89,7 @@ bool gm_lending_leases(struct gm_lending *lending, struct gm_buf *out)
     return runs;
 }
 
-bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out)
+bool gm_lending_runner_snapshot(struct gm_lending *lending, struct gm_runner_look *out)
 {
     *out = (struct gm_runner_look){.now_ns = 0};
     (void)pthread_mutex_lock(&lending->lock);
@@ -100,7 +100,7 @@ bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out)
     return runs;
 }
 
-uint64_t gm_lending_awaited_ms(struct gm_lending *lending)
+uint64_t gm_lending_broker_wait_ms(struct gm_lending *lending)
 {
     (void)pthread_mutex_lock(&lending->lock);
     const uint64_t passed_ns =
@@ -109,22 +109,22 @@ uint64_t gm_lending_awaited_ms(struct gm_lending *lending)
     return passed_ns / 1000000;
 }
 
-static void leases_look(void *ctx, struct gm_limits_readings *sight)
+static void worker_readings_fill(void *ctx, struct gm_limits_readings *sight)
 {
     struct gm_lending *lending = ctx;
     const struct gm_runner_look *look = &lending->look;
-    const bool runs = gm_lending_look(lending, &lending->look);
+    const bool runs = gm_lending_runner_snapshot(lending, &lending->look);
     const uint64_t now_ns = gm_clock_monotonic_ns();
     /* The worker counts as alive if the runner's main loop has updated its state recently, or has
        not started yet. */
     if (look->now_ns == 0 || now_ns - look->now_ns < ALIVE_NS)
         atomic_store(&lending->alive_ns, now_ns);
     if (!runs) {
-        sight->workless_ms = gm_lending_awaited_ms(lending);
+        sight->workless_ms = gm_lending_broker_wait_ms(lending);
         return;
     }
     const struct gm_meter_reading reading = gm_meter_read(lending->meter);
-    (void)gm_traffic_holds(&lending->caps, &reading.month, &look->demand, sight->traffic);
+    (void)gm_traffic_forbids_lease(&lending->caps, &reading.month, &look->demand, sight->traffic);
     sight->lease_ms = 0;
     for (int i = 0; i < GM_RUNNER_LEASES; i++) {
         if (look->lease_ms[i] > sight->lease_ms)
@@ -138,7 +138,7 @@ static void leases_look(void *ctx, struct gm_limits_readings *sight)
     sight->workless_ms = (look->now_ns - look->workless_ns) / 1000000;
 }
 
-static bool device_look(void *ctx, uint32_t device, char failure[static GM_LIMITS_WHY_SIZE])
+static bool device_is_closed(void *ctx, uint32_t device, char failure[static GM_LIMITS_WHY_SIZE])
 {
     const struct gm_runner_look *look = &((struct gm_lending *)ctx)->look;
     (void)snprintf(failure, GM_LIMITS_WHY_SIZE, "%.*s", GM_LIMITS_WHY_SIZE - 1,
@@ -146,7 +146,7 @@ static bool device_look(void *ctx, uint32_t device, char failure[static GM_LIMIT
     return look->closed[device];
 }
 
-static void order_carry_out(void *ctx, const struct gm_limits_order *order)
+static void worker_limits_apply(void *ctx, const struct gm_limits_order *order)
 {
     struct gm_lending *lending = ctx;
     (void)pthread_mutex_lock(&lending->lock);
@@ -164,8 +164,8 @@ static void order_carry_out(void *ctx, const struct gm_limits_order *order)
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
-static void device_order_carry_out(void *ctx, uint32_t device, const struct gm_limits_order *order,
-                                   const struct gm_sensors_reading *reading)
+static void device_limits_apply(void *ctx, uint32_t device, const struct gm_limits_order *order,
+                                const struct gm_sensors_reading *reading)
 {
     static const enum gm_worker_event_kind words[] = {
         [GM_LIMITS_WORK] = GM_WORKER_RESUME,  [GM_LIMITS_LAST] = GM_WORKER_LAST,
@@ -194,10 +194,10 @@ enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args
                                       .yields_gpus = gm_args_has(args, "--yield"),
                                       .yields_to = gm_args_value(args, "--yield-to"),
                                       .reads_sensors = gm_args_has(args, "--power-price"),
-                                      .look = leases_look,
-                                      .device_look = device_look,
-                                      .order = order_carry_out,
-                                      .device_order = device_order_carry_out,
+                                      .look = worker_readings_fill,
+                                      .device_look = device_is_closed,
+                                      .order = worker_limits_apply,
+                                      .device_order = device_limits_apply,
                                       .ctx = lending};
     for (int i = 0; i < GM_SLOTS_MAX; i++)
         lending->device_guests[i] =
@@ -209,7 +209,7 @@ enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args
     return gm_keeper_start(&config, &lending->keeper, err);
 }
 
-void gm_lending_await(struct gm_lending *lending, struct gm_client *client)
+void gm_lending_waiting_client_set(struct gm_lending *lending, struct gm_client *client)
 {
     (void)pthread_mutex_lock(&lending->lock);
     lending->awaited = client;
@@ -217,17 +217,17 @@ void gm_lending_await(struct gm_lending *lending, struct gm_client *client)
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
-void gm_lending_report(struct gm_lending *lending, struct gm_presence *presence)
+void gm_lending_presence_attach(struct gm_lending *lending, struct gm_presence *presence)
 {
     (void)pthread_mutex_lock(&lending->lock);
     lending->presence = presence;
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
-enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
-                               const struct gm_runner_slot *slots,
-                               const struct gm_device_info *infos, uint32_t count,
-                               struct gm_error *err)
+enum gm_status gm_lending_runner_attach(struct gm_lending *lending, struct gm_runner *runner,
+                                        const struct gm_runner_slot *slots,
+                                        const struct gm_device_info *infos, uint32_t count,
+                                        struct gm_error *err)
 {
     for (uint32_t i = 0; i < count; i++)
         GM_TRY(gm_keeper_watch(lending->keeper, &infos[i], slots[i].name, err));
@@ -235,7 +235,7 @@ enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *run
     lending->runner = runner;
     (void)pthread_mutex_unlock(&lending->lock);
     /* Have the monitor repeat the orders that it gave before there was a runner. */
-    gm_lending_tell(lending, GM_LIMITS_LOOK, 0);
+    gm_lending_event_send(lending, GM_LIMITS_LOOK, 0);
     return GM_OK;
 }
 
@@ -259,7 +259,8 @@ bool gm_lending_has_ended(struct gm_lending *lending)
     return ended;
 }
 
-void gm_lending_tell(struct gm_lending *lending, enum gm_limits_event_kind kind, uint64_t for_ms)
+void gm_lending_event_send(struct gm_lending *lending, enum gm_limits_event_kind kind,
+                           uint64_t for_ms)
 {
     gm_keeper_tell(lending->keeper, (struct gm_limits_event){.kind = kind, .for_ms = for_ms});
 }

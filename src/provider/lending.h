@@ -73,31 +73,32 @@ enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args
                                 const struct gm_log *log, struct gm_error *err) GM_MUST_USE;
 /* Marks the worker as waiting for the broker on `client`, until this is called with NULL. Meanwhile
    the worker counts as idle, and an order to exit stops that client. */
-void gm_lending_await(struct gm_lending *lending, struct gm_client *client);
+void gm_lending_waiting_client_set(struct gm_lending *lending, struct gm_client *client);
 /* Returns how long the worker has been waiting for the broker, or 0 if it is not waiting. */
-uint64_t gm_lending_awaited_ms(struct gm_lending *lending);
+uint64_t gm_lending_broker_wait_ms(struct gm_lending *lending);
 /* Attaches the worker's runner, and starts monitoring its devices. */
-enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
-                               const struct gm_runner_slot *slots,
-                               const struct gm_device_info *infos, uint32_t count,
-                               struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_lending_runner_attach(struct gm_lending *lending, struct gm_runner *runner,
+                                        const struct gm_runner_slot *slots,
+                                        const struct gm_device_info *infos, uint32_t count,
+                                        struct gm_error *err) GM_MUST_USE;
 /* Call this before the runner is freed. Afterwards no limit pauses the compute threads. */
 void gm_lending_end(struct gm_lending *lending);
 bool gm_lending_has_ended(struct gm_lending *lending);
 /* Takes a snapshot of the runner's state. Returns false, with `out` zeroed, while there is no
    runner. */
-bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out);
+bool gm_lending_runner_snapshot(struct gm_lending *lending, struct gm_runner_look *out);
 /* Appends the ids of the leases that the worker holds or awaits a verdict on, as gm_runner_awaited
    does. Returns false while there is no runner. */
-bool gm_lending_leases(struct gm_lending *lending, struct gm_buf *out);
+bool gm_lending_open_leases_list(struct gm_lending *lending, struct gm_buf *out);
 /* Sends an event, such as a pause, to the monitor thread. Any thread may call this between the
    start and the end. */
-void gm_lending_tell(struct gm_lending *lending, enum gm_limits_event_kind kind, uint64_t for_ms);
+void gm_lending_event_send(struct gm_lending *lending, enum gm_limits_event_kind kind,
+                           uint64_t for_ms);
 /* Returns the bytes left of the month's traffic cap. This is a callback for gm_runner_config, and
    `ctx` is the struct gm_lending. */
 uint64_t gm_lending_traffic_left(void *ctx);
 /* From now until the end, each decision of the monitor thread also updates the state that
    `presence` reports to the broker. */
-void gm_lending_report(struct gm_lending *lending, struct gm_presence *presence);
+void gm_lending_presence_attach(struct gm_lending *lending, struct gm_presence *presence);
 
 #endif

@@ -37,7 +37,7 @@ void gm_owner_connection_note(struct gm_owner *owner, const char *text)
     (void)pthread_mutex_unlock(&owner->lock);
 }
 
-enum gm_status gm_owner_result(struct gm_owner *owner, struct gm_error *err)
+enum gm_status gm_owner_exit_status(struct gm_owner *owner, struct gm_error *err)
 {
     struct gm_limits_order order;
     enum gm_status status = GM_OK;
@@ -56,7 +56,7 @@ static json_t *traffic_view(struct gm_lending *lending)
 {
     const struct gm_meter_reading reading = gm_meter_read(lending->meter);
     struct gm_runner_look look;
-    (void)gm_lending_look(lending, &look);
+    (void)gm_lending_runner_snapshot(lending, &look);
     const bool declines =
         look.demand.declined_count > 0 && look.demand.declined_ms < DECLINED_SHOWN_MS;
     const uint64_t declined_bytes =
@@ -87,8 +87,8 @@ static json_t *warnings_view(struct gm_owner *owner, bool with_closed)
 {
     char sleep[GM_AWAKE_GAP_SIZE], service[GM_SERVICE_GAPS_SIZE];
     json_t *warnings = gm_owner_slots_warnings(owner, with_closed);
-    gm_keeper_sleep_gap(owner->lending->keeper, sleep);
-    gm_service_gaps(service);
+    gm_keeper_awake_failure_text(owner->lending->keeper, sleep);
+    gm_service_missing_permissions(service);
     if (sleep[0] != '\0')
         (void)json_array_append_new(warnings, gm_json_text(sleep, strlen(sleep)));
     if (service[0] != '\0')
@@ -100,7 +100,7 @@ static json_t *warnings_view(struct gm_owner *owner, bool with_closed)
 bool gm_owner_health(struct gm_owner *owner, struct gm_buf *out)
 {
     struct gm_runner_look look;
-    (void)gm_lending_look(owner->lending, &look);
+    (void)gm_lending_runner_snapshot(owner->lending, &look);
     if (look.failure[0] == '\0')
         gm_buf_print(out, "ok\n");
     line_add(out, "failure", look.failure);
@@ -115,20 +115,20 @@ bool gm_owner_health(struct gm_owner *owner, struct gm_buf *out)
     return look.failure[0] == '\0';
 }
 
-static json_t *trouble_view(struct gm_lending *lending)
+static json_t *problem_text_json(struct gm_lending *lending)
 {
     struct gm_runner_look look;
     char text[2 * GM_WIRE_TEXT_MAX + 2];
-    (void)gm_lending_look(lending, &look);
+    (void)gm_lending_runner_snapshot(lending, &look);
     (void)snprintf(text, sizeof text, "%s%s%s", look.failure,
                    look.failure[0] != '\0' && look.warning[0] != '\0' ? "; " : "", look.warning);
     return gm_json_text(text, strlen(text));
 }
 
-static bool all_are_rested(struct gm_owner *owner)
+static bool all_devices_are_backing_off(struct gm_owner *owner)
 {
     struct gm_runner_look look;
-    bool rested = gm_lending_look(owner->lending, &look);
+    bool rested = gm_lending_runner_snapshot(owner->lending, &look);
     for (uint32_t i = 0; rested && i < owner->slot_count; i++)
         rested = look.rested[i];
     return rested;
@@ -159,17 +159,17 @@ static void pause_ends_add(struct gm_keeper *keeper, json_t *view)
 static const char *state_read(struct gm_owner *owner, struct gm_limits_order *order)
 {
     gm_keeper_order(owner->lending->keeper, order);
-    if (order->why[0] == '\0' && gm_lending_awaited_ms(owner->lending) > 0)
+    if (order->why[0] == '\0' && gm_lending_broker_wait_ms(owner->lending) > 0)
         (void)snprintf(order->why, sizeof order->why,
                        "waits for the broker, to redeem its invitation");
-    if (order->why[0] == '\0' && all_are_rested(owner)) {
+    if (order->why[0] == '\0' && all_devices_are_backing_off(owner)) {
         order->still = true;
         (void)snprintf(order->why, sizeof order->why, "its work keeps failing");
     }
     return gm_lending_has_ended(owner->lending) ? "ended" : state_name(order);
 }
 
-json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
+json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh)
 {
     struct gm_limits_order order;
     char hex[GM_KEY_HEX_SIZE];
@@ -186,14 +186,14 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
         (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier, "operations",
         (json_int_t)sum.operations, "credits", total != NULL ? total : "0", "slots",
         gm_owner_slots_view(owner, &order, currency), "traffic", traffic_view(owner->lending),
-        "earnings", earnings, "trouble", trouble_view(owner->lending));
+        "earnings", earnings, "trouble", problem_text_json(owner->lending));
     (void)json_object_set_new(view, "warnings", warnings_view(owner, false));
     pause_ends_add(owner->lending->keeper, view);
     gm_tally_view_add(&owner->tally, view);
     return view;
 }
 
-static void glance_row_add(void *lines, const char *name, const char *text)
+static void tray_line_add(void *lines, const char *name, const char *text)
 {
     char line[GM_ERROR_TEXT_SIZE];
     if (strcmp(name, "fee") == 0 || strcmp(name, "escrow") == 0 || text[0] == '\0')
@@ -204,22 +204,22 @@ static void glance_row_add(void *lines, const char *name, const char *text)
 
 /* Returns a short status for the tray icon, which asks every second. Unlike the full status, it
    wakes no GPU to read its sensors, and seldom asks the broker. */
-static json_t *glance_view(struct gm_owner *owner)
+static json_t *tray_status_json(struct gm_owner *owner)
 {
     struct gm_limits_order order;
     struct gm_runner_look look;
     const char *state = state_read(owner, &order);
-    json_t *lines = json_array(), *earnings = gm_earnings_feed_glance(owner->feed);
-    gm_earnings_rows(earnings, glance_row_add, lines);
+    json_t *lines = json_array(), *earnings = gm_earnings_feed_cached_json(owner->feed);
+    gm_earnings_rows(earnings, tray_line_add, lines);
     if (json_is_true(json_object_get(earnings, "free")))
-        glance_row_add(lines, "earned", "nothing, because this broker's tasks are unpaid");
+        tray_line_add(lines, "earned", "nothing, because this broker's tasks are unpaid");
     json_decref(earnings);
-    (void)gm_lending_look(owner->lending, &look);
-    glance_row_add(lines, "trouble", look.failure);
-    glance_row_add(lines, "warning", look.warning);
+    (void)gm_lending_runner_snapshot(owner->lending, &look);
+    tray_line_add(lines, "trouble", look.failure);
+    tray_line_add(lines, "warning", look.warning);
     (void)pthread_mutex_lock(&owner->lock);
     const bool troubled = look.failure[0] != '\0' || owner->unreachable[0] != '\0';
-    glance_row_add(lines, "trouble", owner->unreachable);
+    tray_line_add(lines, "trouble", owner->unreachable);
     (void)pthread_mutex_unlock(&owner->lock);
     return json_pack("{s:s, s:o, s:b, s:b, s:o}", "state", state, "why",
                      gm_json_text(order.why, strlen(order.why)), "paused",
@@ -241,11 +241,11 @@ static void pause_path(const struct gm_owner *owner, uint32_t device, bool numbe
                        numbered ? owner->labels[device] : owner->stable_names[device]);
 }
 
-static void keeper_tell(struct gm_owner *owner, uint32_t device, enum gm_limits_event_kind kind,
-                        uint64_t for_ms)
+static void monitor_event_send(struct gm_owner *owner, uint32_t device,
+                               enum gm_limits_event_kind kind, uint64_t for_ms)
 {
     if (device == ALL_DEVICES)
-        gm_lending_tell(owner->lending, kind, for_ms);
+        gm_lending_event_send(owner->lending, kind, for_ms);
     else
         gm_keeper_tell_device(owner->lending->keeper, device,
                               (struct gm_limits_event){kind, for_ms});
@@ -259,7 +259,7 @@ static enum gm_status pause_begin(struct gm_owner *owner, uint32_t device, uint6
     char path[GM_PATH_MAX];
     const uint64_t until_s = for_ms != 0 ? gm_clock_unix_s() + (for_ms + 999) / 1000 : 0;
     pause_path(owner, device, false, path);
-    keeper_tell(owner, device, GM_LIMITS_PAUSE, for_ms);
+    monitor_event_send(owner, device, GM_LIMITS_PAUSE, for_ms);
     const enum gm_status status = gm_numbers_file_write(path, &until_s, 1, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "a restart will end this pause");
 }
@@ -295,13 +295,13 @@ static enum gm_status pauses_forget(const struct gm_owner *owner, struct gm_erro
 static uint32_t device_count(struct gm_owner *owner)
 {
     struct gm_runner_look look;
-    return gm_lending_look(owner->lending, &look) ? owner->slot_count : 0;
+    return gm_lending_runner_snapshot(owner->lending, &look) ? owner->slot_count : 0;
 }
 
 static enum gm_status pause_end(struct gm_owner *owner, uint32_t device, struct gm_error *err)
 {
     char path[GM_PATH_MAX];
-    keeper_tell(owner, device, GM_LIMITS_RESUME, 0);
+    monitor_event_send(owner, device, GM_LIMITS_RESUME, 0);
     if (device == ALL_DEVICES)
         return pauses_forget(owner, err);
     pause_path(owner, device, true, path);
@@ -312,8 +312,8 @@ static enum gm_status pause_end(struct gm_owner *owner, uint32_t device, struct 
 
 /* Adds the devices that `name` selects to the bit set. The name is a value of --device, a device's
    name in `gradmill top`, or a slot number. */
-static enum gm_status name_find(struct gm_owner *owner, const char *name, uint64_t *set,
-                                struct gm_error *err)
+static enum gm_status named_devices_add(struct gm_owner *owner, const char *name, uint64_t *set,
+                                        struct gm_error *err)
 {
     char known[GM_SLOTS_MAX * (GM_DEVICE_LABEL_CHARS + 2)] = "", slot[16];
     const struct gm_owner *own = owner;
@@ -344,7 +344,7 @@ static enum gm_status pause_set(struct gm_owner *owner, const char *names, bool 
     enum gm_status status = GM_OK;
     (void)snprintf(list, sizeof list, "%s", names);
     for (char *rest = list; !whole && rest != NULL;)
-        GM_TRY(name_find(owner, gm_text_cut(&rest, ','), &set, err));
+        GM_TRY(named_devices_add(owner, gm_text_cut(&rest, ','), &set, err));
     for (uint32_t i = 0; i <= ALL_DEVICES; i++) {
         if ((set >> i & 1) == 0)
             continue;
@@ -366,7 +366,7 @@ static const char *after_word(const char *text, const char *word)
 
 /* Carries out "pause", "resume" or "finish". Returns GM_USAGE if the request is invalid. After any
    other error the command is in effect, but may not survive a restart. */
-static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_error *err)
+static enum gm_status command_execute(struct gm_owner *owner, const char *ask, struct gm_error *err)
 {
     const char *pause = after_word(ask, "pause"), *resume = after_word(ask, "resume");
     char time[GM_TEXT_SIZE_CHARS] = "";
@@ -380,26 +380,27 @@ static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_er
         return pause_set(owner, pause, true, for_ms, err);
     if (strcmp(ask, "finish") != 0)
         return gm_error_set(err, GM_USAGE, "this worker does not know that command");
-    gm_lending_tell(owner->lending, GM_LIMITS_FINISH, 0);
+    gm_lending_event_send(owner->lending, GM_LIMITS_FINISH, 0);
     return GM_OK;
 }
 
-static json_t *command_view(struct gm_owner *owner, const char *ask)
+static json_t *command_reply_json(struct gm_owner *owner, const char *ask)
 {
     struct gm_error err;
     const bool looks = strcmp(ask, "top") == 0;
-    const enum gm_status status = looks ? GM_OK : obey(owner, ask, &err);
+    const enum gm_status status = looks ? GM_OK : command_execute(owner, ask, &err);
     json_t *view = status != GM_USAGE
-                       ? gm_owner_view(owner, looks)
+                       ? gm_owner_status_json(owner, looks)
                        : json_pack("{s:o}", "error", gm_json_text(err.text, strlen(err.text)));
     if (status != GM_OK && status != GM_USAGE)
         (void)json_object_set_new(view, "warning", gm_json_text(err.text, strlen(err.text)));
     return view;
 }
 
-static void answer(void *ctx, const char *ask, struct gm_buf *out)
+static void control_request_answer(void *ctx, const char *ask, struct gm_buf *out)
 {
-    json_t *view = strcmp(ask, "glance") == 0 ? glance_view(ctx) : command_view(ctx, ask);
+    json_t *view =
+        strcmp(ask, "glance") == 0 ? tray_status_json(ctx) : command_reply_json(ctx, ask);
     char *text = view != NULL ? json_dumps(view, JSON_COMPACT | JSON_ENSURE_ASCII) : NULL;
     if (text != NULL)
         gm_buf_append(out, text, strlen(text));
@@ -424,7 +425,7 @@ static void pause_restore(struct gm_owner *owner, uint32_t device, bool numbered
     gm_log(owner->log, GM_LOG_INFO, "%s%sstarts paused, until %s%sgradmill resume",
            device != ALL_DEVICES ? owner->labels[device] : "", device != ALL_DEVICES ? " " : "",
            until_s != 0 ? gm_text_from_time(when, until_s) : "", until_s != 0 ? " or " : "");
-    keeper_tell(owner, device, GM_LIMITS_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
+    monitor_event_send(owner, device, GM_LIMITS_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
 }
 
 void gm_owner_device_pauses_restore(struct gm_owner *owner)
@@ -456,16 +457,17 @@ void gm_owner_start(struct gm_owner *owner, const char *folder)
     gm_tally_start(&owner->tally);
 }
 
-enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_error *err)
+enum gm_status gm_owner_socket_open(struct gm_owner *owner, const char *folder,
+                                    struct gm_error *err)
 {
     const char *runtime = getenv("RUNTIME_DIRECTORY");
     const bool service = runtime != NULL && strcmp(runtime, GM_OWNER_SERVICE_FOLDER) == 0;
-    return gm_control_open(service ? runtime : folder, service, answer, owner, &owner->control,
-                           err);
+    return gm_control_open(service ? runtime : folder, service, control_request_answer, owner,
+                           &owner->control, err);
 }
 
-void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots,
-                    const struct gm_devices *devices, uint32_t first)
+void gm_owner_devices_set(struct gm_owner *owner, const struct gm_runner_slot *slots,
+                          const struct gm_devices *devices, uint32_t first)
 {
     const uint32_t count = devices->count;
     memcpy(owner->labels, devices->labels, count * sizeof *owner->labels);

@@ -42,24 +42,24 @@ struct gm_owner {
 void gm_owner_start(struct gm_owner *owner, const char *folder);
 /* Opens the control socket in `folder`, or in systemd's runtime directory if the worker is a
    service. */
-enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder,
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_owner_socket_open(struct gm_owner *owner, const char *folder,
+                                    struct gm_error *err) GM_MUST_USE;
 /* Records why the broker cannot be reached; `text` is "" once it can. Any thread may call this. */
 void gm_owner_connection_note(struct gm_owner *owner, const char *text);
-void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots,
-                    const struct gm_devices *devices, uint32_t first);
-/* Restores the saved pauses of single devices. Call it after gm_lending_join. */
+void gm_owner_devices_set(struct gm_owner *owner, const struct gm_runner_slot *slots,
+                          const struct gm_devices *devices, uint32_t first);
+/* Restores the saved pauses of single devices. Call it after gm_lending_runner_attach. */
 void gm_owner_device_pauses_restore(struct gm_owner *owner);
 /* Appends a health report: a line for each problem, and "ok" unless there is a failure. Returns
    false on a failure, which keeps a device from working. */
 bool gm_owner_health(struct gm_owner *owner, struct gm_buf *out);
 /* Returns the status that `gradmill top` shows, and works after gm_owner_close too. With `fresh` it
    waits for the broker's current earnings, which a command such as "pause" must not do. */
-json_t *gm_owner_view(struct gm_owner *owner, bool fresh);
+json_t *gm_owner_status_json(struct gm_owner *owner, bool fresh);
 void gm_owner_close(struct gm_owner *owner);
 
 /* Returns the exit status of a worker that has ended. That is GM_PREEMPTED if it was preempted, and
    GM_PEER if it was idle for too long and its broker is unreachable. */
-enum gm_status gm_owner_result(struct gm_owner *owner, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_owner_exit_status(struct gm_owner *owner, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -8,18 +8,18 @@
 #include "base/buf_print.h"
 #include "web/page.h"
 
-static const char *word(const json_t *view, const char *name)
+static const char *json_text_field(const json_t *view, const char *name)
 {
     const char *text = json_string_value(json_object_get(view, name));
     return text != NULL ? text : "";
 }
 
-static long long count(const json_t *view, const char *name)
+static long long json_integer_field(const json_t *view, const char *name)
 {
     return json_integer_value(json_object_get(view, name));
 }
 
-static void row_say(void *ctx, const char *name, const char *text)
+static void row_print(void *ctx, const char *name, const char *text)
 {
     gm_buf_print(ctx, "%-8s%s\n", name, text);
 }
@@ -28,22 +28,24 @@ static void row_say(void *ctx, const char *name, const char *text)
 static void page_write(const json_t *view, struct gm_buf *out)
 {
     const json_t *slots = json_object_get(view, "slots");
-    gm_buf_print(out, "%s, %s%s%s\n\n", word(view, "worker"), word(view, "state"),
-                 word(view, "why")[0] != '\0' ? ": " : "", word(view, "why"));
-    if (word(view, "trouble")[0] != '\0')
-        gm_buf_print(out, "trouble: %s\n\n", word(view, "trouble"));
+    gm_buf_print(out, "%s, %s%s%s\n\n", json_text_field(view, "worker"),
+                 json_text_field(view, "state"),
+                 json_text_field(view, "why")[0] != '\0' ? ": " : "", json_text_field(view, "why"));
+    if (json_text_field(view, "trouble")[0] != '\0')
+        gm_buf_print(out, "trouble: %s\n\n", json_text_field(view, "trouble"));
     const json_t *warnings = json_object_get(view, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
-        row_say(out, "warning", json_string_value(json_array_get(warnings, i)));
+        row_print(out, "warning", json_string_value(json_array_get(warnings, i)));
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
-        gm_buf_print(out, "slot %lld  %s: %s%s%s\n", count(slot, "slot"), word(slot, "device"),
-                     word(slot, "does"), word(slot, "why")[0] != '\0' ? ": " : "",
-                     word(slot, "why"));
+        gm_buf_print(out, "slot %lld  %s: %s%s%s\n", json_integer_field(slot, "slot"),
+                     json_text_field(slot, "device"), json_text_field(slot, "does"),
+                     json_text_field(slot, "why")[0] != '\0' ? ": " : "",
+                     json_text_field(slot, "why"));
     }
-    gm_buf_print(out, "\n%lld tasks accepted\n", count(view, "accepted"));
-    gm_earnings_rows(json_object_get(view, "earnings"), row_say, out);
-    gm_tally_rows(view, row_say, out);
+    gm_buf_print(out, "\n%lld tasks accepted\n", json_integer_field(view, "accepted"));
+    gm_earnings_rows(json_object_get(view, "earnings"), row_print, out);
+    gm_tally_rows(view, row_print, out);
 }
 
 /* Each Prometheus metric is a field of the worker's JSON status, or of an object in it. Metrics
@@ -93,7 +95,7 @@ static void metric_write(struct gm_buf *out, const struct metric *metric, const 
 static void state_write(struct gm_buf *out, const json_t *slot, const char *state, bool holds)
 {
     gm_buf_print(out, "gradmill_worker_device_state{device=\"%s\",state=\"%s\"} %d\n",
-                 word(slot, "label"), state, holds);
+                 json_text_field(slot, "label"), state, holds);
 }
 
 /* Writes a sample of 0 or 1 for every state of every device, so that an alert also sees when a
@@ -110,7 +112,7 @@ static void states_write(const json_t *view, struct gm_buf *out)
         const json_t *slot = json_array_get(slots, i), *energy = json_object_get(slot, "energy");
         for (size_t j = 0; j < sizeof conditions / sizeof *conditions; j++)
             state_write(out, slot, conditions[j],
-                        strcmp(word(slot, "condition"), conditions[j]) == 0);
+                        strcmp(json_text_field(slot, "condition"), conditions[j]) == 0);
         for (size_t j = 0; j < sizeof flags / sizeof *flags; j++)
             state_write(out, slot, flags[j],
                         json_is_true(json_object_get(slot, flags[j])) ||
@@ -122,7 +124,7 @@ static void metrics_write(const json_t *view, struct gm_buf *out)
 {
     static const struct metric working = {"working", "gauge", NULL, NULL,
                                           "1 while the worker may take tasks."};
-    metric_write(out, &working, strcmp(word(view, "state"), "working") == 0 ? "1" : "0");
+    metric_write(out, &working, strcmp(json_text_field(view, "state"), "working") == 0 ? "1" : "0");
     static const struct metric warnings = {"warnings", "gauge", NULL, NULL,
                                            "The number of warnings that gradmill top shows."};
     char number[32];
@@ -135,7 +137,7 @@ static void metrics_write(const json_t *view, struct gm_buf *out)
         const json_t *object =
             metric->object != NULL ? json_object_get(view, metric->object) : view;
         const json_t *value = json_object_get(object, metric->field);
-        (void)snprintf(number, sizeof number, "%lld", count(object, metric->field));
+        (void)snprintf(number, sizeof number, "%lld", json_integer_field(object, metric->field));
         if (json_is_string(value) || json_is_integer(value))
             metric_write(out, metric, json_is_string(value) ? json_string_value(value) : number);
     }
@@ -158,7 +160,7 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
             answer->code = 503;
         return;
     }
-    json_t *view = gm_owner_view(pages->owner, true);
+    json_t *view = gm_owner_status_json(pages->owner, true);
     answer->type = "text/plain; charset=utf-8";
     if (view == NULL) {
         answer->code = 503;

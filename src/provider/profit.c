@@ -30,8 +30,8 @@ void gm_profit_mean_add(struct gm_profit_mean *mean, double amount, double secon
                                     mean->seconds * weight + seconds, unix_s};
 }
 
-static bool mean_holds(const struct gm_profit_mean *mean, double needs_s, uint64_t lasts_s,
-                       uint64_t unix_s)
+static bool mean_is_usable(const struct gm_profit_mean *mean, double needs_s, uint64_t lasts_s,
+                           uint64_t unix_s)
 {
     return mean->seconds >= needs_s && !has_expired(mean, lasts_s, unix_s);
 }
@@ -85,7 +85,7 @@ double gm_profit_cost_nano(uint64_t kwh_nano, double joules)
     return (double)kwh_nano * joules / KWH_JOULES;
 }
 
-double gm_profit_kept_share(uint64_t fee_ppm)
+double gm_profit_share_after_fee(uint64_t fee_ppm)
 {
     return fee_ppm < 1000000 ? 1 - (double)fee_ppm / 1e6 : 0;
 }
@@ -96,10 +96,10 @@ struct gm_profit_estimate gm_profit_estimate(const struct gm_profit *profit, uin
     const struct gm_profit_device *own = &profit->devices[device];
     struct gm_profit_estimate out = {.watts = own->blind ? profit->watts : 0};
     if (out.watts <= 0 &&
-        mean_holds(&own->draw, GM_PROFIT_DRAW_NEEDS_S, GM_PROFIT_DRAW_LASTS_S, unix_s))
+        mean_is_usable(&own->draw, GM_PROFIT_DRAW_NEEDS_S, GM_PROFIT_DRAW_LASTS_S, unix_s))
         out.watts = own->draw.amount / own->draw.seconds;
     out.measured =
-        mean_holds(&profit->rate, GM_PROFIT_RATE_NEEDS_S, GM_PROFIT_RATE_LASTS_S, unix_s);
+        mean_is_usable(&profit->rate, GM_PROFIT_RATE_NEEDS_S, GM_PROFIT_RATE_LASTS_S, unix_s);
     out.flops_per_s = out.measured ? paid_flops_per_s(profit, own)
                                    : (double)gm_u64_max(own->flops_per_s, own->native_flops_per_s);
     /* There is no minimum price if power is free, or if the broker pays nothing, since whoever
@@ -111,7 +111,7 @@ struct gm_profit_estimate gm_profit_estimate(const struct gm_profit *profit, uin
     if (out.watts <= 0 || (!out.measured && own->flops_per_s == 0))
         return out;
     const double cost = gm_profit_cost_nano(profit->kwh_nano, out.watts) * (double)GM_COST_UNIT;
-    const double paid = out.flops_per_s * gm_profit_kept_share(profit->fee_ppm);
+    const double paid = out.flops_per_s * gm_profit_share_after_fee(profit->fee_ppm);
     out.price_min += (uint64_t)(cost < paid * PRICE_MAX ? cost / paid : PRICE_MAX);
     return out;
 }

@@ -73,6 +73,6 @@ struct gm_profit_estimate gm_profit_estimate(const struct gm_profit *profit, uin
 /* Returns what so much energy costs, in nano-credits. */
 double gm_profit_cost_nano(uint64_t kwh_nano, double joules);
 /* Returns the fraction of the pay that remains after the broker's fee. */
-double gm_profit_kept_share(uint64_t fee_ppm);
+double gm_profit_share_after_fee(uint64_t fee_ppm);
 
 #endif

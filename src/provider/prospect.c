@@ -16,15 +16,15 @@
 
 enum { DAY_HOURS = 24, HOUR_S = 3600, DRAW_SAMPLES = 6, DRAW_SAMPLE_MS = 500 };
 
-static enum gm_status prospect_ask(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status broker_terms_ask(struct gm_buyer *buyer, struct gm_error *err)
 {
-    return gm_market_prospect(&buyer->market, buyer->ctx, err);
+    return gm_market_pay_prospect_get(&buyer->market, buyer->ctx, err);
 }
 
 /* Asks the broker for its prices and load. A throwaway key is used unless --key is given, so that
    an invitation is not used up. */
-static enum gm_status prospect_get(struct gm_call *call, struct gm_prospect *out,
-                                   struct gm_error *err)
+static enum gm_status broker_terms_get(struct gm_call *call, struct gm_prospect *out,
+                                       struct gm_error *err)
 {
     const struct gm_args *args = &call->args;
     struct gm_buyer buyer = {.call = call, .ctx = out};
@@ -33,7 +33,7 @@ static enum gm_status prospect_get(struct gm_call *call, struct gm_prospect *out
     GM_TRY(gm_args_has(args, "--key")
                ? gm_key_load(&settings.key, gm_args_value(args, "--key"), err)
                : gm_key_generate(&settings.key, err));
-    const enum gm_status status = gm_buyer_serve(&buyer, &settings, prospect_ask, err);
+    const enum gm_status status = gm_buyer_connected_run(&buyer, &settings, broker_terms_ask, err);
     gm_key_wipe(&settings.key);
     return status;
 }
@@ -101,8 +101,9 @@ static void *sampler_main(void *arg)
 /* Measures the power draw while repeating the benchmark for three seconds. The highest reading
    counts, because the device idles between benchmark runs, as it would not in a job. *watts is 0 if
    there is no sensor. */
-static enum gm_status draw_measure(struct gm_device *device, const struct gm_device_info *info,
-                                   double *watts, struct gm_error *err)
+static enum gm_status power_draw_measure(struct gm_device *device,
+                                         const struct gm_device_info *info, double *watts,
+                                         struct gm_error *err)
 {
     struct sampler sampler = {.most_mw = 0};
     pthread_t thread;
@@ -147,7 +148,7 @@ static enum gm_status costs_add(const struct gm_call *call, const struct gm_ener
         double watts;
         if (atomic_load(call->cancelled))
             return GM_CANCELLED;
-        GM_TRY(draw_measure(devices->devices[i], &devices->infos[i], &watts, err));
+        GM_TRY(power_draw_measure(devices->devices[i], &devices->infos[i], &watts, err));
         watts = watts > 0 ? watts : (double)energy->watts;
         cost_add(json_array_get(json_object_get(result, "devices"), i), energy->kwh_nano, watts);
         all_watts += watts;
@@ -183,14 +184,14 @@ static enum gm_status devices_price(struct gm_call *call, const struct gm_prospe
     return energy->priced ? costs_add(call, energy, devices, result, err) : GM_OK;
 }
 
-enum gm_status gm_provider_price_run(struct gm_call *call, void *ctx, struct gm_error *err)
+enum gm_status gm_provider_earnings_estimate(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     struct gm_prospect prospect;
     struct gm_devices devices;
     struct gm_energy_options energy;
     (void)ctx;
     GM_TRY(gm_energy_options_read(&call->args, &energy, err));
-    GM_TRY(prospect_get(call, &prospect, err));
+    GM_TRY(broker_terms_get(call, &prospect, err));
     gm_gpu_idle_tell(&call->args, gm_call_device_notices(call), GM_GPU_IDLE_BY_DEFAULT);
     GM_TRY(gm_devices_from_args(&call->args, gm_call_device_notes(call), &devices, err));
     const enum gm_status status = devices_price(call, &prospect, &energy, &devices, err);

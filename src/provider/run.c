@@ -50,7 +50,7 @@ static json_t *totals_json(gradmill_worker *worker)
                      (json_int_t)sum.operations);
 }
 
-static void account_tell(struct run *run)
+static void accepted_work_log(struct run *run)
 {
     const struct gm_earnings_sum earned = gm_earnings_sum(&run->worker->owner.earnings);
     const uint64_t passed_ns = gm_clock_monotonic_ns() - run->account.start_ns;
@@ -67,7 +67,7 @@ static void account_tell(struct run *run)
                           (double)earned.operations * 1e9 / (double)earned.busy_ns));
 }
 
-static void account_begin(struct account *account)
+static void log_timer_start(struct account *account)
 {
     account->start_ns = gm_clock_monotonic_ns();
     account->wait_s = TELL_FIRST_S;
@@ -76,7 +76,7 @@ static void account_begin(struct account *account)
 
 /* Counts a signed token that the runner has stored. Only if it shows a newly accepted task, it
    sends an event and may log the totals: first after a minute, and then at growing intervals. */
-static void token_kept(void *ctx, struct gm_bytes token)
+static void receipt_count(void *ctx, struct gm_bytes token)
 {
     struct run *run = ctx;
     struct account *account = &run->account;
@@ -91,7 +91,7 @@ static void token_kept(void *ctx, struct gm_bytes token)
     gm_events_add(&run->worker->events, event);
     if (now_ns < account->due_ns)
         return;
-    account_tell(run);
+    accepted_work_log(run);
     account->wait_s = 2 * account->wait_s < TELL_MOST_S ? 2 * account->wait_s : TELL_MOST_S;
     account->due_ns = now_ns + account->wait_s * 1000000000;
 }
@@ -112,7 +112,7 @@ static enum gm_status slot_measure(struct gm_runner_slot *slot, struct gm_error 
 
 /* Returns the device's description. For a GPU that is not open, only what its driver lists is
    known. */
-static struct gm_device_info info_of(const struct run *run, uint32_t number)
+static struct gm_device_info device_info(const struct run *run, uint32_t number)
 {
     struct gm_device *device = run->devices.devices[number];
     struct gm_device_info info = run->devices.infos[number];
@@ -132,7 +132,7 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_devi
     if (is_new)
         GM_TRY(
             gm_gpu_pinning_try(&run->devices, number, PINNING_TRIED_BYTES, notes, &lowered, err));
-    const struct gm_device_info info = info_of(run, number);
+    const struct gm_device_info info = device_info(run, number);
     slot->device = run->devices.devices[number];
     slot->unopened = run->devices.failures[number];
     slot->memory_bytes = slot->device != NULL ? info.memory_bytes : 0;
@@ -146,7 +146,7 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_devi
 
 /* Warns if --device all finds no GPU. A rented machine without its driver would otherwise silently
    offer only its CPU, at a GPU's rent. */
-static void missing_gpu_tell(const struct run *run)
+static void missing_gpu_warn(const struct run *run)
 {
     const char *asked = gm_args_value(&run->worker->args, "--device");
     struct gm_error why;
@@ -156,7 +156,7 @@ static void missing_gpu_tell(const struct run *run)
         if (!gm_device_is_processor(&run->devices.infos[i]))
             return;
     }
-    (void)gm_device_no_gpu(&why);
+    (void)gm_device_no_gpu_error(&why);
     gm_log(&run->worker->log, GM_LOG_WARN,
            "--device all offers only the CPU, because %s; --device gpus would exit instead",
            why.text);
@@ -174,12 +174,12 @@ static enum gm_status slots_check(const struct run *run, uint32_t count, struct 
 
 static enum gm_status devices_open(struct run *run, struct gm_error *err)
 {
-    GM_TRY(gm_devices_for_worker(&run->worker->args, gm_call_device_notes(run->call), &run->devices,
-                                 err));
+    GM_TRY(gm_devices_open_for_worker(&run->worker->args, gm_call_device_notes(run->call),
+                                      &run->devices, err));
     GM_TRY(slots_check(run, run->devices.count, err));
     gm_gpu_idle_tell(&run->worker->args, gm_call_device_notices(run->call),
                      (struct gm_gpu_idle){.why = "no GPU is lent unasked", .lends = true});
-    missing_gpu_tell(run);
+    missing_gpu_warn(run);
     GM_TRY(gm_devices_drop_failed(&run->devices, gm_call_device_notices(run->call), err));
     for (uint32_t i = 0; i < run->devices.count; i++)
         GM_TRY(slot_fill(run, i, gm_call_device_notes(run->call), err));
@@ -188,7 +188,7 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
 
 /* Waits until the limits allow work, since no device is opened while the owner uses the machine.
    Returns false if the worker is to exit instead. */
-static bool owner_await(const struct run *run)
+static bool work_allowed_await(const struct run *run)
 {
     for (;; gm_clock_wait_ms(AWAIT_MS)) {
         struct gm_limits_order order;
@@ -262,8 +262,8 @@ static enum gm_status device_reopen(void *ctx, uint32_t number, struct gm_runner
 
 /* Opens a CPU device to double-check what the slot's device has computed. If that device is the CPU
    itself, the check uses scalar code instead of SIMD. */
-static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_device **out,
-                                     struct gm_error *err)
+static enum gm_status reference_cpu_open(void *ctx, uint32_t number, struct gm_device **out,
+                                         struct gm_error *err)
 {
     const struct run *run = ctx;
     struct gm_device *device = run->slots[number].device;
@@ -297,7 +297,7 @@ static bool weights_find(void *ctx, const struct gm_input *input, const struct g
 static json_t *slot_json(const struct run *run, uint32_t index)
 {
     const struct gm_runner_slot *slot = &run->slots[index];
-    const struct gm_device_info info = info_of(run, index);
+    const struct gm_device_info info = device_info(run, index);
     const uint32_t number = run->worker->config.slot_first + index;
     json_t *profiles = json_array();
     for (int i = 0; slot->device != NULL && i < GM_PROFILE_COUNT; i++) {
@@ -331,25 +331,25 @@ static enum gm_status runner_make(struct run *run, struct gm_error *err)
     config.slot_count = run->devices.count;
     config.reopen = device_reopen;
     config.close = device_close;
-    config.processor = processor_open;
+    config.processor = reference_cpu_open;
     config.reopen_ctx = run;
     config.models = (struct gm_source_models){weights_find, run};
-    config.keep = token_kept;
+    config.keep = receipt_count;
     config.keep_ctx = run;
     GM_TRY(gm_runner_new(&config, &run->runner, err));
-    account_begin(&run->account);
-    gm_owner_slots(&worker->owner, run->slots, &run->devices, config.slot_first);
+    log_timer_start(&run->account);
+    gm_owner_devices_set(&worker->owner, run->slots, &run->devices, config.slot_first);
     json_t *ready = ready_json(run);
     const enum gm_status status =
-        gm_lending_join(&worker->lending, run->runner, worker->owner.slots, run->devices.infos,
-                        config.slot_count, err);
+        gm_lending_runner_attach(&worker->lending, run->runner, worker->owner.slots,
+                                 run->devices.infos, config.slot_count, err);
     gm_owner_device_pauses_restore(&worker->owner);
     /* "ready" is sent only now, when the status lists the devices. */
     gm_events_add(&worker->events, ready);
     return status;
 }
 
-static enum gm_status work(struct run *run, struct gm_error *err)
+static enum gm_status worker_run(struct run *run, struct gm_error *err)
 {
     gradmill_worker *worker = run->worker;
     const char *invitation = worker->settings.line.invitation;
@@ -357,22 +357,22 @@ static enum gm_status work(struct run *run, struct gm_error *err)
         const enum gm_status status =
             gm_join_redeem(invitation, &worker->keys, &worker->lending, err);
         if (status != GM_OK)
-            return status == GM_CANCELLED ? gm_owner_result(&worker->owner, err) : status;
+            return status == GM_CANCELLED ? gm_owner_exit_status(&worker->owner, err) : status;
     }
     run->presence = gm_presence_new(&worker->config);
     if (run->presence == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
-    gm_lending_report(&worker->lending, run->presence);
+    gm_lending_presence_attach(&worker->lending, run->presence);
     /* Check --device now, so that a mistake is not reported only after the owner has left. */
     uint32_t count;
     GM_TRY(gm_devices_check(&worker->args, &count, err));
     GM_TRY(slots_check(run, count, err));
-    if (!owner_await(run))
-        return gm_owner_result(&worker->owner, err);
+    if (!work_allowed_await(run))
+        return gm_owner_exit_status(&worker->owner, err);
     GM_TRY(devices_start(run, err));
     GM_TRY(runner_make(run, err));
     GM_TRY(gm_runner_run(run->runner, err));
-    return gm_owner_result(&worker->owner, err);
+    return gm_owner_exit_status(&worker->owner, err);
 }
 
 static const char *exit_reason(const struct run *run)
@@ -389,12 +389,12 @@ static void *work_main(void *arg)
     struct run *run = arg;
     gradmill_worker *worker = run->worker;
     gm_guest_enter(&worker->lending.guest);
-    run->status = work(run, run->err);
+    run->status = worker_run(run, run->err);
     gm_worker_pages_close(&worker->pages);
     gm_owner_close(&worker->owner);
     gm_lending_end(&worker->lending);
     if (run->runner != NULL)
-        account_tell(run);
+        accepted_work_log(run);
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
     gm_presence_free(run->presence);
@@ -405,13 +405,13 @@ static void *work_main(void *arg)
 
 /* ---- the caller's thread ---- */
 
-static void leave(void *ctx)
+static void worker_exit_request(void *ctx)
 {
     gradmill_worker *worker = ctx;
-    gm_lending_tell(&worker->lending, GM_LIMITS_LEAVE, 0);
+    gm_lending_event_send(&worker->lending, GM_LIMITS_LEAVE, 0);
 }
 
-static enum gm_status attend(struct run *run, struct gm_error *err)
+static enum gm_status thread_start_and_events_deliver(struct run *run, struct gm_error *err)
 {
     gradmill_worker *worker = run->worker;
     pthread_t thread;
@@ -444,10 +444,10 @@ enum gm_status gm_provider_run(struct gm_call *call, void *ctx, struct gm_error 
     run->worker = worker;
     run->call = call;
     run->err = err;
-    enum gm_status status = gm_call_wake_begin(call, leave, worker, err);
+    enum gm_status status = gm_call_cancel_hook_add(call, worker_exit_request, worker, err);
     if (status == GM_OK)
-        status = attend(run, err);
-    gm_call_wake_end(call);
+        status = thread_start_and_events_deliver(run, err);
+    gm_call_cancel_hook_remove(call);
     gm_mem_free(run);
     return status;
 }

@@ -41,7 +41,7 @@ static const char *phase_text(enum gm_worker_phase phase)
     return WAITS;
 }
 
-static json_t *hindrance_view(struct gm_owner *owner, const char *hindrance)
+static json_t *idle_reason_json(struct gm_owner *owner, const char *hindrance)
 {
     (void)pthread_mutex_lock(&owner->lock);
     const char *text = owner->unreachable[0] != '\0' ? owner->unreachable : hindrance;
@@ -128,7 +128,7 @@ json_t *gm_owner_slots_view(struct gm_owner *owner, const struct gm_limits_order
 {
     struct gm_runner_look look;
     json_t *slots = json_array();
-    const bool has_slots = gm_lending_look(owner->lending, &look);
+    const bool has_slots = gm_lending_runner_snapshot(owner->lending, &look);
     for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
@@ -141,11 +141,11 @@ json_t *gm_owner_slots_view(struct gm_owner *owner, const struct gm_limits_order
         const char *waits = does == WAITS       ? look.hindrances[i]
                             : look.downloads[i] ? download_text(download, &look)
                                                 : "";
-        const struct gm_condition condition = gm_condition_of(&own, &look, i);
+        const struct gm_condition condition = gm_device_condition_find(&own, &look, i);
         json_t *why =
             condition.word[0] != '\0'
                 ? gm_json_text(condition.why, strlen(condition.why))
-                : hindrance_view(owner, strcmp(own.why, whole->why) != 0 ? own.why : waits);
+                : idle_reason_json(owner, strcmp(own.why, whole->why) != 0 ? own.why : waits);
         json_t *slot = json_pack(
             "{s:I, s:s, s:s, s:I, s:I, s:o, s:s}", "slot", (json_int_t)owner->slot_first + i,
             "device", owner->slots[i].name, "does", does, "flops_per_s",
@@ -175,12 +175,12 @@ json_t *gm_owner_slots_warnings(struct gm_owner *owner, bool with_closed)
     struct gm_runner_look look;
     struct gm_energy *energy = owner->lending->energy;
     json_t *warnings = json_array();
-    const bool has_slots = gm_lending_look(owner->lending, &look);
+    const bool has_slots = gm_lending_runner_snapshot(owner->lending, &look);
     for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const char *name = owner->slots[i].name;
         struct gm_limits_order own;
         gm_keeper_device_order(owner->lending->keeper, i, &own);
-        const struct gm_condition condition = gm_condition_of(&own, &look, i);
+        const struct gm_condition condition = gm_device_condition_find(&own, &look, i);
         if (condition.word[0] != '\0')
             warning_add(warnings, name, condition.why);
         else if (with_closed && look.closed[i])

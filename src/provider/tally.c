@@ -37,7 +37,7 @@ enum {
 static const char *const count_names[GM_TALLY_COUNTS] = {
     "paid", "unpaid", "void", "returned", "pay_nano", "pay_rest", "metered_pay_nano", "expired"};
 
-static uint64_t count_of(const json_t *object, const char *name)
+static uint64_t json_count_get(const json_t *object, const char *name)
 {
     const json_int_t count = json_integer_value(json_object_get(object, name));
     return count > 0 ? (uint64_t)count : 0;
@@ -49,7 +49,7 @@ static void count_set(json_t *object, const char *name, uint64_t count)
 }
 
 /* Returns the JSON object of this name in the tally's state, and creates it if need be. */
-static json_t *part_of(const struct gm_tally *tally, const char *name)
+static json_t *state_object(const struct gm_tally *tally, const char *name)
 {
     if (!json_is_object(json_object_get(tally->state, name)))
         (void)json_object_set_new(tally->state, name, json_object());
@@ -80,7 +80,7 @@ static void lease_note(struct gm_tally *tally, struct gm_bytes token)
     json_t *open = json_object();
     count_set(open, "time", lease.issued_s);
     count_set(open, "price", lease.price);
-    (void)json_object_set_new(part_of(tally, "open"), lease_name(name, lease.lease), open);
+    (void)json_object_set_new(state_object(tally, "open"), lease_name(name, lease.lease), open);
 }
 
 /* Records a result from the worker's attestation. A result that an earlier process left uncounted
@@ -92,7 +92,7 @@ static void result_note(struct gm_tally *tally, struct gm_bytes token)
     struct gm_attestation said;
     if (gm_attestation_open(&said, token, NULL) != GM_OK)
         return;
-    json_t *open = json_object_get(part_of(tally, "open"), lease_name(name, said.work.lease));
+    json_t *open = json_object_get(state_object(tally, "open"), lease_name(name, said.work.lease));
     count_set(open, "flops", said.work.flops);
     count_set(open, "busy_ns", said.time.device_busy_ns);
     count_set(open, "metered",
@@ -108,25 +108,28 @@ static void verdict_note(struct gm_tally *tally, struct gm_bytes token)
     struct gm_verdict_token verdict;
     if (gm_verdict_token_open(&verdict, token, NULL) != GM_OK)
         return;
-    const json_t *open = json_object_get(part_of(tally, "open"), lease_name(name, verdict.lease));
+    const json_t *open =
+        json_object_get(state_object(tally, "open"), lease_name(name, verdict.lease));
     if (open == NULL)
         return;
     const bool accepted = verdict.finding == GM_FINDING_ACCEPTED ||
                           verdict.finding == GM_FINDING_REPLAYED ||
                           verdict.finding == GM_FINDING_AUDITED;
-    const uint64_t price = count_of(open, "price"), flops = accepted ? count_of(open, "flops") : 0;
+    const uint64_t price = json_count_get(open, "price"),
+                   flops = accepted ? json_count_get(open, "flops") : 0;
     const uint64_t nano = gm_cost_nano(flops, price, &tally->counts[GM_TALLY_REST]);
     tally->counts[!accepted ? GM_TALLY_VOID : price != 0 ? GM_TALLY_PAID : GM_TALLY_UNPAID]++;
     tally->counts[GM_TALLY_PAY] += nano;
-    if (count_of(open, "metered") != 0) {
+    if (json_count_get(open, "metered") != 0) {
         tally->counts[GM_TALLY_METERED] += nano;
         if (price != 0 && tally->lending->energy != NULL)
-            gm_energy_lease_note(tally->lending->energy, flops, count_of(open, "busy_ns"));
+            gm_energy_lease_note(tally->lending->energy, flops, json_count_get(open, "busy_ns"));
     }
-    (void)json_object_del(part_of(tally, "open"), name);
+    (void)json_object_del(state_object(tally, "open"), name);
 }
 
-static bool is_among(const struct gm_buf *leases, const uint8_t lease[static GM_TOKEN_ID_BYTES])
+static bool lease_is_listed(const struct gm_buf *leases,
+                            const uint8_t lease[static GM_TOKEN_ID_BYTES])
 {
     for (size_t i = 0; i + GM_TOKEN_ID_BYTES <= leases->size_bytes; i += GM_TOKEN_ID_BYTES) {
         if (memcmp(leases->data + i, lease, GM_TOKEN_ID_BYTES) == 0)
@@ -138,39 +141,40 @@ static bool is_among(const struct gm_buf *leases, const uint8_t lease[static GM_
 /* Marks the results whose verdict the worker has stopped asking for, such as those that a broker
    restored from a backup has forgotten. New receipts must be read after this, because they may have
    the verdict. */
-static void dropped_mark(struct gm_tally *tally)
+static void abandoned_results_mark(struct gm_tally *tally)
 {
     uint8_t lease[GM_TOKEN_ID_BYTES];
     struct gm_buf awaited;
     const char *name;
     json_t *open;
     gm_buf_init(&awaited, STATE_BYTES);
-    if (gm_lending_leases(tally->lending, &awaited) && awaited.status == GM_OK) {
-        json_object_foreach(part_of(tally, "open"), name, open)
+    if (gm_lending_open_leases_list(tally->lending, &awaited) && awaited.status == GM_OK) {
+        json_object_foreach(state_object(tally, "open"), name, open)
         {
             if (json_object_get(open, "flops") != NULL && gm_hex_decode(lease, sizeof lease, name))
-                count_set(open, "dropped", !is_among(&awaited, lease));
+                count_set(open, "dropped", !lease_is_listed(&awaited, lease));
         }
     }
     gm_buf_fini(&awaited);
 }
 
 /* Forgets the leases that can no longer get a verdict, and counts the results that await one. */
-static void open_review(struct gm_tally *tally, bool behind)
+static void open_leases_expire(struct gm_tally *tally, bool behind)
 {
     const uint64_t now_s = gm_clock_unix_s();
-    json_t *leases = part_of(tally, "open"), *open;
+    json_t *leases = state_object(tally, "open"), *open;
     const char *name;
     void *next;
     tally->pending_count = tally->dropped_count = 0;
     json_object_foreach_safe(leases, next, name, open)
     {
         const bool done = json_object_get(open, "flops") != NULL;
-        const uint64_t end_s = count_of(open, "time") + (done ? VERDICT_WAIT_S : RESULT_WAIT_S);
+        const uint64_t end_s =
+            json_count_get(open, "time") + (done ? VERDICT_WAIT_S : RESULT_WAIT_S);
         if ((!behind && end_s < now_s) || (!done && json_object_size(leases) > OPEN_MAX)) {
             tally->counts[GM_TALLY_EXPIRED] += done;
             (void)json_object_del(leases, name);
-        } else if (count_of(open, "dropped") != 0) {
+        } else if (json_count_get(open, "dropped") != 0) {
             tally->dropped_count++;
         } else {
             tally->pending_count += done;
@@ -182,7 +186,7 @@ static void open_review(struct gm_tally *tally, bool behind)
 
 /* Counts the complete signed tokens at the start of `bytes`, and returns how many bytes they
    take. */
-static size_t tokens_note(struct gm_tally *tally, struct gm_bytes bytes)
+static size_t tokens_count(struct gm_tally *tally, struct gm_bytes bytes)
 {
     for (size_t used = 0;;) {
         struct gm_cbor_reader reader;
@@ -203,13 +207,13 @@ static size_t tokens_note(struct gm_tally *tally, struct gm_bytes bytes)
 }
 
 /* Counts the next piece of a file of receipts, and returns whether there is more to read. */
-static bool piece_read(struct gm_tally *tally, const char *name)
+static bool receipts_piece_read(struct gm_tally *tally, const char *name)
 {
     char path[GM_PATH_MAX];
     struct gm_file_info info;
     struct gm_file *file;
     size_t got_bytes = 0, used_bytes = 0;
-    const uint64_t read_bytes = count_of(part_of(tally, "receipts"), name);
+    const uint64_t read_bytes = json_count_get(state_object(tally, "receipts"), name);
     (void)snprintf(path, sizeof path, "%s/receipts/%s", tally->folder, name);
     if (!gm_pattern_matches("*.cborseq", name) || gm_path_info(path, &info, NULL) != GM_OK ||
         info.size_bytes <= read_bytes || gm_file_open(path, GM_FILE_READ, &file, NULL) != GM_OK)
@@ -218,31 +222,31 @@ static bool piece_read(struct gm_tally *tally, const char *name)
     uint8_t *piece = gm_mem_new(size_bytes, 1);
     if (piece != NULL &&
         gm_file_read_at(file, read_bytes, piece, size_bytes, &got_bytes, NULL) == GM_OK)
-        used_bytes = tokens_note(tally, (struct gm_bytes){piece, got_bytes});
+        used_bytes = tokens_count(tally, (struct gm_bytes){piece, got_bytes});
     gm_mem_free(piece);
     gm_file_close(&file);
-    count_set(part_of(tally, "receipts"), name, read_bytes + used_bytes);
+    count_set(state_object(tally, "receipts"), name, read_bytes + used_bytes);
     return got_bytes == PIECE_BYTES && used_bytes > 0;
 }
 
 /* Brings the counts up to date, under the lock. Returns whether more receipts remain. */
-static bool count(struct gm_tally *tally)
+static bool counts_update(struct gm_tally *tally)
 {
     char folder[GM_PATH_MAX];
     struct gm_runner_look look;
     struct gm_names names;
     bool behind = false;
-    if (gm_lending_look(tally->lending, &look)) {
+    if (gm_lending_runner_snapshot(tally->lending, &look)) {
         tally->counts[GM_TALLY_RETURNED] += look.returned_count - tally->returned_count;
         tally->returned_count = look.returned_count;
     }
-    dropped_mark(tally);
+    abandoned_results_mark(tally);
     (void)snprintf(folder, sizeof folder, "%s/receipts", tally->folder);
     (void)gm_dir_list(folder, &names, NULL);
     for (size_t i = 0; i < names.count && !behind; i++)
-        behind = piece_read(tally, names.names[i]);
+        behind = receipts_piece_read(tally, names.names[i]);
     gm_names_fini(&names);
-    open_review(tally, behind);
+    open_leases_expire(tally, behind);
     tally->caught_up = tally->caught_up || !behind;
     return behind;
 }
@@ -255,7 +259,7 @@ static const char *state_path(const struct gm_tally *tally, char out[static GM_P
     return out;
 }
 
-static bool state_names(const json_t *state, const char *name, const char *hex)
+static bool state_field_equals(const json_t *state, const char *name, const char *hex)
 {
     const char *stored = json_string_value(json_object_get(state, name));
     return stored != NULL && strcmp(stored, hex) == 0;
@@ -270,12 +274,12 @@ static void state_load(struct gm_tally *tally)
     if (status == GM_OK)
         tally->state = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
     gm_buf_fini(&text);
-    tally->foreign = count_of(tally->state, "version") > VERSION;
-    const bool readable = count_of(tally->state, "version") == VERSION;
+    tally->foreign = json_count_get(tally->state, "version") > VERSION;
+    const bool readable = json_count_get(tally->state, "version") == VERSION;
     (void)gm_key_public_hex(broker, tally->broker);
     (void)gm_key_public_hex(worker, tally->key);
-    if (!readable || !state_names(tally->state, "broker", broker) ||
-        !state_names(tally->state, "worker", worker)) {
+    if (!readable || !state_field_equals(tally->state, "broker", broker) ||
+        !state_field_equals(tally->state, "worker", worker)) {
         if (status != GM_NOT_FOUND)
             gm_log(tally->log, GM_LOG_WARN,
                    "%s %s, so this machine's work is counted anew from its receipts, and its "
@@ -289,10 +293,10 @@ static void state_load(struct gm_tally *tally)
             json_pack("{s:i, s:s, s:s}", "version", VERSION, "broker", broker, "worker", worker);
     }
     for (size_t i = 0; i < GM_TALLY_COUNTS; i++)
-        tally->counts[i] = count_of(tally->state, count_names[i]);
+        tally->counts[i] = json_count_get(tally->state, count_names[i]);
     tally->counts[GM_TALLY_REST] %= GM_COST_UNIT;
     if (tally->lending->energy != NULL)
-        gm_energy_restore(tally->lending->energy, part_of(tally, "energy"));
+        gm_energy_restore(tally->lending->energy, state_object(tally, "energy"));
 }
 
 /* Returns the new text of tally.json, which the caller frees, or NULL if memory runs out. */
@@ -301,7 +305,7 @@ static char *state_text(struct gm_tally *tally)
     for (size_t i = 0; i < GM_TALLY_COUNTS; i++)
         count_set(tally->state, count_names[i], tally->counts[i]);
     if (tally->lending->energy != NULL)
-        gm_energy_store(tally->lending->energy, part_of(tally, "energy"));
+        gm_energy_store(tally->lending->energy, state_object(tally, "energy"));
     return json_dumps(tally->state, JSON_COMPACT);
 }
 
@@ -334,17 +338,17 @@ static void unsettled_restore(struct gm_tally *tally)
     const char *name;
     json_t *open;
     (void)snprintf(path, sizeof path, "%s/receipts/unsettled", tally->folder);
-    for (int i = 0; count(tally); i++) {
+    for (int i = 0; counts_update(tally); i++) {
         if (i == FIRST_PIECES)
             return;
     }
     gm_buf_init(&leases, OPEN_MAX * sizeof lease);
     const enum gm_status status = gm_file_read(path, &leases, NULL);
     const size_t kept_bytes = leases.size_bytes;
-    json_object_foreach(part_of(tally, "open"), name, open)
+    json_object_foreach(state_object(tally, "open"), name, open)
     {
         if (json_object_get(open, "flops") != NULL && gm_hex_decode(lease, sizeof lease, name) &&
-            !is_among(&leases, lease))
+            !lease_is_listed(&leases, lease))
             gm_buf_append(&leases, lease, sizeof lease);
     }
     if ((status == GM_OK || status == GM_NOT_FOUND) && leases.size_bytes > kept_bytes &&
@@ -364,13 +368,13 @@ static void *tally_main(void *arg)
         struct timespec until;
         uint64_t price, fee_ppm;
         if (tally->lending->energy != NULL && gm_earnings_feed_terms(tally->feed, &price, &fee_ppm))
-            gm_energy_terms_note(tally->lending->energy, price, fee_ppm);
+            gm_energy_price_and_fee_set(tally->lending->energy, price, fee_ppm);
         gm_clock_deadline(&until, behind ? BEHIND_MS : LOOK_MS);
         (void)pthread_mutex_lock(&tally->lock);
         if (!tally->closing)
             (void)pthread_cond_timedwait(&tally->wake, &tally->lock, &until);
         closing = tally->closing;
-        behind = count(tally);
+        behind = counts_update(tally);
         const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
         char *text = closing || now_ms >= due_ms ? state_text(tally) : NULL;
         (void)pthread_mutex_unlock(&tally->lock);
@@ -420,7 +424,7 @@ void gm_tally_view_add(struct gm_tally *tally, json_t *view)
     json_t *machine = json_object();
     (void)pthread_mutex_lock(&tally->lock);
     if (tally->state != NULL)
-        (void)count(tally);
+        (void)counts_update(tally);
     for (size_t i = 0; i <= GM_TALLY_RETURNED; i++)
         count_set(machine, count_names[i], tally->counts[i]);
     count_set(machine, "pending", tally->pending_count);
@@ -437,8 +441,8 @@ void gm_tally_view_add(struct gm_tally *tally, json_t *view)
 
 /* Formats the amount `name` of `object`, which may be negative, in the currency of the status
    `view`. */
-static const char *money(char out[static GM_MONEY_CHARS + 1], const json_t *view,
-                         const json_t *object, const char *name)
+static const char *money_text(char out[static GM_MONEY_CHARS + 1], const json_t *view,
+                              const json_t *object, const char *name)
 {
     const json_t *currency = json_object_get(json_object_get(view, "earnings"), "currency");
     const char *text = json_string_value(json_object_get(object, name));
@@ -458,22 +462,23 @@ void gm_tally_rows(const json_t *view, void (*row)(void *ctx, const char *name, 
     char when[GM_TEXT_TIME_CHARS], time[GM_TEXT_SIZE_CHARS];
     const json_t *machine = json_object_get(view, "machine");
     const json_t *energy = json_object_get(view, "energy");
-    const uint64_t unmetered_s = count_of(energy, "unmetered_seconds");
+    const uint64_t unmetered_s = json_count_get(energy, "unmetered_seconds");
     if (machine == NULL)
         return;
-    const uint64_t paid = count_of(machine, "paid");
-    const uint64_t unknown = count_of(machine, "unknown");
+    const uint64_t paid = json_count_get(machine, "paid");
+    const uint64_t unknown = json_count_get(machine, "unknown");
     const bool counting = json_is_true(json_object_get(machine, "counting"));
     (void)snprintf(text, sizeof text, "%s%llu paid task%s",
                    counting ? "still counts its receipts; so far " : "", (unsigned long long)paid,
                    gm_text_s(paid));
     if (paid > 0)
-        gm_text_append(text, sizeof text, " for %s before the fee", money(a, view, machine, "pay"));
+        gm_text_append(text, sizeof text, " for %s before the fee",
+                       money_text(a, view, machine, "pay"));
     for (size_t i = GM_TALLY_UNPAID; i <= GM_TALLY_RETURNED; i++)
         gm_text_append(text, sizeof text, ", %llu %s",
-                       (unsigned long long)count_of(machine, count_names[i]), count_names[i]);
+                       (unsigned long long)json_count_get(machine, count_names[i]), count_names[i]);
     gm_text_append(text, sizeof text, ", %llu pending",
-                   (unsigned long long)count_of(machine, "pending"));
+                   (unsigned long long)json_count_get(machine, "pending"));
     if (unknown > 0)
         gm_text_append(text, sizeof text, ", %llu with an unknown verdict",
                        (unsigned long long)unknown);
@@ -481,15 +486,15 @@ void gm_tally_rows(const json_t *view, void (*row)(void *ctx, const char *name, 
     if (energy == NULL)
         return;
     (void)snprintf(text, sizeof text, "%.3f kWh since %s, which cost %s",
-                   (double)count_of(energy, "joules") / 3.6e6,
-                   gm_text_from_time(when, count_of(energy, "since")),
-                   money(a, view, energy, "cost"));
+                   (double)json_count_get(energy, "joules") / 3.6e6,
+                   gm_text_from_time(when, json_count_get(energy, "since")),
+                   money_text(a, view, energy, "cost"));
     if (unmetered_s > 0)
         gm_text_append(text, sizeof text, ", and %s of work at an unknown draw",
                        gm_text_from_seconds(time, (double)unmetered_s));
     row(ctx, "energy", text);
     (void)snprintf(text, sizeof text, "%s%s, of the %s that this work has earned after the fee",
-                   unmetered_s > 0 ? "less than " : "", money(a, view, energy, "net"),
-                   money(b, view, energy, "pay"));
+                   unmetered_s > 0 ? "less than " : "", money_text(a, view, energy, "net"),
+                   money_text(b, view, energy, "pay"));
     row(ctx, "net", text);
 }

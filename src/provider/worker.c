@@ -16,7 +16,7 @@
 
 /* Copies the options and their strings, because the worker outlives the call's arguments and may
    outlive environment variables too. */
-static enum gm_status args_keep(gradmill_worker *worker, const struct gm_args *args,
+static enum gm_status args_copy(gradmill_worker *worker, const struct gm_args *args,
                                 struct gm_error *err)
 {
     const char **texts[GM_ARGS_OPTIONS_MAX + GM_ARGS_VALUES_MAX];
@@ -40,8 +40,8 @@ static enum gm_status args_keep(gradmill_worker *worker, const struct gm_args *a
 }
 
 /* Reads --lie, which injects faults for tests. Its value is KIND or KIND,after=N. */
-static enum gm_status lie_read(const gradmill_worker *worker, struct gm_runner_config *config,
-                               struct gm_error *err)
+static enum gm_status fault_option_read(const gradmill_worker *worker,
+                                        struct gm_runner_config *config, struct gm_error *err)
 {
     static const char after[] = ",after=";
     const char *lie = gm_args_value(&worker->args, "--lie");
@@ -89,12 +89,12 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         GM_TRY(gm_hub_endpoint_check("--hub", worker->config.hub.endpoint, err));
     const char *price = gm_args_value(&worker->args, "--min-price");
     GM_TRY(gm_text_credits("--min-price", price, &worker->config.price_min, err));
-    return lie_read(worker, &worker->config, err);
+    return fault_option_read(worker, &worker->config, err);
 }
 
 /* ---- opening ---- */
 
-static enum gm_status priority_take(gradmill_worker *worker, struct gm_error *err)
+static enum gm_status priority_option_read(gradmill_worker *worker, struct gm_error *err)
 {
     const char *priority = gm_args_value(&worker->args, "--priority");
     if (strcmp(priority, "idle") != 0 && strcmp(priority, "normal") != 0)
@@ -157,13 +157,13 @@ static void unreachable_note(void *ctx, const char *text)
     gm_owner_connection_note(&((gradmill_worker *)ctx)->owner, text);
 }
 
-static enum gm_status broker_find(gradmill_worker *worker, struct gm_error *err)
+static enum gm_status broker_connect(gradmill_worker *worker, struct gm_error *err)
 {
     const bool own_key =
         gm_args_has(&worker->args, "--join") && !gm_args_has(&worker->args, "--key");
     if (own_key)
-        GM_TRY(gm_service_key_review(gm_args_value(&worker->args, "--dir"),
-                                     (struct gm_device_notes){warning_log, worker}, err));
+        GM_TRY(gm_service_key_change_check(gm_args_value(&worker->args, "--dir"),
+                                           (struct gm_device_notes){warning_log, worker}, err));
     GM_TRY(gm_join_settings_read(&worker->args, &worker->settings, err));
     if (own_key)
         gm_log(&worker->log, GM_LOG_INFO,
@@ -191,7 +191,7 @@ static void traffic_read(void *ctx, uint64_t *up_bytes, uint64_t *down_bytes)
 
 /* Restores the state saved in the worker's folder, and opens the control socket and status page, so
    that the owner can use them before the devices are open. */
-static enum gm_status owner_open(gradmill_worker *worker, struct gm_error *err)
+static enum gm_status owner_controls_open(gradmill_worker *worker, struct gm_error *err)
 {
     const char *dir = gm_args_value(&worker->args, "--dir");
     const struct gm_meter_config meter = {.caps = worker->lending.caps,
@@ -206,9 +206,9 @@ static enum gm_status owner_open(gradmill_worker *worker, struct gm_error *err)
     worker->owner.log = &worker->log;
     worker->owner.key = &worker->keys.key.public_key;
     gm_owner_start(&worker->owner, dir);
-    if (gm_worker_folder_note(&worker->args, &worker->keys, err) != GM_OK)
+    if (gm_worker_json_write(&worker->args, &worker->keys, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
-    if (gm_owner_open(&worker->owner, dir, err) != GM_OK)
+    if (gm_owner_socket_open(&worker->owner, dir, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN,
                "gradmill top and gradmill pause will not find this worker: %s", err->text);
     return gm_worker_pages_open(&worker->pages, &worker->args, &worker->owner, err);
@@ -218,14 +218,14 @@ static enum gm_status parts_open(gradmill_worker *worker, struct gm_call *call,
                                  struct gm_error *err)
 {
     char hex[GM_KEY_HEX_SIZE];
-    GM_TRY(args_keep(worker, &call->args, err));
-    GM_TRY(priority_take(worker, err));
+    GM_TRY(args_copy(worker, &call->args, err));
+    GM_TRY(priority_option_read(worker, err));
     GM_TRY(gm_lending_start(&worker->lending, &worker->args, &worker->log, err));
     GM_TRY(gm_job_policy_read(&worker->deals, &worker->args, err));
-    GM_TRY(broker_find(worker, err));
+    GM_TRY(broker_connect(worker, err));
     GM_TRY(config_make(worker, err));
     GM_TRY(folders_open(worker, err));
-    GM_TRY(owner_open(worker, err));
+    GM_TRY(owner_controls_open(worker, err));
     const char *page = worker->pages.http != NULL ? gm_http_url(worker->pages.http) : "";
     return gm_call_result(call,
                           json_pack("{s:s, s:s}", "key",
@@ -291,9 +291,9 @@ void gm_provider_close(gradmill_worker *worker)
 
 /* ---- calls from other threads ---- */
 
-enum gm_status gm_provider_status_tell(struct gm_call *call, void *ctx, struct gm_error *err)
+enum gm_status gm_provider_status_get(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     gradmill_worker *worker = ctx;
-    return worker != NULL ? gm_call_result(call, gm_owner_view(&worker->owner, true), err)
+    return worker != NULL ? gm_call_result(call, gm_owner_status_json(&worker->owner, true), err)
                           : gm_error_set(err, GM_USAGE, "the worker is NULL");
 }

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
-bool gm_cache_rows_take(struct gm_cache_rows *rows, uint32_t count, struct gm_cache_run *out)
+bool gm_cache_rows_allocate(struct gm_cache_rows *rows, uint32_t count, struct gm_cache_run *out)
 {
     uint32_t at = 0, first = 0;
     for (; at < rows->count && rows->held[at].run.first - first < count; at++)
@@ -19,7 +19,7 @@ bool gm_cache_rows_take(struct gm_cache_rows *rows, uint32_t count, struct gm_ca
     return true;
 }
 
-static uint32_t place_of(const struct gm_cache_rows *rows, struct gm_cache_run run)
+static uint32_t run_index(const struct gm_cache_rows *rows, struct gm_cache_run run)
 {
     uint32_t at = 0;
     while (at < rows->count && rows->held[at].run.first != run.first)
@@ -28,17 +28,17 @@ static uint32_t place_of(const struct gm_cache_rows *rows, struct gm_cache_run r
     return at;
 }
 
-void gm_cache_rows_hold(struct gm_cache_rows *rows, struct gm_cache_run run)
+void gm_cache_rows_retain(struct gm_cache_rows *rows, struct gm_cache_run run)
 {
     if (run.count > 0)
-        rows->held[place_of(rows, run)].holds++;
+        rows->held[run_index(rows, run)].holds++;
 }
 
 void gm_cache_rows_release(struct gm_cache_rows *rows, struct gm_cache_run run)
 {
     if (run.count == 0)
         return;
-    const uint32_t at = place_of(rows, run);
+    const uint32_t at = run_index(rows, run);
     if (--rows->held[at].holds == 0)
         memmove(rows->held + at, rows->held + at + 1, (--rows->count - at) * sizeof *rows->held);
 }

@@ -28,8 +28,8 @@ struct gm_cache_rows {
 };
 
 /* Allocates a run with one reference, or returns false if no gap is large enough. */
-bool gm_cache_rows_take(struct gm_cache_rows *rows, uint32_t count, struct gm_cache_run *out);
-void gm_cache_rows_hold(struct gm_cache_rows *rows, struct gm_cache_run run);
+bool gm_cache_rows_allocate(struct gm_cache_rows *rows, uint32_t count, struct gm_cache_run *out);
+void gm_cache_rows_retain(struct gm_cache_rows *rows, struct gm_cache_run run);
 void gm_cache_rows_release(struct gm_cache_rows *rows, struct gm_cache_run run);
 
 #endif

@@ -55,14 +55,14 @@ enum gm_status gm_decode_profile_check(enum gm_profile profile, struct gm_error 
 
 /* Returns how many tokens of a prompt its answers share in the KV cache. That is all but the last,
    from which each answer's first token is sampled. */
-static uint32_t shared_count(const struct gm_decode_request *request)
+static uint32_t shared_prompt_tokens(const struct gm_decode_request *request)
 {
     return request->count - 1;
 }
 
 /* Returns the memory that decoding may use: three quarters of what the weights leave on the
    device. */
-static uint64_t affordable_bytes(const struct gm_decoding *config)
+static uint64_t memory_budget_bytes(const struct gm_decoding *config)
 {
     struct gm_device_info info;
     uint64_t weights_bytes = 0;
@@ -82,7 +82,7 @@ static struct gm_decode_shape shape_wanted(const struct decoder *d)
         assert(at->count > 0 && at->tokens_max > 0 && at->answer_count > 0);
         shape.keys = (uint32_t)gm_u64_max(shape.keys, at->count - 1 + at->tokens_max);
         answers += at->answer_count;
-        rows += shared_count(at) + (uint64_t)at->answer_count * at->tokens_max;
+        rows += shared_prompt_tokens(at) + (uint64_t)at->answer_count * at->tokens_max;
     }
     shape.rows = (uint32_t)gm_u64_min(answers, config->slots_max != 0 ? config->slots_max
                                                                       : GM_DECODE_SLOTS_MAX);
@@ -99,8 +99,9 @@ static enum gm_status shape_choose(struct decoder *d, struct gm_error *err)
     if (shape->keys < wanted.keys) {
         gm_decode_device_clear(d->device);
         *shape = wanted;
-        GM_TRY(gm_decode_fit(config->device, config->model, affordable_bytes(config), shape,
-                             &(struct gm_decode_memory){0}, err));
+        GM_TRY(gm_decode_shape_fit_memory(config->device, config->model,
+                                          memory_budget_bytes(config), shape,
+                                          &(struct gm_decode_memory){0}, err));
     }
     shape->temperature = config->temperature;
     shape->seed = config->seed;
@@ -150,9 +151,9 @@ static bool slot_begin(struct decoder *d, struct slot *slot)
 {
     const struct gm_decode_request *request = d->next;
     const bool first = d->begun == 0;
-    if (first && !gm_cache_rows_take(&d->rows, shared_count(request), &d->shared))
+    if (first && !gm_cache_rows_allocate(&d->rows, shared_prompt_tokens(request), &d->shared))
         return false;
-    if (!gm_cache_rows_take(&d->rows, request->tokens_max, &slot->own)) {
+    if (!gm_cache_rows_allocate(&d->rows, request->tokens_max, &slot->own)) {
         if (first)
             gm_cache_rows_release(&d->rows, d->shared);
         return false;
@@ -163,7 +164,7 @@ static bool slot_begin(struct decoder *d, struct slot *slot)
     slot->position = d->shared.count;
     slot->filled = first ? 0 : d->shared.count;
     if (d->begun < request->answer_count) {
-        gm_cache_rows_hold(&d->rows, d->shared);
+        gm_cache_rows_retain(&d->rows, d->shared);
     } else {
         d->next++;
         d->begun = 0;
@@ -180,7 +181,7 @@ bool gm_decode_is_end(const struct gm_decode_ends *ends, uint32_t token)
     return false;
 }
 
-static bool slot_runs(const struct slot *slot)
+static bool slot_is_running(const struct slot *slot)
 {
     return slot->request != NULL && !slot->waits;
 }
@@ -219,8 +220,8 @@ static enum gm_status slot_end(struct decoder *d, struct slot *slot, struct gm_e
 
 /* Saves a row's recurrent state to the host buffer `*state`, which is allocated at its first
    use. */
-static enum gm_status state_park(struct decoder *d, bool samples, uint32_t row, uint8_t **state,
-                                 struct gm_error *err)
+static enum gm_status recurrent_state_save(struct decoder *d, bool samples, uint32_t row,
+                                           uint8_t **state, struct gm_error *err)
 {
     if (*state == NULL && (*state = gm_mem_new(gm_decode_state_size_bytes(d->device), 1)) == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -239,7 +240,7 @@ static enum gm_status slot_advance(struct decoder *d, struct slot *slot, uint32_
     if (answer.stopped && replier != NULL)
         GM_TRY(replier->turn_ended(replier->ctx, &answer, &slot->waits, err));
     if (slot->waits)
-        return d->recurrent ? state_park(d, true, row, &slot->parked, err) : GM_OK;
+        return d->recurrent ? recurrent_state_save(d, true, row, &slot->parked, err) : GM_OK;
     return answer.stopped || answer.count == slot->request->tokens_max ? slot_end(d, slot, err)
                                                                        : GM_OK;
 }
@@ -271,13 +272,13 @@ static enum gm_status batch_run(struct decoder *d, bool samples, struct gm_error
 }
 
 /* Prefills the KV cache with all new prompts and replies. */
-static enum gm_status slots_fill(struct decoder *d, struct gm_error *err)
+static enum gm_status slots_prefill(struct decoder *d, struct gm_error *err)
 {
     uint64_t left = 0;
     for (uint32_t i = 0; i < d->device->shape.rows; i++)
         left += d->slots[i].position - d->slots[i].filled;
     for (struct slot *slot = d->slots; left > 0; left -= d->batch.count) {
-        const uint32_t count = gm_decode_fill_count(d->device, left);
+        const uint32_t count = gm_decode_prefill_count(d->device, left);
         for (d->batch.count = 0; d->batch.count < count;) {
             if (slot->filled < slot->position)
                 row_add(&d->batch, slot, slot->filled++);
@@ -292,15 +293,16 @@ static enum gm_status slots_fill(struct decoder *d, struct gm_error *err)
 /* Starts an answer of a recurrent model. The first answer to a prompt computes the prompt's state,
    which the others reuse. Padding rows would change that state unless they come before the prompt's
    first token, so the one batch that is not full runs first. */
-static enum gm_status state_fill(struct decoder *d, struct slot *slot, struct gm_error *err)
+static enum gm_status recurrent_prompt_prefill(struct decoder *d, struct slot *slot,
+                                               struct gm_error *err)
 {
-    const uint32_t unit = gm_decode_fill_count(d->device, GM_DECODE_SLOTS_MAX);
+    const uint32_t unit = gm_decode_prefill_count(d->device, GM_DECODE_SLOTS_MAX);
     while (slot->filled < slot->shared.count) {
         const uint32_t left = slot->shared.count - slot->filled;
         const uint32_t count =
-            left % unit != 0 ? left % unit : gm_decode_fill_count(d->device, left);
+            left % unit != 0 ? left % unit : gm_decode_prefill_count(d->device, left);
         for (d->batch.count = 0; d->batch.count + count < gm_decode_batch_rows(count);)
-            gm_decode_row_idle(&d->batch, d->batch.count++);
+            gm_decode_row_pad(&d->batch, d->batch.count++);
         assert(d->batch.count == 0 || slot->filled == 0);
         for (uint32_t i = 0; i < count; i++)
             row_add(&d->batch, slot, slot->filled++);
@@ -311,11 +313,12 @@ static enum gm_status state_fill(struct decoder *d, struct slot *slot, struct gm
 
 /* Feeds a reply into a saved recurrent state. Padding would change the state, so the batch sizes
    are powers of two. */
-static enum gm_status state_resume(struct decoder *d, struct slot *slot, struct gm_error *err)
+static enum gm_status recurrent_reply_prefill(struct decoder *d, struct slot *slot,
+                                              struct gm_error *err)
 {
     GM_TRY(gm_decode_state_load(d->device, slot->parked, err));
     while (slot->filled < slot->position) {
-        uint32_t count = gm_decode_fill_count(d->device, slot->position - slot->filled);
+        uint32_t count = gm_decode_prefill_count(d->device, slot->position - slot->filled);
         while ((count & (count - 1)) != 0)
             count &= count - 1;
         for (d->batch.count = 0; d->batch.count < count;)
@@ -333,7 +336,7 @@ static enum gm_status reply_take(struct decoder *d, struct slot *slot, const str
         slot_append(slot, turn->reply[i], 0, true);
     if (turn->reply_count == 0 || turn->reply_count == turn->room)
         return slot_end(d, slot, err);
-    return d->recurrent ? state_resume(d, slot, err) : GM_OK;
+    return d->recurrent ? recurrent_reply_prefill(d, slot, err) : GM_OK;
 }
 
 static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
@@ -343,7 +346,7 @@ static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
     struct slot *waiting[GM_DECODE_SLOTS_MAX];
     uint32_t count = 0, running = 0;
     for (struct slot *slot = d->slots; slot < d->slots + d->device->shape.rows; slot++) {
-        running += slot_runs(slot);
+        running += slot_is_running(slot);
         if (slot->request == NULL || !slot->waits)
             continue;
         waiting[count] = slot;
@@ -357,7 +360,7 @@ static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
        start from it. */
     const bool keeps_prompt = d->recurrent && d->begun > 0;
     if (keeps_prompt)
-        GM_TRY(state_park(d, false, 0, &d->prompt_state, err));
+        GM_TRY(recurrent_state_save(d, false, 0, &d->prompt_state, err));
     for (uint32_t i = 0; i < count; i++)
         GM_TRY(reply_take(d, waiting[i], &turns[i], err));
     return keeps_prompt ? gm_decode_state_load(d->device, d->prompt_state, err) : GM_OK;
@@ -370,14 +373,14 @@ static enum gm_status tokens_sample(struct decoder *d, struct gm_error *err)
     d->batch.count = 0;
     for (uint32_t i = 0; i < d->device->shape.rows; i++) {
         rows[i] = d->batch.count;
-        if (slot_runs(&d->slots[i]))
+        if (slot_is_running(&d->slots[i]))
             row_add(&d->batch, &d->slots[i], d->slots[i].position);
         else if (d->recurrent)
-            gm_decode_row_idle(&d->batch, d->batch.count++);
+            gm_decode_row_pad(&d->batch, d->batch.count++);
     }
     GM_TRY(batch_run(d, true, err));
     for (uint32_t i = 0; i < d->device->shape.rows; i++) {
-        if (slot_runs(&d->slots[i]))
+        if (slot_is_running(&d->slots[i]))
             GM_TRY(slot_advance(d, &d->slots[i], rows[i], err));
     }
     return GM_OK;
@@ -402,9 +405,9 @@ static enum gm_status answers_make(struct decoder *d, struct gm_error *err)
             if (!slot_begin(d, &d->slots[i]))
                 break;
             if (d->recurrent)
-                GM_TRY(state_fill(d, &d->slots[i], err));
+                GM_TRY(recurrent_prompt_prefill(d, &d->slots[i], err));
         }
-        GM_TRY(slots_fill(d, err));
+        GM_TRY(slots_prefill(d, err));
         GM_TRY(tokens_sample(d, err));
         GM_TRY(replies_get(d, err));
     }

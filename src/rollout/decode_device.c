@@ -13,7 +13,7 @@ static const uint32_t SIZES[GM_DECODE_SIZES] = {1, 2, 4, 8, 12, 16, 24, 32, 48, 
 enum { SCORES_MAX = 1 << 21 };
 
 /* Returns the index in SIZES of the smallest batch size that is at least `count`. */
-static uint32_t size_find(uint32_t count)
+static uint32_t batch_size_index(uint32_t count)
 {
     uint32_t size = 0;
     while (SIZES[size] < count)
@@ -23,7 +23,7 @@ static uint32_t size_find(uint32_t count)
 
 uint32_t gm_decode_batch_rows(uint32_t count)
 {
-    return SIZES[size_find(count)];
+    return SIZES[batch_size_index(count)];
 }
 
 /* Returns the size of the largest sampling batch or, if `samples` is false, of the largest prefill
@@ -66,7 +66,8 @@ static uint64_t state_bytes(const struct gm_model *model, const struct gm_decode
 }
 
 /* Returns the size of the KV cache and the recurrent states. Each state is double-buffered. */
-static uint64_t kept_bytes(const struct gm_model *model, const struct gm_decode_shape *shape)
+static uint64_t cache_and_states_bytes(const struct gm_model *model,
+                                       const struct gm_decode_shape *shape)
 {
     uint64_t bytes = 0;
     for (uint32_t layer = 0; layer < model->kept_count; layer++) {
@@ -93,18 +94,18 @@ static enum gm_status program_plan(const struct gm_device *device, const struct 
 /* Returns the arena's size, given what the largest prefill and sampling programs need. A smaller
    batch may need more scratch memory than a larger one, so the two are added for headroom, unless
    there is no smaller batch. */
-static uint64_t arenas_join(const struct gm_decode_shape *shape, const uint64_t bytes[2])
+static uint64_t shared_arena_bytes(const struct gm_decode_shape *shape, const uint64_t bytes[2])
 {
     return shape->prefill_rows_max == 1 ? aligned(gm_u64_max(bytes[0], bytes[1]))
                                         : aligned(bytes[0]) + aligned(bytes[1]);
 }
 
-static enum gm_status memory_find(const struct gm_device *device, const struct gm_model *model,
-                                  const struct gm_decode_shape *shape, struct gm_decode_memory *out,
-                                  struct gm_error *err)
+static enum gm_status memory_estimate(const struct gm_device *device, const struct gm_model *model,
+                                      const struct gm_decode_shape *shape,
+                                      struct gm_decode_memory *out, struct gm_error *err)
 {
     uint64_t arenas_bytes[2];
-    *out = (struct gm_decode_memory){kept_bytes(model, shape), 0};
+    *out = (struct gm_decode_memory){cache_and_states_bytes(model, shape), 0};
     for (int samples = 0; samples < 2; samples++) {
         const uint32_t rows = rows_max(shape, samples);
         struct gm_program *program = NULL;
@@ -116,24 +117,25 @@ static enum gm_status memory_find(const struct gm_device *device, const struct g
         gm_program_free(program);
         GM_TRY(status);
         arenas_bytes[samples] = memory.workspace_bytes;
-        for (uint32_t size = 0; size <= size_find(rows); size++)
+        for (uint32_t size = 0; size <= batch_size_index(rows); size++)
             out->other_bytes += memory.arena_bytes + memory.overhead_bytes -
                                 memory.workspace_bytes +
                                 SIZES[size] * sizeof(struct gm_decode_batch) / GM_DECODE_ROWS_MAX;
     }
-    out->workspace_bytes += arenas_join(shape, arenas_bytes);
+    out->workspace_bytes += shared_arena_bytes(shape, arenas_bytes);
     return GM_OK;
 }
 
-enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_model *model,
-                             uint64_t limit_bytes, struct gm_decode_shape *shape,
-                             struct gm_decode_memory *out, struct gm_error *err)
+enum gm_status gm_decode_shape_fit_memory(const struct gm_device *device,
+                                          const struct gm_model *model, uint64_t limit_bytes,
+                                          struct gm_decode_shape *shape,
+                                          struct gm_decode_memory *out, struct gm_error *err)
 {
     uint64_t row_bytes = 0;
     for (uint32_t layer = 0; layer < model->kept_count; layer++)
         row_bytes += cache_row_bytes(model, shape->profile, layer);
     for (;;) {
-        GM_TRY(memory_find(device, model, shape, out, err));
+        GM_TRY(memory_estimate(device, model, shape, out, err));
         const uint64_t bytes = out->workspace_bytes + out->other_bytes;
         if (bytes <= limit_bytes || (shape->rows == 1 && shape->cache_rows == shape->keys))
             return GM_OK;
@@ -153,7 +155,7 @@ enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_mod
 
 /* ---- programs ---- */
 
-static const struct gm_device_ops *ops_of(const struct gm_decode_device *d)
+static const struct gm_device_ops *device_ops(const struct gm_decode_device *d)
 {
     return d->workspace->device->ops;
 }
@@ -162,7 +164,7 @@ static void buffers_free(const struct gm_decode_device *d, struct gm_buffer **bu
                          uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        ops_of(d)->buffer_free(buffers[i]);
+        device_ops(d)->buffer_free(buffers[i]);
         buffers[i] = NULL;
     }
 }
@@ -180,7 +182,7 @@ static void runs_release(struct gm_decode_device *d)
 static enum gm_status run_plan(struct gm_decode_device *d, bool samples, uint32_t rows,
                                struct gm_error *err)
 {
-    struct gm_decode_run *run = &d->runs[samples][size_find(rows)];
+    struct gm_decode_run *run = &d->runs[samples][batch_size_index(rows)];
     struct gm_device *device = d->workspace->device;
     struct gm_plan *plan = NULL;
     struct gm_exec_memory memory;
@@ -198,36 +200,36 @@ static uint64_t arena_bytes(const struct gm_decode_device *d)
     uint64_t bytes[2];
     for (int samples = 0; samples < 2; samples++) {
         const struct gm_exec *largest =
-            d->runs[samples][size_find(rows_max(&d->shape, samples))].exec;
+            d->runs[samples][batch_size_index(rows_max(&d->shape, samples))].exec;
         bytes[samples] = gm_exec_memory(largest).workspace_bytes;
     }
-    return arenas_join(&d->shape, bytes);
+    return shared_arena_bytes(&d->shape, bytes);
 }
 
-static enum gm_status words_buffer(const struct gm_decode_device *d, uint32_t count,
-                                   struct gm_buffer **buffer, struct gm_error *err)
+static enum gm_status u32_buffer_ensure(const struct gm_decode_device *d, uint32_t count,
+                                        struct gm_buffer **buffer, struct gm_error *err)
 {
-    return *buffer != NULL
-               ? GM_OK
-               : ops_of(d)->buffer_new(d->workspace->device, count * sizeof(uint32_t), buffer, err);
+    return *buffer != NULL ? GM_OK
+                           : device_ops(d)->buffer_new(d->workspace->device,
+                                                       count * sizeof(uint32_t), buffer, err);
 }
 
 static enum gm_status run_prepare(struct gm_decode_device *d, bool samples, uint32_t rows,
                                   struct gm_error *err)
 {
-    struct gm_decode_run *run = &d->runs[samples][size_find(rows)];
+    struct gm_decode_run *run = &d->runs[samples][batch_size_index(rows)];
     GM_TRY(run_plan(d, samples, rows, err));
     for (uint32_t i = 0; i < GM_DECODE_INPUTS; i++)
-        GM_TRY(words_buffer(d, rows * gm_decode_input_words[i], &run->inputs[i], err));
+        GM_TRY(u32_buffer_ensure(d, rows * gm_decode_input_words[i], &run->inputs[i], err));
     for (uint32_t i = 0; samples && i < GM_DECODE_RESULTS; i++)
-        GM_TRY(words_buffer(d, rows, &run->results[i], err));
+        GM_TRY(u32_buffer_ensure(d, rows, &run->results[i], err));
     const bool spares_cache = gm_exec_memory(run->exec).workspace_bytes <= arena_bytes(d);
     return gm_exec_prepare(run->exec, spares_cache ? d->workspace : NULL, err);
 }
 
 /* ---- the KV cache and the recurrent states ---- */
 
-static struct gm_buffer **states_of(const struct gm_decode_device *d, bool samples)
+static struct gm_buffer **state_buffers(const struct gm_decode_device *d, bool samples)
 {
     return d->buffers[samples].inputs + gm_model_value_count(d->model) + GM_DECODE_INPUTS;
 }
@@ -242,7 +244,7 @@ static uint32_t state_count(const struct gm_decode_device *d)
 
 /* Returns the number of outputs for KV caches and recurrent states, which precede the sampled
    results. */
-static uint32_t kept_count(const struct gm_decode_device *d)
+static uint32_t cache_output_count(const struct gm_decode_device *d)
 {
     return d->model->kept_count + state_count(d) / 2;
 }
@@ -264,7 +266,7 @@ static void evict(void *ctx)
 static enum gm_status view_add(struct gm_decode_device *d, uint64_t *at_bytes, uint64_t size_bytes,
                                struct gm_buffer **out, struct gm_error *err)
 {
-    GM_TRY(ops_of(d)->view_new(d->workspace->buffer, *at_bytes, size_bytes, out, err));
+    GM_TRY(device_ops(d)->view_new(d->workspace->buffer, *at_bytes, size_bytes, out, err));
     d->views[d->view_count++] = *out;
     *at_bytes += aligned(size_bytes);
     return GM_OK;
@@ -279,13 +281,14 @@ static enum gm_status buffers_make(struct gm_decode_device *d, bool samples, uin
     struct gm_decode_buffers *buffers = &d->buffers[samples];
     buffers->inputs = gm_mem_new(gm_model_value_count(model) + GM_DECODE_INPUTS + state_count(d),
                                  sizeof(struct gm_buffer *));
-    buffers->outputs = gm_mem_new(kept_count(d) + GM_DECODE_RESULTS, sizeof(struct gm_buffer *));
+    buffers->outputs =
+        gm_mem_new(cache_output_count(d) + GM_DECODE_RESULTS, sizeof(struct gm_buffer *));
     if (buffers->inputs == NULL || buffers->outputs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (samples)
         memcpy(buffers->outputs, d->buffers[false].outputs,
-               kept_count(d) * sizeof(struct gm_buffer *));
-    struct gm_buffer **in = states_of(d, samples), **out = buffers->outputs;
+               cache_output_count(d) * sizeof(struct gm_buffer *));
+    struct gm_buffer **in = state_buffers(d, samples), **out = buffers->outputs;
     for (uint32_t layer = 0; layer < model->kept_count; layer++) {
         const uint64_t cache_bytes =
             d->shape.cache_rows * cache_row_bytes(model, d->shape.profile, layer);
@@ -305,7 +308,8 @@ static enum gm_status workspace_enter(struct gm_decode_device *d, struct gm_erro
     for (int samples = 0; samples < 2; samples++)
         GM_TRY(run_plan(d, samples, rows_max(&d->shape, samples), err));
     uint64_t at_bytes = arena_bytes(d);
-    GM_TRY(gm_workspace_reserve(d->workspace, at_bytes + kept_bytes(d->model, &d->shape), err));
+    GM_TRY(gm_workspace_reserve(d->workspace,
+                                at_bytes + cache_and_states_bytes(d->model, &d->shape), err));
     gm_workspace_join(d->workspace, &d->user, evict, d);
     for (int samples = 0; samples < 2; samples++) {
         GM_TRY(buffers_make(d, samples, &at_bytes, err));
@@ -317,9 +321,9 @@ static enum gm_status workspace_enter(struct gm_decode_device *d, struct gm_erro
 enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row, struct gm_error *err)
 {
     for (uint32_t i = 0, count = state_count(d); i < count; i++) {
-        struct gm_buffer *state = states_of(d, false)[i];
-        GM_TRY(ops_of(d)->copy(states_of(d, true)[i], row * state->size_bytes, state,
-                               state->size_bytes, err));
+        struct gm_buffer *state = state_buffers(d, false)[i];
+        GM_TRY(device_ops(d)->copy(state_buffers(d, true)[i], row * state->size_bytes, state,
+                                   state->size_bytes, err));
     }
     return GM_OK;
 }
@@ -328,7 +332,7 @@ uint64_t gm_decode_state_size_bytes(const struct gm_decode_device *d)
 {
     uint64_t size_bytes = 0;
     for (uint32_t i = 0, count = state_count(d); i < count; i++)
-        size_bytes += states_of(d, false)[i]->size_bytes;
+        size_bytes += state_buffers(d, false)[i]->size_bytes;
     return size_bytes;
 }
 
@@ -336,8 +340,9 @@ enum gm_status gm_decode_state_save(struct gm_decode_device *d, bool samples, ui
                                     uint8_t *state, struct gm_error *err)
 {
     for (uint32_t i = 0, count = state_count(d); i < count; i++) {
-        const uint64_t size_bytes = states_of(d, false)[i]->size_bytes;
-        GM_TRY(ops_of(d)->read(states_of(d, samples)[i], row * size_bytes, state, size_bytes, err));
+        const uint64_t size_bytes = state_buffers(d, false)[i]->size_bytes;
+        GM_TRY(device_ops(d)->read(state_buffers(d, samples)[i], row * size_bytes, state,
+                                   size_bytes, err));
         state += size_bytes;
     }
     return GM_OK;
@@ -347,8 +352,8 @@ enum gm_status gm_decode_state_load(struct gm_decode_device *d, const uint8_t *s
                                     struct gm_error *err)
 {
     for (uint32_t i = 0, count = state_count(d); i < count; i++) {
-        struct gm_buffer *part = states_of(d, false)[i];
-        GM_TRY(ops_of(d)->write(part, 0, state, part->size_bytes, err));
+        struct gm_buffer *part = state_buffers(d, false)[i];
+        GM_TRY(device_ops(d)->write(part, 0, state, part->size_bytes, err));
         state += part->size_bytes;
     }
     return GM_OK;
@@ -359,10 +364,10 @@ enum gm_status gm_decode_state_load(struct gm_decode_device *d, const uint8_t *s
 static enum gm_status states_clear(struct gm_decode_device *d, struct gm_error *err)
 {
     for (uint32_t i = 0, count = state_count(d); i < count; i++) {
-        struct gm_buffer *state = states_of(d, false)[i];
+        struct gm_buffer *state = state_buffers(d, false)[i];
         void *zeros = gm_mem_new(state->size_bytes, 1);
         const enum gm_status status =
-            zeros != NULL ? ops_of(d)->write(state, 0, zeros, state->size_bytes, err)
+            zeros != NULL ? device_ops(d)->write(state, 0, zeros, state->size_bytes, err)
                           : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
         gm_mem_free(zeros);
         GM_TRY(status);
@@ -400,13 +405,13 @@ void gm_decode_device_clear(struct gm_decode_device *d)
 
 /* ---- running ---- */
 
-void gm_decode_row_idle(struct gm_decode_batch *batch, uint32_t row)
+void gm_decode_row_pad(struct gm_decode_batch *batch, uint32_t row)
 {
     batch->ids[row] = batch->positions[row] = batch->spans[row][GM_SPAN_END] = 0;
     batch->draws[row][0] = GM_SAMPLE_NONE;
 }
 
-uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count)
+uint32_t gm_decode_prefill_count(const struct gm_decode_device *d, uint64_t count)
 {
     uint32_t most = rows_max(&d->shape, false);
     while (most > GM_DECODE_SLOTS_MAX && most > count)
@@ -416,8 +421,8 @@ uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count)
 
 /* Prepares the program for a batch size. If memory is short, it releases the others and retries:
    the largest programs fitted together, so any one fits alone. */
-static enum gm_status run_get(struct gm_decode_device *d, bool samples, uint32_t rows,
-                              struct gm_error *err)
+static enum gm_status run_prepare_with_retry(struct gm_decode_device *d, bool samples,
+                                             uint32_t rows, struct gm_error *err)
 {
     const enum gm_status status = run_prepare(d, samples, rows, err);
     if (!gm_memory_is_short(status))
@@ -433,16 +438,16 @@ static enum gm_status inputs_write(struct gm_decode_device *d, const struct gm_d
     const void *words[GM_DECODE_INPUTS] = {batch->ids, batch->positions, batch->spans,
                                            batch->draws};
     for (uint32_t i = 0; i < GM_DECODE_INPUTS; i++) {
-        GM_TRY(ops_of(d)->write(run->inputs[i], 0, words[i], run->inputs[i]->size_bytes, err));
+        GM_TRY(device_ops(d)->write(run->inputs[i], 0, words[i], run->inputs[i]->size_bytes, err));
         d->buffers[samples].inputs[gm_model_value_count(d->model) + i] = run->inputs[i];
     }
-    memcpy(d->buffers[samples].outputs + kept_count(d), run->results, sizeof run->results);
+    memcpy(d->buffers[samples].outputs + cache_output_count(d), run->results, sizeof run->results);
     return GM_OK;
 }
 
 static void states_swap(struct gm_decode_device *d, bool samples)
 {
-    struct gm_buffer **in = states_of(d, samples), **out = d->buffers[samples].outputs;
+    struct gm_buffer **in = state_buffers(d, samples), **out = d->buffers[samples].outputs;
     for (uint32_t layer = 0; layer < d->model->kept_count; layer++) {
         out += !d->model->stateful[layer];
         for (int part = 0; d->model->stateful[layer] && part < 2; part++) {
@@ -457,18 +462,18 @@ enum gm_status gm_decode_batch_run(struct gm_decode_device *d, struct gm_decode_
                                    bool samples, struct gm_error *err)
 {
     const uint32_t rows = gm_decode_batch_rows(batch->count);
-    const struct gm_decode_run *run = &d->runs[samples][size_find(rows)];
+    const struct gm_decode_run *run = &d->runs[samples][batch_size_index(rows)];
     for (uint32_t i = batch->count; i < rows; i++)
-        gm_decode_row_idle(batch, i);
-    GM_TRY(run_get(d, samples, rows, err));
+        gm_decode_row_pad(batch, i);
+    GM_TRY(run_prepare_with_retry(d, samples, rows, err));
     GM_TRY(inputs_write(d, run, batch, samples, err));
     GM_TRY(gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1},
                        d->buffers[samples].inputs, d->buffers[samples].outputs, NULL, err));
     states_swap(d, samples);
     if (!samples)
         return GM_OK;
-    GM_TRY(ops_of(d)->read(run->results[GM_DECODE_TOKENS], 0, batch->tokens,
-                           batch->count * sizeof *batch->tokens, err));
-    return ops_of(d)->read(run->results[GM_DECODE_LOSSES], 0, batch->losses,
-                           batch->count * sizeof *batch->losses, err);
+    GM_TRY(device_ops(d)->read(run->results[GM_DECODE_TOKENS], 0, batch->tokens,
+                               batch->count * sizeof *batch->tokens, err));
+    return device_ops(d)->read(run->results[GM_DECODE_LOSSES], 0, batch->losses,
+                               batch->count * sizeof *batch->losses, err);
 }

@@ -59,9 +59,11 @@ struct gm_decode_memory {
 /* Lowers the shape's `cache_rows`, and if need be its `rows`, until decoding takes at most
    `limit_bytes` beside the weights, or only one answer is left. Nothing is allocated on the
    device. */
-enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_model *model,
-                             uint64_t limit_bytes, struct gm_decode_shape *shape,
-                             struct gm_decode_memory *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_decode_shape_fit_memory(const struct gm_device *device,
+                                          const struct gm_model *model, uint64_t limit_bytes,
+                                          struct gm_decode_shape *shape,
+                                          struct gm_decode_memory *out,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Halves the prefill batch, which is the last resort because it makes prefill slow. It returns
    false if the batch has one token already. */
 bool gm_decode_prefill_halve(struct gm_decode_shape *shape);
@@ -74,10 +76,10 @@ enum gm_status gm_decode_device_begin(struct gm_decode_device *d, struct gm_buff
    shape. */
 void gm_decode_device_clear(struct gm_decode_device *d);
 
-void gm_decode_row_idle(struct gm_decode_batch *batch, uint32_t row);
+void gm_decode_row_pad(struct gm_decode_batch *batch, uint32_t row);
 /* Returns how many of `count` tokens to prefill in the next batch, so that it needs little
    padding. */
-uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count);
+uint32_t gm_decode_prefill_count(const struct gm_decode_device *d, uint64_t count);
 /* Rounds `count` up to the next batch size for which there is a program. */
 uint32_t gm_decode_batch_rows(uint32_t count);
 /* Copies the recurrent state that the last prefill has left into one row of the sampling batch. */

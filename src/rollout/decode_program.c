@@ -24,7 +24,7 @@ static gm_value state_input(const struct gm_model *model, struct gm_builder *bui
     return gm_builder_input(builder, GM_SOURCE_TENSOR, name, desc);
 }
 
-static void kept_output(struct gm_builder *builder, uint32_t layer, int part, gm_value value)
+static void cache_output_add(struct gm_builder *builder, uint32_t layer, int part, gm_value value)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "%u.%d", layer, part);
@@ -74,9 +74,9 @@ static void program_build(const struct gm_model *model, const struct gm_decode_s
     const gm_value logits =
         gm_model_forward_cached(model, builder, params, in[GM_DECODE_IDS], &cache, past, now);
     for (uint32_t layer = 0; layer < model->kept_count; layer++) {
-        kept_output(builder, layer, 0, now[layer].k);
+        cache_output_add(builder, layer, 0, now[layer].k);
         if (model->stateful[layer])
-            kept_output(builder, layer, 1, now[layer].v);
+            cache_output_add(builder, layer, 1, now[layer].v);
     }
     if (shape->samples)
         results_output(shape, builder, logits, in[GM_DECODE_DRAWS]);

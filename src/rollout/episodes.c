@@ -77,13 +77,13 @@ static enum gm_status calls_run(struct gm_episodes *all, const struct gm_turn *t
 
 /* Truncates a tool's result. With its mark, a truncated text is within the limit, so a replay does
    not truncate it again. */
-static json_t *content_cut(struct gm_bytes text, uint64_t limit_bytes)
+static json_t *result_truncate(struct gm_bytes text, uint64_t limit_bytes)
 {
     static const char mark[] = "\n[truncated]";
     if (text.size_bytes <= limit_bytes)
         return gm_json_from_bytes(text);
     text.size_bytes = limit_bytes - strlen(mark);
-    return json_pack("s%+", (const char *)text.data, gm_utf8_prefix(text), mark);
+    return json_pack("s%+", (const char *)text.data, gm_utf8_valid_prefix_bytes(text), mark);
 }
 
 /* Records a tool's result, and returns its content. If a replayed record lacks the result, it is
@@ -93,7 +93,7 @@ static json_t *result_note(const struct gm_episodes *all, struct gm_episode *epi
 {
     const struct gm_bytes text = gm_json_bytes(json_object_get(given, "content"));
     const bool failed = json_is_true(json_object_get(given, "failed"));
-    json_t *content = content_cut(text, all->toolset->rules.result_bytes);
+    json_t *content = result_truncate(text, all->toolset->rules.result_bytes);
     episode->failure_count += failed;
     if (json_array_append_new(episode->results,
                               json_pack("{s:O, s:b}", "content", content, "failed", failed)) == 0)
@@ -124,8 +124,8 @@ static json_t *message_make(const struct gm_episodes *all, struct gm_episode *ep
                      name != NULL ? json_incref(name) : json_string("unknown"), "content", content);
 }
 
-static enum gm_status reply_give(struct gm_episodes *all, struct gm_turn *turn, json_t *messages,
-                                 struct gm_error *err)
+static enum gm_status reply_tokenize(struct gm_episodes *all, struct gm_turn *turn,
+                                     json_t *messages, struct gm_error *err)
 {
     struct gm_episode *episode = episode_of(all, turn->number);
     json_t *variables;
@@ -157,7 +157,7 @@ static enum gm_status turn_answer(struct gm_episodes *all, struct gm_turn *turn,
     json_array_foreach(episode->calls, i, call) failed |=
         json_array_append_new(messages, message_make(all, episode, call, results, taken));
     const enum gm_status status =
-        failed == 0 ? reply_give(all, turn, messages, err) : gm_error_no_memory(err);
+        failed == 0 ? reply_tokenize(all, turn, messages, err) : gm_error_no_memory(err);
     json_decref(messages);
     return status;
 }
@@ -174,7 +174,8 @@ static enum gm_status turns_answer(struct gm_episodes *all, struct gm_turn *turn
     return status;
 }
 
-static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, struct gm_error *err)
+static enum gm_status tool_replies_make(void *ctx, struct gm_turn *turns, uint32_t count,
+                                        struct gm_error *err)
 {
     struct gm_episodes *all = ctx;
     struct gm_locale *locale = gm_locale_use(all->locale);
@@ -197,7 +198,7 @@ struct gm_episodes *gm_episodes_new(const struct gm_toolset *toolset, uint32_t f
     struct gm_episodes *all = gm_mem_new(1, sizeof *all + count * sizeof *all->list);
     if (all == NULL)
         return NULL;
-    all->replier = (struct gm_replier){turn_ended, reply, all};
+    all->replier = (struct gm_replier){turn_ended, tool_replies_make, all};
     all->toolset = toolset;
     all->run = run;
     all->run_ctx = run_ctx;
@@ -232,7 +233,7 @@ void gm_episodes_free(struct gm_episodes *episodes)
 }
 
 /* Returns the first position of each run of inserted tokens, and the one after its last. */
-static json_t *spans_make(const struct gm_answer *answer)
+static json_t *inserted_spans_json(const struct gm_answer *answer)
 {
     json_t *spans = json_array();
     int failed = 0;
@@ -259,7 +260,7 @@ json_t *gm_episode_json(struct gm_episodes *episodes, const struct gm_answer *an
     return json_pack("{s:O, s:s, s:I, s:I, s:o, s:O}", "completion", episode->messages,
                      "finish_reason", reason, "tool_calls", (json_int_t)episode->call_count,
                      "tool_failures", (json_int_t)episode->failure_count, "tool_spans",
-                     spans_make(answer), "tool_results", episode->results);
+                     inserted_spans_json(answer), "tool_results", episode->results);
 }
 
 /* ---- compatibility with records of earlier releases ---- */
@@ -270,7 +271,7 @@ static json_t *arguments_at(const json_t *message, size_t call)
     return json_object_get(json_object_get(json_array_get(calls, call), "function"), "arguments");
 }
 
-void gm_episode_trim_like(json_t *messages, const json_t *recorded)
+void gm_episode_trim_as_recorded(json_t *messages, const json_t *recorded)
 {
     for (size_t i = 0; i < json_array_size(messages); i++) {
         json_t *arguments, *value;

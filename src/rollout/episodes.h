@@ -67,6 +67,6 @@ json_t *gm_episode_json(struct gm_episodes *episodes, const struct gm_answer *an
 /* Earlier releases trimmed the whitespace from string arguments of Qwen3.5's tool calls, and their
    records must still replay. This trims each argument in `messages` that `recorded` has in trimmed
    form. */
-void gm_episode_trim_like(json_t *messages, const json_t *recorded);
+void gm_episode_trim_as_recorded(json_t *messages, const json_t *recorded);
 
 #endif

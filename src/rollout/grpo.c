@@ -13,7 +13,7 @@ struct moments {
 /* Returns the mean and standard deviation of the rewards, and skips answers without one. Sums of up
    to 1,024 equal binary32 numbers are exact in binary64, so equal rewards give exactly their value
    and a deviation of 0. */
-static struct moments moments_of(const struct gm_rollout *list, uint32_t count)
+static struct moments reward_mean_and_deviation(const struct gm_rollout *list, uint32_t count)
 {
     double sum = 0, squares = 0, rewarded = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -29,8 +29,8 @@ static struct moments moments_of(const struct gm_rollout *list, uint32_t count)
 double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number)
 {
     const float reward = rollouts->list[number].reward;
-    const struct moments group =
-        moments_of(rollouts->list + (number - number % rollouts->group), rollouts->group);
+    const struct moments group = reward_mean_and_deviation(
+        rollouts->list + (number - number % rollouts->group), rollouts->group);
     return isnan(reward) ? 0 : (reward - group.mean) / (group.deviation + 1e-4);
 }
 
@@ -49,13 +49,13 @@ struct gm_rollout_metrics gm_rollouts_metrics(const struct gm_rollouts *rollouts
         tokens += sampled_count(&rollouts->list[i].answer);
         truncated += !rollouts->list[i].answer.stopped;
         if (i % rollouts->group == 0)
-            deviations +=
-                moments_of(rollouts->list + i, rollouts->group).deviation * rollouts->group;
+            deviations += reward_mean_and_deviation(rollouts->list + i, rollouts->group).deviation *
+                          rollouts->group;
     }
     const double count = rollouts->count;
-    return (struct gm_rollout_metrics){(float)moments_of(rollouts->list, rollouts->count).mean,
-                                       (float)(deviations / count), (float)(tokens / count),
-                                       (float)(truncated / count)};
+    return (struct gm_rollout_metrics){
+        (float)reward_mean_and_deviation(rollouts->list, rollouts->count).mean,
+        (float)(deviations / count), (float)(tokens / count), (float)(truncated / count)};
 }
 
 /* ---- rows ---- */

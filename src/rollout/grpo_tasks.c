@@ -30,14 +30,15 @@ static uint64_t divide_up(uint64_t a, uint64_t b)
     return (a + b - 1) / b;
 }
 
-static uint32_t blocks_up(uint64_t count)
+static uint32_t round_up_to_block(uint64_t count)
 {
     return (uint32_t)(divide_up(count, GM_PACKED_BLOCK) * GM_PACKED_BLOCK);
 }
 
 /* Returns how many tokens a task computes for `answers` answers of this length with their prompts,
    counting shared prefixes once. */
-static uint64_t distinct_count(const struct gm_grpo_sizes *sizes, uint64_t answers, uint64_t length)
+static uint64_t distinct_token_count(const struct gm_grpo_sizes *sizes, uint64_t answers,
+                                     uint64_t length)
 {
     return sizes->prompt_common + answers * length +
            divide_up(answers, sizes->group) * (sizes->prompt_mean - sizes->prompt_common);
@@ -49,23 +50,24 @@ struct gm_grpo_shape gm_grpo_shape_make(const struct gm_grpo_sizes *sizes, uint3
         divide_up((uint64_t)sizes->answer_max * LENGTHS[number].longest, PARTS);
     const uint64_t mean = divide_up((uint64_t)sizes->answer_max * LENGTHS[number].mean, PARTS);
     const uint32_t prompt = number < SHAPES_FOR_ALL ? sizes->prompt_max : sizes->prompt_usual;
-    const uint32_t length = blocks_up(gm_u64_min(sizes->seq, prompt + longest - 1));
+    const uint32_t length = round_up_to_block(gm_u64_min(sizes->seq, prompt + longest - 1));
     const uint64_t each = gm_u64_min(sizes->prompt_mean + mean, length), in_row = length / each;
     const uint64_t rows_max =
         gm_u64_max(1, GM_SHARED_ROWS_TIMES * (uint64_t)sizes->task_tokens_max / length);
     const uint64_t room =
-        gm_u64_max(sizes->task_tokens,
-                   gm_u64_min(distinct_count(sizes, sizes->group, mean), sizes->task_tokens_max));
+        gm_u64_max(sizes->task_tokens, gm_u64_min(distinct_token_count(sizes, sizes->group, mean),
+                                                  sizes->task_tokens_max));
     uint64_t answers =
         gm_u64_min(gm_u64_max(sizes->group, sizes->batch / gm_u64_min(sizes->shards, STEP_TASKS)),
                    rows_max * in_row);
-    while (answers > 1 && distinct_count(sizes, answers, mean) > room)
+    while (answers > 1 && distinct_token_count(sizes, answers, mean) > room)
         answers--;
-    const uint32_t distinct = blocks_up(gm_u64_max(distinct_count(sizes, answers, mean), length));
+    const uint32_t distinct =
+        round_up_to_block(gm_u64_max(distinct_token_count(sizes, answers, mean), length));
     const uint64_t head = gm_u64_max(answers * mean, longest);
     return (struct gm_grpo_shape){{.rows = (uint32_t)divide_up(answers, in_row),
                                    .length = length,
-                                   .head = blocks_up(gm_u64_min(head, distinct + answers)),
+                                   .head = round_up_to_block(gm_u64_min(head, distinct + answers)),
                                    .longest = (uint32_t)gm_u64_min(length, sizes->seq),
                                    .distinct = distinct},
                                   answers * each};
@@ -94,8 +96,8 @@ struct packing {
     struct task open[OPEN_TASKS]; /* Task t is at t % OPEN_TASKS. */
 };
 
-uint32_t gm_grpo_common_count(const uint32_t *a, uint32_t a_count, const uint32_t *b,
-                              uint32_t b_count)
+uint32_t gm_grpo_common_prefix_length(const uint32_t *a, uint32_t a_count, const uint32_t *b,
+                                      uint32_t b_count)
 {
     const uint32_t most = (uint32_t)gm_u64_min(a_count, b_count);
     uint32_t count = 0;
@@ -114,9 +116,9 @@ static bool place_find(const struct packing *p, uint32_t number,
     uint32_t common = 0, row = 0;
     /* If a worker has forged an empty answer, its row lacks the prompt's last token. */
     if (last != NULL)
-        common = gm_grpo_common_count(last->prompt, last->prompt_count - (last->answer.count == 0),
-                                      rollout->prompt,
-                                      rollout->prompt_count - (rollout->answer.count == 0));
+        common = gm_grpo_common_prefix_length(
+            last->prompt, last->prompt_count - (last->answer.count == 0), rollout->prompt,
+            rollout->prompt_count - (rollout->answer.count == 0));
     if (task->distinct + sample->length - common > shape->distinct ||
         task->targets + rollout->answer.count > shape->head)
         return false;

@@ -34,8 +34,8 @@ struct gm_grpo_shape {
 struct gm_grpo_shape gm_grpo_shape_make(const struct gm_grpo_sizes *sizes, uint32_t number);
 
 /* Returns the length of the common prefix of two prompts. */
-uint32_t gm_grpo_common_count(const uint32_t *a, uint32_t a_count, const uint32_t *b,
-                              uint32_t b_count);
+uint32_t gm_grpo_common_prefix_length(const uint32_t *a, uint32_t a_count, const uint32_t *b,
+                                      uint32_t b_count);
 
 /* Packs the answers into one or more tasks, or sets `task_count` to 0 if an answer is too long for
    the shape. Unless `out` is NULL, it appends the input tokens "x" of all tasks, then their targets

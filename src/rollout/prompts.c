@@ -24,7 +24,7 @@ struct reading {
     struct gm_error difference; /* describes the first such record */
 };
 
-static void end_add(struct gm_decode_ends *ends, uint32_t token)
+static void end_token_add(struct gm_decode_ends *ends, uint32_t token)
 {
     if (token != GM_TOKEN_NONE && ends->count < GM_DECODE_ENDS_MAX)
         ends->tokens[ends->count++] = token;
@@ -95,7 +95,8 @@ static enum gm_status record_keep(struct reading *r, json_t *record, json_t *pro
                        : gm_error_no_memory_for(err, "the prompts");
 }
 
-static enum gm_status difference_note(struct reading *r, const json_t *record, struct gm_error *err)
+static enum gm_status version_difference_note(struct reading *r, const json_t *record,
+                                              struct gm_error *err)
 {
     const struct gm_text_record *read;
     struct gm_error why;
@@ -128,7 +129,7 @@ static enum gm_status record_encode(struct reading *r, json_t *record, struct gm
     const bool wrong = status == GM_OK && gm_prompt_v1_is_wrong(&r->v1, record);
     r->out->corrected += wrong;
     if (status == GM_OK && !wrong && words)
-        GM_TRY(difference_note(r, record, err));
+        GM_TRY(version_difference_note(r, record, err));
     if (status == GM_OK && (!wrong || rules == GM_PROMPTS_UNCORRECTED))
         return record_keep(r, record, r->v1.prompt, &r->v1.ids, err);
     GM_TRY(gm_record_reader_encode(r->reader, record, &read, err));
@@ -174,7 +175,7 @@ static enum gm_status records_add(struct reading *r, struct gm_records *records,
     } while (status == GM_OK && record != NULL);
     /* The check of "columns" takes precedence, since a misspelt name there explains any other error
        in a record. */
-    GM_TRY(gm_records_check(records, err));
+    GM_TRY(gm_records_columns_check(records, err));
     return status;
 }
 
@@ -241,15 +242,15 @@ static enum gm_status prompts_begin(struct gm_prompts *out, const struct gm_prom
     gm_buf_init(&out->tokens, SIZE_MAX);
     gm_buf_init(&out->list, SIZE_MAX);
     for (uint32_t i = 0; i < options->model->end_count; i++)
-        end_add(&out->ends[false], options->model->ends[i]);
+        end_token_add(&out->ends[false], options->model->ends[i]);
     for (uint32_t i = 0; i < options->speech->voice.stop_count; i++)
-        end_add(&out->ends[false], options->speech->voice.stops[i]);
+        end_token_add(&out->ends[false], options->speech->voice.stops[i]);
     out->ends[true] = out->ends[false];
     if (options->tools.schemas == NULL)
         return GM_OK;
     GM_TRY(gm_toolset_open(options->speech, options->tools, options->defaults.variables,
                            &out->toolset, err));
-    end_add(&out->ends[true], gm_tool_chat_call_end(out->toolset.chat));
+    end_token_add(&out->ends[true], gm_tool_chat_call_end_token(out->toolset.chat));
     return GM_OK;
 }
 
@@ -261,7 +262,7 @@ static void turn_end_find(const struct reading *r)
             continue;
         out->turn_end = r->v1.template != NULL ? gm_chat_template_turn_end(r->v1.template)
                                                : gm_record_reader_turn_end(r->reader);
-        end_add(&out->ends[true], out->turn_end);
+        end_token_add(&out->ends[true], out->turn_end);
     }
 }
 

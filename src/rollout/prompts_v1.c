@@ -9,7 +9,7 @@
 enum field { PROMPT, MESSAGES, INPUT_IDS, TEXT, FIELD_COUNT };
 static const char *const fields[FIELD_COUNT] = {"prompt", "messages", "input_ids", "text"};
 
-static enum field field_of(const json_t *record)
+static enum field prompt_field_find(const json_t *record)
 {
     enum field field = PROMPT;
     while (field < TEXT && gm_json_field(record, fields[field]) == NULL)
@@ -76,7 +76,7 @@ static enum gm_status text_encode(struct gm_prompt_v1 *r, const json_t *text, st
                             "the model has no tokenizer, so a prompt must be a list of token ids");
     if (strlen(json_string_value(text)) != json_string_length(text))
         return gm_error_set(err, GM_INVALID, "the prompt has a NUL character");
-    return gm_token_io_read(r->options->speech, json_string_value(text), &r->ids, err);
+    return gm_token_io_encode(r->options->speech, json_string_value(text), &r->ids, err);
 }
 
 static bool is_conversation(const json_t *prompt)
@@ -101,7 +101,7 @@ static enum gm_status system_insert(json_t *prompt, const char *system, struct g
 enum gm_status gm_prompt_v1_read(struct gm_prompt_v1 *r, const json_t *record, struct gm_error *err)
 {
     const struct gm_record_defaults *defaults = &r->options->defaults;
-    const enum field field = field_of(record);
+    const enum field field = prompt_field_find(record);
     json_t *given = gm_json_field(record, fields[field]);
     if (given == NULL)
         return gm_error_set(err, GM_INVALID,
@@ -131,7 +131,7 @@ enum gm_status gm_prompt_v1_read(struct gm_prompt_v1 *r, const json_t *record, s
                         gm_record_type_name(prompt));
 }
 
-static bool ids_are_answered(const json_t *record, uint32_t vocab)
+static bool input_ids_include_answer(const json_t *record, uint32_t vocab)
 {
     struct gm_sample_tokens tokens;
     gm_sample_tokens_init(&tokens);
@@ -143,13 +143,13 @@ static bool ids_are_answered(const json_t *record, uint32_t vocab)
 
 bool gm_prompt_v1_is_wrong(const struct gm_prompt_v1 *r, const json_t *record)
 {
-    const enum field field = field_of(record);
+    const enum field field = prompt_field_find(record);
     const char *text = json_string_value(json_object_get(record, fields[field]));
     if (text != NULL)
         return gm_record_holds_messages(text) || (field == INPUT_IDS && text[0] == '[') ||
                (field == TEXT && gm_record_text_is_answered(record));
     if (field == INPUT_IDS)
-        return ids_are_answered(record, r->options->model->vocab);
+        return input_ids_include_answer(record, r->options->model->vocab);
     return gm_record_prompt_messages(r->prompt) < json_array_size(r->prompt) &&
            (field == MESSAGES || gm_record_prompt_is_answered(r->prompt, r->options->columns));
 }

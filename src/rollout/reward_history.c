@@ -43,12 +43,12 @@ static void reward_add(struct gm_mean *mean, const json_t *reward)
 
 /* Returns the index of a reward function's name, which is added if it is new, or
    GM_REWARD_NAMES_MAX if the table is full. */
-static uint32_t name_place(struct gm_reward_history *history, const char *given)
+static uint32_t reward_name_index(struct gm_reward_history *history, const char *given)
 {
     char name[GM_REWARD_NAME_CHARS];
     uint32_t at = 0;
     (void)snprintf(name, sizeof name, "%s", given);
-    name[gm_utf8_prefix((struct gm_bytes){(const uint8_t *)name, strlen(name)})] = '\0';
+    name[gm_utf8_valid_prefix_bytes((struct gm_bytes){(const uint8_t *)name, strlen(name)})] = '\0';
     for (char *c = name; *c != '\0'; c++) {
         if ((uint8_t)*c < 0x80 && !isalnum((uint8_t)*c) && *c != '-')
             *c = '_';
@@ -60,8 +60,8 @@ static uint32_t name_place(struct gm_reward_history *history, const char *given)
     return at;
 }
 
-static struct gm_reward_point *point_reach(struct gm_reward_history *history, uint32_t step,
-                                           bool validation)
+static struct gm_reward_point *point_find_or_append(struct gm_reward_history *history,
+                                                    uint32_t step, bool validation)
 {
     struct gm_reward_point *points = history->points;
     const size_t count = history->count;
@@ -87,7 +87,7 @@ static double sampled_count(const json_t *line)
     return count;
 }
 
-static void tools_add(struct gm_reward_point *point, const json_t *line, const char *reason)
+static void tool_metrics_add(struct gm_reward_point *point, const json_t *line, const char *reason)
 {
     const json_t *calls = json_object_get(line, "tool_calls");
     if (calls == NULL)
@@ -104,18 +104,18 @@ enum gm_status gm_reward_history_add(struct gm_reward_history *history, const js
     const char *name, *reason = json_string_value(json_object_get(line, "finish_reason"));
     json_t *reward;
     struct gm_reward_point *point =
-        point_reach(history, (uint32_t)json_integer_value(json_object_get(line, "step")),
-                    json_object_get(line, "validation") != NULL);
+        point_find_or_append(history, (uint32_t)json_integer_value(json_object_get(line, "step")),
+                             json_object_get(line, "validation") != NULL);
     if (point == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     history->trained_count += !point->validation;
     reward_add(&point->reward, json_object_get(line, "reward"));
     mean_add(&point->answer_tokens, sampled_count(line));
-    tools_add(point, line, reason);
+    tool_metrics_add(point, line, reason);
     mean_add(&point->truncated, reason != NULL && strcmp(reason, "length") == 0);
     json_object_foreach(json_object_get(line, "rewards"), name, reward)
     {
-        const uint32_t at = name_place(history, name);
+        const uint32_t at = reward_name_index(history, name);
         if (at < GM_REWARD_NAMES_MAX)
             reward_add(&point->functions[at], reward);
     }
@@ -144,7 +144,8 @@ const struct gm_reward_point *gm_reward_history_find(const struct gm_reward_hist
     return NULL;
 }
 
-float gm_reward_history_at(const struct gm_reward_history *history, uint64_t step, bool validation)
+float gm_reward_history_mean_at(const struct gm_reward_history *history, uint64_t step,
+                                bool validation)
 {
     const struct gm_reward_point *point = gm_reward_history_find(history, step, validation);
     return point != NULL ? gm_mean_value(point->reward) : NAN;
@@ -158,7 +159,7 @@ static double steps_average(const struct gm_reward_history *history, uint64_t fi
     double known = 0, squares = 0;
     *mean = 0;
     for (uint64_t step = first; step < first + count; step++) {
-        const double reward = gm_reward_history_at(history, step, false), off = reward - *mean;
+        const double reward = gm_reward_history_mean_at(history, step, false), off = reward - *mean;
         if (isnan(reward))
             continue;
         *mean += off / ++known;

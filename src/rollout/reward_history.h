@@ -65,7 +65,8 @@ void gm_reward_history_fini(struct gm_reward_history *history);
 const struct gm_reward_point *gm_reward_history_find(const struct gm_reward_history *history,
                                                      uint64_t step, bool validation);
 /* Returns the mean reward of a training step or an evaluation, or NaN if there is none. */
-float gm_reward_history_at(const struct gm_reward_history *history, uint64_t step, bool validation);
+float gm_reward_history_mean_at(const struct gm_reward_history *history, uint64_t step,
+                                bool validation);
 
 /* Returns whether the mean reward in the last quarter of `steps` steps is more than three standard
    errors below that in the first quarter. `means` gets the means of both quarters. */

@@ -6,7 +6,7 @@ uint64_t gm_rollout_feed_count(const struct gm_rollout_schedule *schedule)
     return steps + (every == 0 ? 1 : ((steps + every - 1) / every + 1) * schedule->eval_batches);
 }
 
-uint32_t gm_rollout_steps_of(const struct gm_rollout_schedule *schedule, uint32_t feed_count)
+uint32_t gm_rollout_update_count(const struct gm_rollout_schedule *schedule, uint32_t feed_count)
 {
     const uint64_t batches = schedule->eval_batches, period = schedule->eval_every + batches;
     if (schedule->eval_every == 0)

@@ -33,7 +33,7 @@ static inline uint32_t gm_rollout_batch_step(struct gm_rollout_batch batch)
 uint64_t gm_rollout_feed_count(const struct gm_rollout_schedule *schedule);
 /* Inverts gm_rollout_feed_count: returns the number of updates that gives `feed_count` steps at the
    broker, with the schedule's evaluations. */
-uint32_t gm_rollout_steps_of(const struct gm_rollout_schedule *schedule, uint32_t feed_count);
+uint32_t gm_rollout_update_count(const struct gm_rollout_schedule *schedule, uint32_t feed_count);
 /* Returns the batch that the broker's step `feed` samples. Past the end of the schedule, that is
    the batch for one more update. */
 struct gm_rollout_batch gm_rollout_batch_at(const struct gm_rollout_schedule *schedule,

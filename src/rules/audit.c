@@ -29,14 +29,14 @@ uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms)
         fmax(GM_PPM * step_ms / (EVIDENCE_PART * evidence_upload_ms), RATE_PPM_MIN), RATE_PPM);
 }
 
-uint64_t gm_audit_steps_max(uint64_t trust)
+uint64_t gm_audit_segment_steps_max(uint64_t trust)
 {
     return trust < GM_AUDIT_PROBATION ? GM_AUDIT_PROBATION - trust
                                       : gm_u64_min(trust, GM_SEGMENT_STEPS_MAX) * TRUSTED_STEPS;
 }
 
 /* With a copy every k steps, a step costs copy / k + chance * step * (k - 1) / 2 on average. */
-uint32_t gm_audit_copy_every(double chance, double step_ms, double copy_ms)
+uint32_t gm_audit_state_copy_interval(double chance, double step_ms, double copy_ms)
 {
     return step_ms <= 0
                ? 1
@@ -48,7 +48,7 @@ double gm_audit_chance(uint32_t index, uint32_t rate_ppm)
     return fmin(1, fmax((double)GM_SEGMENT_STAKE_PPM / (index + 1), rate_ppm) / GM_PPM);
 }
 
-double gm_audit_expected(uint32_t steps, uint32_t rate_ppm)
+double gm_audit_expected_count(uint32_t steps, uint32_t rate_ppm)
 {
     double sum_ppm = 0;
     uint32_t step = 1;

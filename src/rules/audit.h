@@ -21,15 +21,15 @@ enum {
    uploading an audit's evidence. Either time is 0 if it is unknown. */
 uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms);
 /* Returns the most steps that a provider's worker with this trust gets in one segment. */
-uint64_t gm_audit_steps_max(uint64_t trust);
+uint64_t gm_audit_segment_steps_max(uint64_t trust);
 /* Returns the probability that step `index` of a segment, counted from 0, is audited if all steps
    cost the same. */
 double gm_audit_chance(uint32_t index, uint32_t rate_ppm);
 /* An audit reruns its step from the newest state that the worker has copied to host memory. Returns
    the number of steps between such copies that wastes the least device time. */
-uint32_t gm_audit_copy_every(double chance, double step_ms, double copy_ms);
+uint32_t gm_audit_state_copy_interval(double chance, double step_ms, double copy_ms);
 /* Returns the expected number of audits in a segment whose steps all cost the same. */
-double gm_audit_expected(uint32_t steps, uint32_t rate_ppm);
+double gm_audit_expected_count(uint32_t steps, uint32_t rate_ppm);
 
 /* Returns how many tiles an audit of a shard checks. `samples` is the broker's --audit-samples. */
 uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples);

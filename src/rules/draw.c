@@ -48,12 +48,12 @@ static double minus_ln(double x)
 
 /* Returns an exponentially distributed time whose rate is the entrant's weight. Each entrant then
    has the smallest time with a probability proportional to its weight. */
-static double time_of(const struct gm_draw_entrant *entrant)
+static double exponential_race_time(const struct gm_draw_entrant *entrant)
 {
     return minus_ln(ldexp((double)(entrant->lot >> 11 | 1), -53)) / weight_of(entrant);
 }
 
-struct gm_draw_result gm_draw_key(gm_draw_get *get, const void *ctx, size_t count)
+struct gm_draw_result gm_draw_checker_key(gm_draw_get *get, const void *ctx, size_t count)
 {
     double weights[GM_DRAW_NOBODY][OCTAVES] = {{0}}, least = INFINITY;
     struct gm_draw_result result = {GM_DRAW_NOBODY, 0};
@@ -71,9 +71,9 @@ struct gm_draw_result gm_draw_key(gm_draw_get *get, const void *ctx, size_t coun
     for (size_t i = 0; i < count; i++) {
         if (!get(ctx, i, &entrant) || tier_of(&entrant) != result.tier ||
             !(entrant.flops_per_s < 1 || gm_fit_keeps_up(entrant.flops_per_s, median)) ||
-            time_of(&entrant) >= least)
+            exponential_race_time(&entrant) >= least)
             continue;
-        least = time_of(&entrant);
+        least = exponential_race_time(&entrant);
         result.index = i;
     }
     return result;

@@ -37,6 +37,6 @@ typedef bool gm_draw_get(const void *ctx, size_t index, struct gm_draw_entrant *
 
 /* Picks the winner among `count` candidates. Entrants that are far slower than the weighted median
    of their tier are skipped. */
-struct gm_draw_result gm_draw_key(gm_draw_get *get, const void *ctx, size_t count);
+struct gm_draw_result gm_draw_checker_key(gm_draw_get *get, const void *ctx, size_t count);
 
 #endif

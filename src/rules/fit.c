@@ -63,7 +63,7 @@ double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms)
     return fmax(BACKUP_TIMES * usual_ms, (double)lease_ms / BACKUP_LEASE_PART);
 }
 
-bool gm_fit_holds_up(double slow_ms, double slow_shards, double fast_ms, double fast_shards)
+bool gm_fit_is_straggler(double slow_ms, double slow_shards, double fast_ms, double fast_shards)
 {
     return fast_ms > 0 && slow_ms > SLOWEST_PART * fast_ms &&
            slow_shards * slow_ms > fast_shards * fast_ms + HANDOVER_MS;
@@ -71,7 +71,7 @@ bool gm_fit_holds_up(double slow_ms, double slow_shards, double fast_ms, double 
 
 /* ---- segments ---- */
 
-bool gm_fit_segment_runs(const struct gm_job_sizes *sizes, enum gm_task_kind kind)
+bool gm_fit_segment_has_task_kind(const struct gm_job_sizes *sizes, enum gm_task_kind kind)
 {
     const bool outer_step = kind == GM_TASK_UPDATE && sizes->weights_bytes != 0;
     return kind >= GM_TASK_GRADIENT && sizes->memory[kind].plain_bytes != 0 && !outer_step;
@@ -86,8 +86,8 @@ static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_ki
     const uint64_t result_bytes = sizes->upload_bytes[GM_TASK_GRADIENT];
     uint64_t bytes = 0;
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        bytes = gm_u64_max(bytes, gm_step_beside_bytes(&sizes->waiting, kind, k, sizes->state_bytes,
-                                                       result_bytes));
+        bytes = gm_u64_max(bytes, gm_step_resident_bytes(&sizes->waiting, kind, k,
+                                                         sizes->state_bytes, result_bytes));
     return kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE ? bytes : bytes + frozen_bytes;
 }
 
@@ -104,14 +104,15 @@ bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer 
     const uint64_t frozen_bytes =
         offer->room.host_bytes >= sizes->frozen_bytes ? 0 : sizes->frozen_bytes;
     if (offer->segment_bytes == 0 ||
-        offer->segment_bytes < gm_fit_held_bytes(sizes->state_bytes, sizes->weights_bytes) ||
+        offer->segment_bytes <
+            gm_fit_segment_host_bytes(sizes->state_bytes, sizes->weights_bytes) ||
         (offer->flops_per_s > 0 &&
          (double)sizes->cost.step_flops / offer->flops_per_s > STEP_S_MAX))
         return false;
     if (sizes->cost.fed.decode_flops != 0 && decoding_bytes(sizes) > offer->memory_bytes)
         return false;
     for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
-        if (gm_fit_segment_runs(sizes, kind) &&
+        if (gm_fit_segment_has_task_kind(sizes, kind) &&
             gm_task_memory_needed(&sizes->memory[kind], offer->room) +
                     resident_bytes(sizes, kind, frozen_bytes) >
                 offer->memory_bytes)
@@ -120,7 +121,7 @@ bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer 
     return true;
 }
 
-uint64_t gm_fit_held_bytes(uint64_t state_bytes, uint64_t weights_bytes)
+uint64_t gm_fit_segment_host_bytes(uint64_t state_bytes, uint64_t weights_bytes)
 {
     return STATES_HELD * state_bytes + GM_FIT_ROUNDS_HELD * weights_bytes;
 }
@@ -129,7 +130,7 @@ uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes)
 {
     uint64_t most = sizes->cost.fed.decode_flops != 0 ? decoding_bytes(sizes) : 0;
     for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
-        if (gm_fit_segment_runs(sizes, kind))
+        if (gm_fit_segment_has_task_kind(sizes, kind))
             most = gm_u64_max(most, sizes->memory[kind].least_bytes +
                                         resident_bytes(sizes, kind, sizes->frozen_bytes));
     }
@@ -141,7 +142,7 @@ bool gm_fit_keeps_up(double flops_per_s, double other_flops_per_s)
     return flops_per_s * SLOWEST_PART >= other_flops_per_s;
 }
 
-bool gm_fit_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas)
+bool gm_fit_is_worth_a_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas)
 {
     return flops_per_s * replicas >= other_flops_per_s;
 }
@@ -151,7 +152,8 @@ uint64_t gm_fit_replay_ms(uint64_t segment_ms)
     return SLOWEST_PART * gm_length_longest_ms(segment_ms);
 }
 
-bool gm_fit_replay(double flops_per_s, double first_flops_per_s, double flops, uint64_t segment_ms)
+bool gm_fit_replay_is_timely(double flops_per_s, double first_flops_per_s, double flops,
+                             uint64_t segment_ms)
 {
     return flops_per_s == 0 || flops * 1000 / flops_per_s <= (double)gm_fit_replay_ms(segment_ms) ||
            gm_fit_keeps_up(flops_per_s, first_flops_per_s);

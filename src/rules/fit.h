@@ -40,16 +40,16 @@ bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms);
 double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms);
 /* Returns whether a much slower device would still be computing its shards well after a fast one
    has finished its own. The times are for one shard, and are 0 if unknown. */
-bool gm_fit_holds_up(double slow_ms, double slow_shards, double fast_ms, double fast_shards);
+bool gm_fit_is_straggler(double slow_ms, double slow_shards, double fast_ms, double fast_shards);
 
 /* ---- segments: consecutive steps that one worker runs ---- */
 
 bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer);
 /* Whether the worker of a segment runs tasks of this kind. */
-bool gm_fit_segment_runs(const struct gm_job_sizes *sizes, enum gm_task_kind kind);
+bool gm_fit_segment_has_task_kind(const struct gm_job_sizes *sizes, enum gm_task_kind kind);
 /* Returns the host memory for a segment's copies of the training state, and for the weights of
    DiLoCo's rounds. */
-uint64_t gm_fit_held_bytes(uint64_t state_bytes, uint64_t weights_bytes);
+uint64_t gm_fit_segment_host_bytes(uint64_t state_bytes, uint64_t weights_bytes);
 /* Returns the device memory that a segment needs if the base model stays on the device. */
 uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes);
 
@@ -58,9 +58,10 @@ uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes);
 bool gm_fit_keeps_up(double flops_per_s, double other_flops_per_s);
 /* Returns whether a device is worth a DiLoCo replica. It is not if it takes longer for one replica
    than the other device for all of them. */
-bool gm_fit_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas);
+bool gm_fit_is_worth_a_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas);
 /* Returns whether a device would replay a segment of `flops` operations soon enough. */
-bool gm_fit_replay(double flops_per_s, double first_flops_per_s, double flops, uint64_t segment_ms);
+bool gm_fit_replay_is_timely(double flops_per_s, double first_flops_per_s, double flops,
+                             uint64_t segment_ms);
 /* Returns the longest time that the replay of a segment may take. */
 uint64_t gm_fit_replay_ms(uint64_t segment_ms);
 

@@ -31,7 +31,7 @@ static uint32_t divide_up(uint32_t a, uint32_t b)
     return a > b && b > 0 ? (a + b - 1) / b : 1;
 }
 
-uint32_t gm_group_trim(uint32_t shard_count, uint32_t devices)
+uint32_t gm_group_devices_needed(uint32_t shard_count, uint32_t devices)
 {
     return devices < 2 ? 1 : divide_up(shard_count, divide_up(shard_count, devices));
 }
@@ -39,9 +39,9 @@ uint32_t gm_group_trim(uint32_t shard_count, uint32_t devices)
 /* In this model of a step, the parameters travel through the host to the other devices, and the
    last round's gradients come back the same way, one after the other. Earlier gradients are copied
    during the next round, which they may prolong. */
-double gm_group_gain(const struct gm_group_step *step, uint32_t devices)
+double gm_group_speedup(const struct gm_group_step *step, uint32_t devices)
 {
-    const uint32_t used = gm_group_trim(step->shard_count, devices);
+    const uint32_t used = gm_group_devices_needed(step->shard_count, devices);
     if (used == 1)
         return 1;
     const double results_ms = (used - 1) * step->copy_ms;
@@ -55,7 +55,7 @@ uint32_t gm_group_size(const struct gm_group_step *step, uint32_t devices, doubl
     uint32_t best = 1;
     double best_gain = 1;
     for (uint32_t count = 2; count <= devices; count++) {
-        const double gain = gm_group_gain(step, count);
+        const double gain = gm_group_speedup(step, count);
         if (gain >= WORTH_TIMES * best_gain && gain <= gain_max) {
             best = count;
             best_gain = gain;
@@ -64,7 +64,7 @@ uint32_t gm_group_size(const struct gm_group_step *step, uint32_t devices, doubl
     return best;
 }
 
-double gm_group_gain_beside(double flops_per_s, double twin_flops_per_s)
+double gm_group_speedup_max_with_twin(double flops_per_s, double twin_flops_per_s)
 {
     return flops_per_s > 0 ? TWIN_TIMES * twin_flops_per_s / flops_per_s : 1;
 }
@@ -89,7 +89,7 @@ void gm_group_advice_append(const struct gm_group_use *use, char out[static GM_W
     if (use->used < use->useful)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; with a faster second key it would use %u",
                        use->useful);
-    else if (use->useful < gm_group_trim(use->shard_count, use->offered))
+    else if (use->useful < gm_group_devices_needed(use->shard_count, use->offered))
         gm_text_append(
             out, GM_WIRE_TEXT_MAX,
             "; its shards are too short for more, but a larger \"batch\" would use them");

@@ -20,16 +20,16 @@ struct gm_group_step gm_group_step_make(const struct gm_recipe *recipe,
                                         const struct gm_job_sizes *sizes, double flops_per_s);
 
 /* Returns the fewest devices that get through the shards in as few rounds as `devices` would. */
-uint32_t gm_group_trim(uint32_t shard_count, uint32_t devices);
+uint32_t gm_group_devices_needed(uint32_t shard_count, uint32_t devices);
 /* Returns the speedup of `devices` devices over one. It is at least 1, even for 0 devices. */
-double gm_group_gain(const struct gm_group_step *step, uint32_t devices);
+double gm_group_speedup(const struct gm_group_step *step, uint32_t devices);
 /* Returns how many of `devices` to use: the fewest that reach the best speedup not above
    `gain_max`. */
 uint32_t gm_group_size(const struct gm_group_step *step, uint32_t devices, double gain_max);
 /* Returns the highest useful speedup for a worker whose steps a second worker (the twin) repeats at
    the same time. The job waits for both, so more would only keep devices busy. The twin's rate
    includes its own speedup, and either rate may be 0 if it is unknown. */
-double gm_group_gain_beside(double flops_per_s, double twin_flops_per_s);
+double gm_group_speedup_max_with_twin(double flops_per_s, double twin_flops_per_s);
 
 /* Describes how many of a worker's devices a job uses, and why. */
 struct gm_group_use {

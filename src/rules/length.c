@@ -25,7 +25,7 @@ uint64_t gm_length_longest_ms(uint64_t segment_ms)
     return LONGEST_TIMES * segment_ms;
 }
 
-static uint64_t multiple_after(uint32_t step, uint64_t every)
+static uint64_t next_multiple(uint32_t step, uint64_t every)
 {
     return every == 0 ? UINT64_MAX : (step / every + 1) * every;
 }
@@ -39,10 +39,10 @@ uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint3
     const uint32_t before_last = first < end - 1 ? end - 1 : first + 1;
     if (!gm_recipe_saves(recipe))
         return recipe->fed ? end : before_last;
-    const uint64_t evaluated = multiple_after(first, recipe->evaluate_every);
+    const uint64_t evaluated = next_multiple(first, recipe->evaluate_every);
     return (uint32_t)gm_u64_min(before_last,
                                 gm_u64_min(evaluated - (checked && evaluated > first + 1),
-                                           multiple_after(first, recipe->save_every)));
+                                           next_multiple(first, recipe->save_every)));
 }
 
 bool gm_length_evaluation_decides(const struct gm_recipe *recipe, uint32_t steps)
@@ -55,7 +55,7 @@ bool gm_length_waits_too_long(uint64_t waited_ms, uint64_t worked_ms)
     return waited_ms > FREE_WAIT_MS + worked_ms;
 }
 
-double gm_length_late_ms(const struct gm_late_facts *facts)
+double gm_length_takeover_after_ms(const struct gm_late_facts *facts)
 {
     const double compute_ms = facts->flops_per_s == 0
                                   ? (double)facts->lease_ms
@@ -65,7 +65,7 @@ double gm_length_late_ms(const struct gm_late_facts *facts)
                                   (double)facts->up_bytes / GM_SPEED_HOME_UP_BYTES_PER_MS);
 }
 
-uint32_t gm_length_steps(const struct gm_length_facts *facts)
+uint32_t gm_length_segment_steps(const struct gm_length_facts *facts)
 {
     const double ms =
         (double)(uint64_t)fmin(fmax(UPLOAD_TIMES * facts->upload_ms, (double)facts->segment_ms),

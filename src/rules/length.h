@@ -14,7 +14,7 @@ struct gm_length_facts {
     uint64_t steps_max;  /* the most steps that the worker's key is trusted with (rules/audit.h) */
 };
 
-uint32_t gm_length_steps(const struct gm_length_facts *facts);
+uint32_t gm_length_segment_steps(const struct gm_length_facts *facts);
 /* Returns the step before which a segment that starts at `first` must end, in a job that ends at
    `end`. With `checked`, each step whose evaluation can stop the job or choose its best weights is
    a segment of its own. */
@@ -35,7 +35,7 @@ struct gm_late_facts {
     uint64_t down_bytes, up_bytes;
 };
 /* Returns how long an unproven (new) key may hold a segment that another worker could run. */
-double gm_length_late_ms(const struct gm_late_facts *facts);
+double gm_length_takeover_after_ms(const struct gm_late_facts *facts);
 
 /* Returns whether a segment should end because its worker has waited too long for the buyer to feed
    it data, since waiting is not paid. */

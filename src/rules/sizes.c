@@ -38,27 +38,27 @@ enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
 
 /* Walks the reduction tree below task `id`, and records in `most` how many results wait at each
    task. `count` results are already waiting when the work on `id` begins. */
-static void waiting_add(const struct gm_recipe *recipe, struct gm_task_id id, uint32_t count,
-                        struct gm_results_waiting *most)
+static void waiting_results_count(const struct gm_recipe *recipe, struct gm_task_id id,
+                                  uint32_t count, struct gm_results_waiting *most)
 {
     const struct gm_graph_span span =
         id.kind == GM_TASK_GRADIENT ? (struct gm_graph_span){0} : gm_graph_operands(recipe, id);
     if (id.kind != GM_TASK_UPDATE && count > most->beside[span.count])
         most->beside[span.count] = count;
     for (uint32_t k = 0; k < span.count; k++)
-        waiting_add(recipe, gm_graph_result(recipe, 0, span.level, span.first + k), count + k,
-                    most);
+        waiting_results_count(recipe, gm_graph_result(recipe, 0, span.level, span.first + k),
+                              count + k, most);
 }
 
 struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe)
 {
     struct gm_results_waiting most = {{0}};
-    waiting_add(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, &most);
+    waiting_results_count(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, &most);
     return most;
 }
 
-uint64_t gm_step_beside_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
-                              uint32_t operands, uint64_t state_bytes, uint64_t result_bytes)
+uint64_t gm_step_resident_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
+                                uint32_t operands, uint64_t state_bytes, uint64_t result_bytes)
 {
     if (kind == GM_TASK_GRADIENT || kind == GM_TASK_REDUCE)
         return state_bytes + waiting->beside[kind == GM_TASK_REDUCE ? operands : 0] * result_bytes;
@@ -92,7 +92,7 @@ static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
 {
     struct gm_job_sizes *sizes = ctx;
     struct gm_task_memory memory;
-    GM_TRY(gm_task_memory_plain(program, &memory, err));
+    GM_TRY(gm_task_memory_estimate_plain(program, &memory, err));
     gm_task_memory_join(&sizes->memory[kind], &memory);
     sizes->upload_bytes[kind] = gm_u64_max(sizes->upload_bytes[kind], upload_bytes(program));
     sizes->flops[kind] = gm_u64_max(sizes->flops[kind], gm_program_flops(program));
@@ -144,11 +144,11 @@ enum gm_status gm_job_largest_gradient(const struct gm_recipe *recipe,
     struct gm_task_memory most = {0}, memory;
     *out = programs->gradient;
     if (recipe->class_count > 0)
-        GM_TRY(gm_task_memory_plain(*out, &most, err));
+        GM_TRY(gm_task_memory_estimate_plain(*out, &most, err));
     for (uint32_t i = 0; i < recipe->class_count; i++) {
         if (!gm_length_class_trains(&recipe->classes[i]))
             continue;
-        GM_TRY(gm_task_memory_plain(programs->classes[i], &memory, err));
+        GM_TRY(gm_task_memory_estimate_plain(programs->classes[i], &memory, err));
         if (memory.plain_bytes > most.plain_bytes) {
             most = memory;
             *out = programs->classes[i];
@@ -157,14 +157,14 @@ enum gm_status gm_job_largest_gradient(const struct gm_recipe *recipe,
     return GM_OK;
 }
 
-static enum gm_status program_lower(const struct gm_program *program, enum gm_profile profile,
-                                    struct gm_task_memory *all, struct gm_error *err)
+static enum gm_status least_memory_plan(const struct gm_program *program, enum gm_profile profile,
+                                        struct gm_task_memory *all, struct gm_error *err)
 {
     struct gm_task_memory memory;
     if (program == NULL)
         return GM_OK;
-    GM_TRY(gm_task_memory_plain(program, &memory, err));
-    GM_TRY(gm_task_memory_lower(program, profile, &memory, err));
+    GM_TRY(gm_task_memory_estimate_plain(program, &memory, err));
+    GM_TRY(gm_task_memory_estimate_least(program, profile, &memory, err));
     gm_task_memory_join(all, &memory);
     return GM_OK;
 }
@@ -175,16 +175,16 @@ enum gm_status gm_job_sizes_lower(const struct gm_recipe *recipe,
 {
     const enum gm_profile profile = gm_graph_profile(recipe, GM_TASK_GRADIENT);
     struct gm_task_memory gradient = {0}, evaluate = {0};
-    GM_TRY(program_lower(programs->gradient, profile, &gradient, err));
-    GM_TRY(program_lower(programs->second, profile, &gradient, err));
-    GM_TRY(program_lower(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE), &evaluate,
-                         err));
+    GM_TRY(least_memory_plan(programs->gradient, profile, &gradient, err));
+    GM_TRY(least_memory_plan(programs->second, profile, &gradient, err));
+    GM_TRY(least_memory_plan(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
+                             &evaluate, err));
     /* Rollout programs for other lengths are not planned, since they are shorter forms of the
        evaluation and need no more memory. */
     const struct gm_program *largest;
     GM_TRY(gm_job_largest_gradient(recipe, programs, &largest, err));
     if (largest != programs->gradient)
-        GM_TRY(program_lower(largest, profile, &gradient, err));
+        GM_TRY(least_memory_plan(largest, profile, &gradient, err));
     sizes->memory[GM_TASK_GRADIENT] = gradient;
     sizes->memory[GM_TASK_EVALUATE] = evaluate;
     return GM_OK;

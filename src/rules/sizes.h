@@ -17,8 +17,8 @@ struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe);
 /* Returns the memory that a device which runs whole steps holds in addition to a task's own.
    `operands` matters only for a reduction. `state_bytes` is the training state that the task does
    not read itself. */
-uint64_t gm_step_beside_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
-                              uint32_t operands, uint64_t state_bytes, uint64_t result_bytes);
+uint64_t gm_step_resident_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
+                                uint32_t operands, uint64_t state_bytes, uint64_t result_bytes);
 /* Returns the size of the frozen base model, in the types that its weights are stored in. */
 uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
                              const struct gm_recipe_programs *programs);

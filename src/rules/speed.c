@@ -71,7 +71,7 @@ double gm_speed_copy_ms(uint64_t bytes)
     return 1000 * (double)bytes / BUS_BYTES_PER_S;
 }
 
-double gm_speed_hold_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count)
+double gm_speed_state_copy_stall_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count)
 {
     return fmax(0, gm_speed_copy_ms(state_bytes) - step_ms / shard_count);
 }

@@ -24,7 +24,7 @@ double gm_speed_gather_ms(double flops_per_s, double bytes);
 double gm_speed_copy_ms(uint64_t bytes);
 /* Returns how long a step waits for the copy of its state to the host, which overlaps with its
    first gradient task. */
-double gm_speed_hold_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count);
+double gm_speed_state_copy_stall_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count);
 /* Returns the time to build the answer to an audit challenge and to check it. */
 double gm_speed_answer_ms(const struct gm_evidence_cost *cost);
 /* Returns the time just to check such an answer, on one CPU core. */

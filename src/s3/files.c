@@ -30,7 +30,7 @@ static enum gm_status paths_make(struct transfer *transfer, const char *folder, 
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static enum gm_status transfer_read(struct transfer *transfer)
+static enum gm_status upload_file_open(struct transfer *transfer)
 {
     struct gm_error *err = &transfer->request.err;
     struct gm_file_info info;
@@ -50,7 +50,7 @@ static enum gm_status transfer_begin(struct transfer *transfer, enum gm_bucket_a
     if (act != GM_BUCKET_DROP)
         GM_TRY(paths_make(transfer, folder, transfer->request.object));
     if (act == GM_BUCKET_PUT)
-        GM_TRY(transfer_read(transfer));
+        GM_TRY(upload_file_open(transfer));
     if (act == GM_BUCKET_GET) {
         GM_TRY(gm_file_open(transfer->fresh,
                             GM_FILE_WRITE | GM_FILE_CREATE | GM_FILE_TRUNCATE | GM_FILE_STDIO,
@@ -92,9 +92,9 @@ static bool is_done(const struct transfer *transfer, enum gm_bucket_act act)
 
 /* Transfers the *left files in `names` at once, and returns the first failure. Those that failed
    stay in `names`, and *left becomes their number. */
-static enum gm_status some_files(struct gm_bucket *bucket, enum gm_bucket_act act,
-                                 const char *folder, const char **names, size_t *left,
-                                 struct gm_error *err)
+static enum gm_status batch_transfer(struct gm_bucket *bucket, enum gm_bucket_act act,
+                                     const char *folder, const char **names, size_t *left,
+                                     struct gm_error *err)
 {
     static const char *const methods[] = {
         [GM_BUCKET_PUT] = "PUT", [GM_BUCKET_GET] = "GET", [GM_BUCKET_DROP] = "DELETE"};
@@ -123,7 +123,7 @@ static enum gm_status some_files(struct gm_bucket *bucket, enum gm_bucket_act ac
 }
 
 /* Returns the file's size if it needs a multipart upload, and otherwise 0. */
-static uint64_t large_bytes(const struct gm_bucket *bucket, const char *path)
+static uint64_t multipart_size_bytes(const struct gm_bucket *bucket, const char *path)
 {
     const uint64_t size_bytes = path != NULL ? gm_path_size_bytes(path) : 0;
     return size_bytes > bucket->large_bytes ? size_bytes : 0;
@@ -131,9 +131,9 @@ static uint64_t large_bytes(const struct gm_bucket *bucket, const char *path)
 
 /* Transfers either one large file or a batch of small ones, with retries, and sets *taken to their
    number. */
-static enum gm_status next_files(struct gm_bucket *bucket, enum gm_bucket_act act,
-                                 const char *folder, const char *const *names, size_t count,
-                                 size_t *taken, struct gm_error *err)
+static enum gm_status next_batch_transfer(struct gm_bucket *bucket, enum gm_bucket_act act,
+                                          const char *folder, const char *const *names,
+                                          size_t count, size_t *taken, struct gm_error *err)
 {
     uint64_t size_bytes = 0, wait_ms = 0;
     char *path = NULL;
@@ -141,7 +141,7 @@ static enum gm_status next_files(struct gm_bucket *bucket, enum gm_bucket_act ac
     for (*taken = 0; *taken < count && *taken < GM_BUCKET_AT_ONCE; (*taken)++) {
         gm_mem_free(path);
         path = act == GM_BUCKET_PUT ? gm_path_join(folder, names[*taken]) : NULL;
-        size_bytes = large_bytes(bucket, path);
+        size_bytes = multipart_size_bytes(bucket, path);
         if (size_bytes > 0)
             break;
     }
@@ -151,17 +151,18 @@ static enum gm_status next_files(struct gm_bucket *bucket, enum gm_bucket_act ac
     memcpy(pending, names, left * sizeof *names);
     do
         status = large ? gm_bucket_put_multipart(bucket, path, names[0], size_bytes, err)
-                       : some_files(bucket, act, folder, pending, &left, err);
-    while (gm_bucket_again(status, &wait_ms));
+                       : batch_transfer(bucket, act, folder, pending, &left, err);
+    while (gm_bucket_retry_wait(status, &wait_ms));
     *taken += large;
     gm_mem_free(path);
     return status;
 }
 
-enum gm_status gm_bucket_files(struct gm_bucket *bucket, enum gm_bucket_act act, const char *folder,
-                               const char *const *names, size_t count, struct gm_error *err)
+enum gm_status gm_bucket_files_transfer(struct gm_bucket *bucket, enum gm_bucket_act act,
+                                        const char *folder, const char *const *names, size_t count,
+                                        struct gm_error *err)
 {
     for (size_t i = 0, taken; i < count; i += taken)
-        GM_TRY(next_files(bucket, act, folder, names + i, count - i, &taken, err));
+        GM_TRY(next_batch_transfer(bucket, act, folder, names + i, count - i, &taken, err));
     return GM_OK;
 }

@@ -26,7 +26,7 @@ static enum gm_status page_visit(const struct page *page, gm_bucket_visit *visit
             gm_text_u64("size", size, 0, UINT64_MAX, &size_bytes, NULL) != GM_OK)
             return gm_response_invalid(&page->request,
                                        "lists an object without a valid key and size", err);
-        const char *name = gm_bucket_name_of(page->request.bucket, key);
+        const char *name = gm_bucket_key_file_name(page->request.bucket, key);
         if (visit != NULL && name != NULL)
             GM_TRY(visit(ctx, name, size_bytes, err));
     }
@@ -64,7 +64,7 @@ static enum gm_status page_get(struct gm_bucket *bucket, const char *token, stru
                    next[0] != '\0' ? "continuation-token=" : "", next, next[0] != '\0' ? "&" : "",
                    prefix);
     page->request.query = query;
-    const enum gm_status status = gm_bucket_ask(&page->request, err);
+    const enum gm_status status = gm_bucket_request_run(&page->request, err);
     page->request.query = NULL;
     return status == GM_OK ? page_check(page, token, err) : status;
 }
@@ -78,7 +78,7 @@ enum gm_status gm_bucket_list(struct gm_bucket *bucket, gm_bucket_visit *visit, 
         struct page page;
         uint64_t wait_ms = 0;
         enum gm_status status;
-        while (gm_bucket_again(status = page_get(bucket, token, &page, err), &wait_ms))
+        while (gm_bucket_retry_wait(status = page_get(bucket, token, &page, err), &wait_ms))
             gm_bucket_request_fini(&page.request);
         if (status == GM_OK)
             status = page_visit(&page, visit, ctx, err);

@@ -59,7 +59,7 @@ static enum gm_status upload_begin(struct upload *upload, struct gm_error *err)
     struct gm_bucket_request request = whole_request(upload, "POST", "uploads=");
     request.body = nothing;
     request.mark = upload->mark;
-    enum gm_status status = gm_bucket_ask(&request, err);
+    enum gm_status status = gm_bucket_request_run(&request, err);
     if (status == GM_OK)
         status = gm_response_xml(&request, "InitiateMultipartUploadResult", &root, err);
     if (status == GM_OK && !id_read(upload, &root))
@@ -83,7 +83,7 @@ static enum gm_status part_read(const struct upload *upload, size_t part, uint8_
 
 /* Uploads the next few missing parts, which are all read before the first is sent. Sets *left if
    more remain. */
-static enum gm_status some_parts(struct upload *upload, bool *left, struct gm_error *err)
+static enum gm_status next_parts_upload(struct upload *upload, bool *left, struct gm_error *err)
 {
     struct gm_bucket *bucket = upload->bucket;
     struct gm_bucket_request requests[AT_ONCE];
@@ -122,10 +122,10 @@ static enum gm_status parts_send(struct upload *upload, struct gm_error *err)
     bool left = true;
     uint64_t wait_ms = 0;
     while (left) {
-        const enum gm_status status = some_parts(upload, &left, err);
+        const enum gm_status status = next_parts_upload(upload, &left, err);
         if (status == GM_OK)
             wait_ms = 0;
-        else if (!gm_bucket_again(status, &wait_ms))
+        else if (!gm_bucket_retry_wait(status, &wait_ms))
             return status;
         left = left || status != GM_OK;
     }
@@ -137,8 +137,8 @@ static enum gm_status parts_send(struct upload *upload, struct gm_error *err)
 static bool is_complete(const struct upload *upload)
 {
     struct gm_bucket_request request = whole_request(upload, "HEAD", NULL);
-    const bool complete =
-        gm_bucket_ask(&request, NULL) == GM_OK && strcmp(request.found_mark, upload->mark) == 0;
+    const bool complete = gm_bucket_request_run(&request, NULL) == GM_OK &&
+                          strcmp(request.found_mark, upload->mark) == 0;
     gm_bucket_request_fini(&request);
     return complete;
 }
@@ -154,7 +154,7 @@ static enum gm_status completion_try(const struct upload *upload, struct gm_byte
     struct gm_bucket_request request = whole_request(upload, "POST", query);
     request.body = list;
     request.slow = true;
-    enum gm_status status = gm_bucket_ask(&request, err);
+    enum gm_status status = gm_bucket_request_run(&request, err);
     if (status == GM_OK)
         status = gm_response_xml(&request, "CompleteMultipartUploadResult", &root, err);
     gm_bucket_request_fini(&request);
@@ -180,17 +180,17 @@ static enum gm_status upload_end(const struct upload *upload, struct gm_error *e
     do
         status = list.status == GM_OK ? completion_try(upload, gm_buf_view(&list), err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    while (gm_bucket_again(status, &wait_ms));
+    while (gm_bucket_retry_wait(status, &wait_ms));
     gm_buf_fini(&list);
     return status;
 }
 
-static enum gm_status upload_drop(const struct upload *upload, struct gm_error *err)
+static enum gm_status upload_abort(const struct upload *upload, struct gm_error *err)
 {
     char query[QUERY_SIZE];
     (void)snprintf(query, sizeof query, "uploadId=%s", upload->id);
     struct gm_bucket_request request = whole_request(upload, "DELETE", query);
-    const enum gm_status status = gm_bucket_ask(&request, err);
+    const enum gm_status status = gm_bucket_request_run(&request, err);
     gm_bucket_request_fini(&request);
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
@@ -210,11 +210,12 @@ static enum gm_status file_put(struct upload *upload, struct gm_error *err)
     if (status == GM_OK)
         status = upload_end(upload, err);
     /* The cause of the failure, such as expired credentials, may make the abort fail too. */
-    if (status != GM_OK && upload_drop(upload, NULL) != GM_OK)
+    if (status != GM_OK && upload_abort(upload, NULL) != GM_OK)
         upload->bucket->untidy = true;
     if (status == GM_OK && upload->bucket->untidy) {
         upload->bucket->untidy = false;
-        (void)!gm_bucket_tidy(upload->bucket, NULL); /* If this fails, the next broker cleans up. */
+        (void)!gm_bucket_stale_uploads_abort(upload->bucket,
+                                             NULL); /* If this fails, the next broker cleans up. */
     }
     /* A 404 means that the store has forgotten the parts, so the upload can be retried. */
     return status == GM_NOT_FOUND ? GM_IO : status;
@@ -241,17 +242,18 @@ enum gm_status gm_bucket_put_multipart(struct gm_bucket *bucket, const char *pat
 /* ---- aborting unfinished uploads ---- */
 
 /* Aborts our uploads on this page of the listing, and sets *dropped if there were any. */
-static enum gm_status uploads_drop(const struct gm_bucket_request *page, const struct gm_xml *root,
-                                   bool *dropped, struct gm_error *err)
+static enum gm_status listed_uploads_abort(const struct gm_bucket_request *page,
+                                           const struct gm_xml *root, bool *dropped,
+                                           struct gm_error *err)
 {
     for (struct gm_xml entry = {0}; gm_xml_next(root, "Upload", &entry);) {
         char key[GM_BUCKET_KEY_SIZE];
         struct upload upload = {.bucket = page->bucket};
         if (!gm_xml_text(&entry, "Key", key, sizeof key) || !id_read(&upload, &entry))
             return gm_response_invalid(page, "lists an upload without a valid key and ID", err);
-        upload.name = gm_bucket_name_of(page->bucket, key);
+        upload.name = gm_bucket_key_file_name(page->bucket, key);
         if (upload.name != NULL) {
-            GM_TRY(upload_drop(&upload, err));
+            GM_TRY(upload_abort(&upload, err));
             *dropped = true;
         }
     }
@@ -260,7 +262,7 @@ static enum gm_status uploads_drop(const struct gm_bucket_request *page, const s
 
 /* Aborts our uploads on the listing's first page. Sets *more if later entries have now moved up to
    that page. */
-static enum gm_status page_drop(struct gm_bucket *bucket, bool *more, struct gm_error *err)
+static enum gm_status first_page_abort(struct gm_bucket *bucket, bool *more, struct gm_error *err)
 {
     char prefix[640], query[700];
     bool truncated = false, dropped = false;
@@ -269,27 +271,27 @@ static enum gm_status page_drop(struct gm_bucket *bucket, bool *more, struct gm_
     if (!gm_s3_escape(bucket->folder, prefix, sizeof prefix))
         return GM_LIMIT;
     (void)snprintf(query, sizeof query, "prefix=%s&uploads=", prefix);
-    enum gm_status status = gm_bucket_ask(&page, err);
+    enum gm_status status = gm_bucket_request_run(&page, err);
     if (status == GM_OK)
         status = gm_response_xml(&page, "ListMultipartUploadsResult", &root, err);
     if (status == GM_OK)
         status = gm_response_truncated(&page, &root, &truncated, err);
     if (status == GM_OK)
-        status = uploads_drop(&page, &root, &dropped, err);
+        status = listed_uploads_abort(&page, &root, &dropped, err);
     *more = truncated && dropped;
     gm_bucket_request_fini(&page);
     return status;
 }
 
-enum gm_status gm_bucket_tidy(struct gm_bucket *bucket, struct gm_error *err)
+enum gm_status gm_bucket_stale_uploads_abort(struct gm_bucket *bucket, struct gm_error *err)
 {
     bool more = true;
     for (int looks = 0; more && looks < LOOKS_MAX; looks++) {
         uint64_t wait_ms = 0;
         enum gm_status status;
         do
-            status = page_drop(bucket, &more, err);
-        while (gm_bucket_again(status, &wait_ms));
+            status = first_page_abort(bucket, &more, err);
+        while (gm_bucket_retry_wait(status, &wait_ms));
         GM_TRY(status);
     }
     return GM_OK;

@@ -34,7 +34,7 @@ static bool is_folder(const char *text)
 
 /* Parses the URL into the bucket's name and folder. The folder ends with a slash, unless it is
    empty. */
-static enum gm_status place_read(struct gm_bucket *bucket, const char *url, struct gm_error *err)
+static enum gm_status url_parse(struct gm_bucket *bucket, const char *url, struct gm_error *err)
 {
     const char *name = strncmp(url, "s3://", 5) == 0 ? url + 5 : "";
     const size_t chars = strcspn(name, "/");
@@ -84,7 +84,7 @@ static enum gm_status settings_read(struct gm_bucket *bucket, struct gm_error *e
     return endpoint_read(bucket, err);
 }
 
-const char *gm_bucket_name_of(const struct gm_bucket *bucket, const char *key)
+const char *gm_bucket_key_file_name(const struct gm_bucket *bucket, const char *key)
 {
     const size_t chars = strlen(bucket->folder);
     return strncmp(key, bucket->folder, chars) == 0 &&
@@ -93,12 +93,13 @@ const char *gm_bucket_name_of(const struct gm_bucket *bucket, const char *key)
                : NULL;
 }
 
-void gm_bucket_timeout(struct gm_bucket *bucket, unsigned stall_s)
+void gm_bucket_stall_timeout_set(struct gm_bucket *bucket, unsigned stall_s)
 {
     bucket->stall_s = stall_s;
 }
 
-void gm_bucket_parts(struct gm_bucket *bucket, uint64_t large_bytes, uint64_t part_bytes)
+void gm_bucket_multipart_sizes_set(struct gm_bucket *bucket, uint64_t large_bytes,
+                                   uint64_t part_bytes)
 {
     bucket->large_bytes = large_bytes;
     bucket->part_bytes = part_bytes;
@@ -109,9 +110,9 @@ enum gm_status gm_bucket_open(const char *url, struct gm_bucket **out, struct gm
     struct gm_bucket *bucket = gm_mem_new(1, sizeof *bucket);
     if (bucket == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_bucket_parts(bucket, LARGE_BYTES, PART_BYTES);
-    gm_bucket_timeout(bucket, STALL_S);
-    enum gm_status status = place_read(bucket, url, err);
+    gm_bucket_multipart_sizes_set(bucket, LARGE_BYTES, PART_BYTES);
+    gm_bucket_stall_timeout_set(bucket, STALL_S);
+    enum gm_status status = url_parse(bucket, url, err);
     if (status == GM_OK)
         status = settings_read(bucket, err);
     if (status == GM_OK)

@@ -4,7 +4,8 @@
 #include "s3/request.h"
 #include "s3/sigv4.h"
 
-enum gm_status gm_bucket_presign(struct gm_bucket *bucket, const char *origin, struct gm_error *err)
+enum gm_status gm_bucket_public_origin_set(struct gm_bucket *bucket, const char *origin,
+                                           struct gm_error *err)
 {
     struct gm_endpoint shared;
     if (!gm_endpoint_parse(origin, bucket->name, bucket->virtual_hosted, &shared) ||
@@ -16,8 +17,8 @@ enum gm_status gm_bucket_presign(struct gm_bucket *bucket, const char *origin, s
     return GM_OK;
 }
 
-enum gm_status gm_bucket_address(const struct gm_bucket *bucket, const char *name, uint64_t unix_s,
-                                 uint64_t life_s, struct gm_buf *out)
+enum gm_status gm_bucket_presigned_url(const struct gm_bucket *bucket, const char *name,
+                                       uint64_t unix_s, uint64_t life_s, struct gm_buf *out)
 {
     struct gm_credentials keys;
     char path[GM_BUCKET_PATH_SIZE];
@@ -26,5 +27,5 @@ enum gm_status gm_bucket_address(const struct gm_bucket *bucket, const char *nam
     GM_TRY(gm_credentials_load(&keys, NULL));
     const struct gm_sigv4_who who = {keys.key_id, keys.secret, keys.token, bucket->region};
     (void)snprintf(path, sizeof path, "%s/%s%s", bucket->shared.path, bucket->folder, name);
-    return gm_sigv4_address(&who, "GET", bucket->shared.origin, path, unix_s, life_s, out);
+    return gm_sigv4_presigned_url(&who, "GET", bucket->shared.origin, path, unix_s, life_s, out);
 }

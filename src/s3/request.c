@@ -23,7 +23,7 @@ enum {
 
 /* Receives the response body from libcurl. Only a body with status 200 is written to the file,
    since any other is an error message. */
-static size_t answer_take(char *data, size_t size, size_t count, void *ctx)
+static size_t response_body_receive(char *data, size_t size, size_t count, void *ctx)
 {
     struct gm_bucket_request *request = ctx;
     long code = 0;
@@ -89,7 +89,7 @@ static void timeouts_set(struct gm_bucket_request *request)
     }
 }
 
-static enum gm_status handle_take(struct gm_bucket_request *request, const char *url)
+static enum gm_status curl_handle_prepare(struct gm_bucket_request *request, const char *url)
 {
     struct gm_bucket *bucket = request->bucket;
     void *handle =
@@ -110,7 +110,7 @@ static enum gm_status handle_take(struct gm_bucket_request *request, const char 
         if (bucket->curl.curl_easy_setopt(handle, texts[i].option, texts[i].value) != 0)
             return gm_error_set(&request->err, GM_NO_MEMORY, "not enough memory");
     }
-    (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, answer_take);
+    (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_WRITEFUNCTION, response_body_receive);
     (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_HEADERFUNCTION, header_take);
     (void)bucket->curl.curl_easy_setopt(handle, GM_CURL_NOSIGNAL, 1L);
     timeouts_set(request);
@@ -160,7 +160,7 @@ enum gm_status gm_bucket_request_begin(struct gm_bucket_request *request)
         return gm_error_set(&request->err, GM_LIMIT, "s3://%s: the request is too long",
                             bucket->name);
     GM_TRY(gm_headers_make(request, path));
-    GM_TRY(handle_take(request, url));
+    GM_TRY(curl_handle_prepare(request, url));
     body_set(request);
     if (bucket->curl.curl_multi_add_handle(bucket->many, request->handle) != 0)
         return gm_error_set(&request->err, GM_NO_MEMORY, "not enough memory");
@@ -181,7 +181,7 @@ void gm_bucket_request_fini(struct gm_bucket_request *request)
 
 /* ---- running several requests at once ---- */
 
-static void answer_judge(struct gm_bucket_request *request, int code)
+static void outcome_set(struct gm_bucket_request *request, int code)
 {
     const struct gm_bucket *bucket = request->bucket;
     long http = 0;
@@ -194,7 +194,7 @@ static void answer_judge(struct gm_bucket_request *request, int code)
                            bucket->curl.curl_easy_strerror(
                                code == GM_CURL_CODE_ABORTED ? GM_CURL_CODE_TIMEDOUT : code));
     else
-        gm_response_judge(request, http);
+        gm_response_status_set(request, http);
     if (request->err.status != GM_OK)
         request->etag[0] = '\0';
 }
@@ -225,12 +225,12 @@ void gm_bucket_requests_run(struct gm_bucket *bucket)
             const int code = message->data.code;
             (void)curl->curl_easy_getinfo(message->handle, GM_CURL_INFO_PRIVATE, &request);
             if (message->kind == GM_CURL_MESSAGE_DONE && request != NULL)
-                answer_judge(request, code);
+                outcome_set(request, code);
         }
     }
 }
 
-enum gm_status gm_bucket_ask(struct gm_bucket_request *request, struct gm_error *err)
+enum gm_status gm_bucket_request_run(struct gm_bucket_request *request, struct gm_error *err)
 {
     if (gm_bucket_request_begin(request) == GM_OK)
         gm_bucket_requests_run(request->bucket);
@@ -239,7 +239,7 @@ enum gm_status gm_bucket_ask(struct gm_bucket_request *request, struct gm_error 
     return request->err.status;
 }
 
-bool gm_bucket_again(enum gm_status status, uint64_t *wait_ms)
+bool gm_bucket_retry_wait(enum gm_status status, uint64_t *wait_ms)
 {
     if (status != GM_IO || *wait_ms >= WAIT_MS_MAX)
         return false;

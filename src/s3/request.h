@@ -32,8 +32,8 @@ struct gm_bucket {
     /* libcurl handles that are kept for reuse, with their connections */
     void *idle[GM_BUCKET_AT_ONCE];
     int idle_count;
-    uint64_t large_bytes, part_bytes; /* see gm_bucket_parts */
-    unsigned stall_s;                 /* see gm_bucket_timeout */
+    uint64_t large_bytes, part_bytes; /* see gm_bucket_multipart_sizes_set */
+    unsigned stall_s;                 /* see gm_bucket_stall_timeout_set */
     bool virtual_hosted;
     bool untidy; /* a multipart upload failed and could not be aborted */
     struct gm_endpoint endpoint;
@@ -79,13 +79,14 @@ enum gm_status gm_bucket_request_begin(struct gm_bucket_request *request) GM_MUS
 void gm_bucket_requests_run(struct gm_bucket *bucket);
 void gm_bucket_request_fini(struct gm_bucket_request *request);
 /* Runs a single request to its end. The response body in `answer` is terminated with a zero. */
-enum gm_status gm_bucket_ask(struct gm_bucket_request *request, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_bucket_request_run(struct gm_bucket_request *request,
+                                     struct gm_error *err) GM_MUST_USE;
 
 /* Returns the file name for an object's key, or NULL if the object is not one of ours. */
-const char *gm_bucket_name_of(const struct gm_bucket *bucket, const char *key);
+const char *gm_bucket_key_file_name(const struct gm_bucket *bucket, const char *key);
 
 /* Object stores fail now and then by design, and expect a retry. If `status` is GM_IO and tries are
    left, this sleeps with exponential backoff and returns true. *wait_ms must start at 0. */
-bool gm_bucket_again(enum gm_status status, uint64_t *wait_ms);
+bool gm_bucket_retry_wait(enum gm_status status, uint64_t *wait_ms);
 
 #endif

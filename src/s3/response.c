@@ -4,8 +4,8 @@
 
 #include "s3/credentials.h"
 
-static enum gm_status place_prepend(const struct gm_bucket_request *request, enum gm_status status,
-                                    struct gm_error *err)
+static enum gm_status object_url_prepend(const struct gm_bucket_request *request,
+                                         enum gm_status status, struct gm_error *err)
 {
     return gm_error_at(err, status, "s3://%s/%s%s", request->bucket->name, request->bucket->folder,
                        request->object != NULL ? request->object : "");
@@ -14,8 +14,8 @@ static enum gm_status place_prepend(const struct gm_bucket_request *request, enu
 enum gm_status gm_response_invalid(const struct gm_bucket_request *request, const char *problem,
                                    struct gm_error *err)
 {
-    return place_prepend(request, gm_error_set(err, GM_IO, "the store's response %s", problem),
-                         err);
+    return object_url_prepend(request, gm_error_set(err, GM_IO, "the store's response %s", problem),
+                              err);
 }
 
 static bool body_parse(const struct gm_bucket_request *request, struct gm_xml *root)
@@ -78,10 +78,10 @@ static void failure_set(struct gm_bucket_request *request, long http)
     (void)gm_error_set(&request->err, status, "the store answers %ld%s%s%s%s%s", http,
                        code[0] != '\0' ? " " : "", code, message[0] != '\0' ? ": " : "", message,
                        advice);
-    (void)place_prepend(request, status, &request->err);
+    (void)object_url_prepend(request, status, &request->err);
 }
 
-void gm_response_judge(struct gm_bucket_request *request, long http)
+void gm_response_status_set(struct gm_bucket_request *request, long http)
 {
     if (http / 100 != 2 || (request->to != NULL && http != 200))
         failure_set(request, http);

@@ -6,7 +6,7 @@
 #include "s3/xml.h"
 
 /* Sets `err` and `error_code` of a request whose whole response has arrived. */
-void gm_response_judge(struct gm_bucket_request *request, long http);
+void gm_response_status_set(struct gm_bucket_request *request, long http);
 /* Parses the body of a successful response, which must be a complete XML document with the root
    element `root_name`. Returns GM_IO otherwise, since S3 may send an error or invalid XML after
    status 200. */

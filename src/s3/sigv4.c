@@ -11,14 +11,14 @@
 
 enum { QUERY_SIZE = 8192, SCOPE_SIZE = 80, SECRET_SIZE = 1100, DAY_CHARS = 8 };
 
-static struct gm_bytes view(const char *text)
+static struct gm_bytes text_bytes(const char *text)
 {
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
 
 static struct gm_hash mac(const struct gm_hash *key, const char *text)
 {
-    return gm_sha256_hmac((struct gm_bytes){key->bytes, sizeof key->bytes}, view(text));
+    return gm_sha256_hmac((struct gm_bytes){key->bytes, sizeof key->bytes}, text_bytes(text));
 }
 
 bool gm_sigv4_stamp(uint64_t unix_s, char out[static GM_SIGV4_STAMP_SIZE])
@@ -78,7 +78,7 @@ static enum gm_status signature_write(const struct gm_sigv4_who *who,
     (void)snprintf(text, sizeof text, "AWS4-HMAC-SHA256\n%s\n%s\n%s", request->stamp,
                    scope_write(who, request->stamp, scope), gm_hash_hex(out, &hash));
     const struct gm_bytes day = {(const uint8_t *)request->stamp, DAY_CHARS};
-    struct gm_hash key = gm_sha256_hmac(view(secret), day);
+    struct gm_hash key = gm_sha256_hmac(text_bytes(secret), day);
     key = mac(&key, who->region);
     key = mac(&key, "s3");
     key = mac(&key, "aws4_request");
@@ -117,9 +117,9 @@ static bool query_write(const struct gm_sigv4_who *who, const char *stamp, uint6
                     session) < QUERY_SIZE;
 }
 
-enum gm_status gm_sigv4_address(const struct gm_sigv4_who *who, const char *method,
-                                const char *origin, const char *path, uint64_t unix_s,
-                                uint64_t life_s, struct gm_buf *out)
+enum gm_status gm_sigv4_presigned_url(const struct gm_sigv4_who *who, const char *method,
+                                      const char *origin, const char *path, uint64_t unix_s,
+                                      uint64_t life_s, struct gm_buf *out)
 {
     char stamp[GM_SIGV4_STAMP_SIZE], query[QUERY_SIZE], signature[GM_HASH_HEX_SIZE];
     const struct gm_sigv4_header host = {"host", strstr(origin, "://") + 3};

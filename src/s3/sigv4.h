@@ -39,8 +39,8 @@ enum gm_status gm_sigv4_authorization(const struct gm_sigv4_who *who,
                                       struct gm_buf *out) GM_MUST_USE;
 /* Appends a presigned URL. `path` must need no encoding. `origin` is the scheme followed by the
    host, exactly as a client will send it in the Host header. */
-enum gm_status gm_sigv4_address(const struct gm_sigv4_who *who, const char *method,
-                                const char *origin, const char *path, uint64_t unix_s,
-                                uint64_t life_s, struct gm_buf *out) GM_MUST_USE;
+enum gm_status gm_sigv4_presigned_url(const struct gm_sigv4_who *who, const char *method,
+                                      const char *origin, const char *path, uint64_t unix_s,
+                                      uint64_t life_s, struct gm_buf *out) GM_MUST_USE;
 
 #endif

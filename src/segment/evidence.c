@@ -83,7 +83,7 @@ static enum gm_status answer_check(struct check *c, const struct gm_audit_case *
 {
     struct gm_reply_sources sources = {
         .audit = audit, .changing = gm_fraud_opened(&part->inputs), .fixed = *c->known};
-    const struct gm_audit_known known = gm_reply_known(&sources);
+    const struct gm_audit_known known = gm_reply_sources_reader(&sources);
     GM_TRY(answer_token_check(audit, part, err));
     GM_TRY(gm_fraud_blobs_check(&part->inputs, audit->task, audit->program, err));
     enum gm_status status = gm_audit_check(audit, part->answer, &known, result, err);
@@ -140,7 +140,8 @@ static enum gm_status challenge_check(struct check *c, uint32_t index, struct gm
     return status;
 }
 
-static enum gm_status bytes_check(struct check *c, struct gm_bytes bytes, struct gm_error *err)
+static enum gm_status evidence_bytes_check(struct check *c, struct gm_bytes bytes,
+                                           struct gm_error *err)
 {
     gm_cbor_reader_init(&c->reader, bytes, err);
     GM_TRY(gm_manifest_read(&c->reader, c->evidence, &c->manifest));
@@ -199,7 +200,8 @@ static enum gm_status answers_check(const struct gm_evidence_case *evidence, str
                                     const struct gm_audit_known *known,
                                     struct gm_evidence_result *out, struct gm_error *err)
 {
-    const bool committed = gm_manifest_answers_fit(evidence->recipe, &evidence->commit.fed, bytes);
+    const bool committed =
+        gm_manifest_answers_match(evidence->recipe, &evidence->commit.fed, bytes);
     bool fit = committed;
     if (committed && evidence->recipe->feed.lengths != NULL)
         GM_TRY(lengths_check(evidence->recipe, bytes, known, &fit, err));
@@ -222,7 +224,7 @@ enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct
     if (evidence->query.kind == GM_QUERY_ANSWERS)
         return answers_check(evidence, bytes, known, out, err);
     GM_TRY(challenges_open(&c, err));
-    const enum gm_status status = bytes_check(&c, bytes, &story);
+    const enum gm_status status = evidence_bytes_check(&c, bytes, &story);
     if (status != GM_OK) {
         proof->size_bytes = proof_bytes;
         if (status == GM_NO_MEMORY || c.own_fault)

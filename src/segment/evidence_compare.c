@@ -28,8 +28,8 @@ struct comparison {
 
 /* Marks a side as invalid if its evidence could not be read. Only a lack of memory is the broker's
    own failure. */
-static enum gm_status judge(struct comparison *c, int side, enum gm_status status,
-                            struct gm_error *err)
+static enum gm_status side_validity_update(struct comparison *c, int side, enum gm_status status,
+                                           struct gm_error *err)
 {
     c->out->valid[side] &= status == GM_OK;
     return status == GM_NO_MEMORY ? gm_error_set(err, status, "evidence: not enough memory")
@@ -64,8 +64,9 @@ static enum gm_status task_select(struct comparison *c, uint32_t task, struct gm
 
 /* This blob reader always fails. It is called only for a program that passes its data straight
    through as an output. */
-static enum gm_status nothing_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
-                                   void *out, uint64_t size_bytes, struct gm_error *err)
+static enum gm_status unsupported_blob_read(void *ctx, const struct gm_hash *root,
+                                            uint64_t offset_bytes, void *out, uint64_t size_bytes,
+                                            struct gm_error *err)
 {
     (void)ctx, (void)root, (void)offset_bytes, (void)out, (void)size_bytes;
     return gm_error_set(err, GM_UNSUPPORTED, "an output of the program is its data");
@@ -109,7 +110,7 @@ static enum gm_status task_read(struct comparison *c, uint32_t task, struct gm_e
     GM_TRY(task_select(c, task, err));
     for (int i = 0; i < 2; i++) {
         if (c->out->valid[i])
-            GM_TRY(judge(c, i, records_read(&c->shape, &c->sides[i], task), err));
+            GM_TRY(side_validity_update(c, i, records_read(&c->shape, &c->sides[i], task), err));
     }
     return GM_OK;
 }
@@ -117,8 +118,8 @@ static enum gm_status task_read(struct comparison *c, uint32_t task, struct gm_e
 /* ---- the first value that differs ---- */
 
 /* Makes `place` the result if its chunk is cheap enough to be challenged. */
-static enum gm_status place_try(struct comparison *c, struct gm_query_place place,
-                                struct gm_error *err)
+static enum gm_status dispute_place_try(struct comparison *c, struct gm_query_place place,
+                                        struct gm_error *err)
 {
     const struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_CHUNK,
                                                  .node = place.node,
@@ -161,12 +162,12 @@ static enum gm_status output_try(struct comparison *c, struct gm_query_place pla
     for (uint32_t i = 0; i < count; i++)
         suits = suits && !differs[leaves[i].value];
     gm_cone_free(cone);
-    return suits ? place_try(c, place, err) : GM_OK;
+    return suits ? dispute_place_try(c, place, err) : GM_OK;
 }
 
 /* Marks the node's outputs that differ, or that may differ because they are not committed. Returns
    whether one of its operands is marked. */
-static bool node_mark(const struct comparison *c, uint32_t index, bool *differs)
+static bool differing_outputs_mark(const struct comparison *c, uint32_t index, bool *differs)
 {
     const struct gm_program *program = c->shape.view.program;
     const struct gm_node *node = &program->nodes[index];
@@ -201,7 +202,8 @@ static enum gm_status inputs_mark(const struct comparison *c, uint32_t task, boo
 
 /* Finds the task's first tensor that differs although its operands agree. Tensors that are too
    expensive to check are skipped, so that a liar cannot hide behind one. */
-static enum gm_status value_find(struct comparison *c, uint32_t task, struct gm_error *err)
+static enum gm_status first_differing_value_find(struct comparison *c, uint32_t task,
+                                                 struct gm_error *err)
 {
     const struct gm_program *program = c->shape.view.program;
     bool *differs = gm_mem_new(program->value_count, sizeof *differs);
@@ -210,7 +212,7 @@ static enum gm_status value_find(struct comparison *c, uint32_t task, struct gm_
     enum gm_status status = inputs_mark(c, task, differs, err);
     for (uint32_t i = 0; i < program->node_count && status == GM_OK && !c->out->found; i++) {
         const struct gm_node *node = &program->nodes[i];
-        if (node_mark(c, i, differs))
+        if (differing_outputs_mark(c, i, differs))
             continue;
         for (uint32_t j = 0;
              j < gm_op_find(node->op)->output_count && status == GM_OK && !c->out->found; j++) {
@@ -229,7 +231,7 @@ static enum gm_status traces_compare(struct comparison *c, struct gm_error *err)
         GM_TRY(task_read(c, task, err));
         if (both_valid(c) && !c->out->found &&
             !gm_bytes_equal(c->sides[0].records, c->sides[1].records))
-            GM_TRY(value_find(c, task, err));
+            GM_TRY(first_differing_value_find(c, task, err));
     }
     return GM_OK;
 }
@@ -260,7 +262,8 @@ static enum gm_status chunks_compare(struct comparison *c, struct gm_error *err)
     const gm_value value = c->shape.view.program->nodes[place.node].output_first + place.output;
     for (int i = 0; i < 2; i++) {
         if (c->out->valid[i])
-            GM_TRY(judge(c, i, chunks_read(&c->shape, &c->sides[i], value, &cvs[i]), err));
+            GM_TRY(side_validity_update(c, i, chunks_read(&c->shape, &c->sides[i], value, &cvs[i]),
+                                        err));
     }
     if (!both_valid(c) || !record_differs(c, value))
         return GM_OK;
@@ -268,7 +271,7 @@ static enum gm_status chunks_compare(struct comparison *c, struct gm_error *err)
     while (at < cvs[0].size_bytes && cvs[0].data[at] == cvs[1].data[at])
         at++;
     place.chunk = at / GM_HASH_SIZE;
-    return place_try(c, place, err);
+    return dispute_place_try(c, place, err);
 }
 
 /* ---- one round of a dispute ---- */
@@ -285,13 +288,14 @@ static enum gm_status round_compare(struct comparison *c, const struct gm_bytes 
     for (int i = 0; i < 2; i++) {
         struct side *side = &c->sides[i];
         gm_cbor_reader_init(&side->reader, bytes[i], &side->story);
-        GM_TRY(judge(c, i, gm_manifest_read(&side->reader, &c->cases[i], &side->manifest), err));
+        GM_TRY(side_validity_update(
+            c, i, gm_manifest_read(&side->reader, &c->cases[i], &side->manifest), err));
     }
     GM_TRY(c->cases[0].query.kind == GM_QUERY_TRACE ? traces_compare(c, err)
                                                     : chunks_compare(c, err));
     for (int i = 0; i < 2; i++) {
         if (c->out->valid[i])
-            GM_TRY(judge(c, i, side_end(&c->sides[i]), err));
+            GM_TRY(side_validity_update(c, i, side_end(&c->sides[i]), err));
     }
     return GM_OK;
 }

@@ -25,14 +25,14 @@ static uint32_t weight_count(const struct gm_recipe *recipe)
 
 uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step)
 {
-    return (gm_segment_trains(recipe, step) || recipe->fed ? recipe->state_count : 0) +
+    return (gm_segment_step_trains(recipe, step) || recipe->fed ? recipe->state_count : 0) +
            weight_count(recipe);
 }
 
 _Static_assert((int)GM_REPLICA_OUTPUTS == (int)GM_OUTPUT_GRADIENTS,
                "PACK takes the room of an evaluation");
 
-size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task)
+size_t gm_manifest_task_root_index(const struct gm_recipe *recipe, uint32_t step, uint32_t task)
 {
     const uint32_t first = gm_segment_first_gradient(recipe, step);
     const uint32_t update = update_index(recipe, step);
@@ -47,12 +47,12 @@ size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t ta
 
 static size_t root_count(const struct gm_recipe *recipe, uint32_t step)
 {
-    return gm_manifest_at(recipe, step, gm_segment_task_count(recipe, step));
+    return gm_manifest_task_root_index(recipe, step, gm_segment_task_count(recipe, step));
 }
 
 const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task)
 {
-    return manifest->roots + gm_manifest_at(manifest->recipe, manifest->step, task);
+    return manifest->roots + gm_manifest_task_root_index(manifest->recipe, manifest->step, task);
 }
 
 static const struct gm_hash *manifest_outputs(const struct gm_manifest *manifest, uint32_t task)
@@ -72,14 +72,14 @@ struct after {
     uint32_t counts[2];
 };
 
-static struct after after_find(const struct gm_manifest *manifest)
+static struct after state_after_ranges(const struct gm_manifest *manifest)
 {
     const struct gm_recipe *recipe = manifest->recipe;
     const struct gm_hash *roots = manifest->roots;
     const uint32_t last = gm_segment_task_count(recipe, manifest->step) - 1;
-    if (!gm_segment_trains(recipe, manifest->step))
+    if (!gm_segment_step_trains(recipe, manifest->step))
         return (struct after){{roots, roots}, {gm_manifest_input_count(recipe, manifest->step), 0}};
-    if (gm_segment_packs(recipe, manifest->step))
+    if (gm_segment_step_ends_replica(recipe, manifest->step))
         return (struct after){{manifest_outputs(manifest, last), roots}, {GM_REPLICA_OUTPUTS, 0}};
     return (struct after){{gm_manifest_state_after(manifest), roots + recipe->state_count},
                           {recipe->state_count, weight_count(recipe)}};
@@ -87,15 +87,15 @@ static struct after after_find(const struct gm_manifest *manifest)
 
 uint32_t gm_manifest_roots_after(const struct gm_manifest *manifest, struct gm_hash *out)
 {
-    const struct after after = after_find(manifest);
+    const struct after after = state_after_ranges(manifest);
     memcpy(out, after.roots[0], after.counts[0] * sizeof *out);
     memcpy(out + after.counts[0], after.roots[1], after.counts[1] * sizeof *out);
     return after.counts[0] + after.counts[1];
 }
 
-static struct gm_hash root_after(const struct gm_manifest *manifest)
+static struct gm_hash state_root_after(const struct gm_manifest *manifest)
 {
-    const struct after after = after_find(manifest);
+    const struct after after = state_after_ranges(manifest);
     struct gm_blake3 hasher;
     gm_blake3_init_derive(&hasher, GM_STATE_ROOT_CONTEXT);
     for (int i = 0; i < 2; i++)
@@ -111,8 +111,8 @@ const struct gm_program *gm_manifest_program(const struct gm_manifest *manifest,
                             gm_segment_task(manifest->recipe, manifest->step, task));
 }
 
-static enum gm_status sum_task(const struct gm_manifest *manifest, struct gm_task_id id,
-                               struct gm_task *out)
+static enum gm_status reduce_or_update_task(const struct gm_manifest *manifest,
+                                            struct gm_task_id id, struct gm_task *out)
 {
     const struct gm_recipe *recipe = manifest->recipe;
     const struct gm_graph_span span = gm_graph_operands(recipe, id);
@@ -174,8 +174,9 @@ enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t tas
     const struct gm_hash *state =
         id.step == manifest->step ? manifest->roots : gm_manifest_state_after(manifest);
     const enum gm_status status =
-        id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE ? sum_task(manifest, id, out)
-        : id.kind == GM_TASK_PACK                              ? pack_task(manifest, id, out)
+        id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE
+            ? reduce_or_update_task(manifest, id, out)
+        : id.kind == GM_TASK_PACK ? pack_task(manifest, id, out)
         : id.kind == GM_TASK_EVALUATE && recipe->fed
             ? rollout_task(manifest, task, state, out)
             : gm_graph_task(recipe, manifest->programs, id, state, recipe->param_count, out);
@@ -199,8 +200,8 @@ size_t gm_manifest_evaluations_bytes(const struct gm_recipe *recipe)
     return 2 * sizeof(struct gm_evaluation_part) * gm_evaluation_task_count(recipe);
 }
 
-size_t gm_manifest_evaluation_at(const struct gm_manifest *manifest, struct gm_task_id id,
-                                 uint32_t output)
+size_t gm_manifest_evaluation_offset(const struct gm_manifest *manifest, struct gm_task_id id,
+                                     uint32_t output)
 {
     const size_t before =
         id.step == manifest->step ? 0 : gm_evaluation_task_count(manifest->recipe);
@@ -215,7 +216,7 @@ static struct gm_task_id evaluation_id(const struct gm_manifest *manifest, uint3
     return (struct gm_task_id){GM_TASK_EVALUATE, manifest->step + after, 0, index};
 }
 
-static bool evaluates(const struct gm_manifest *manifest, uint32_t after)
+static bool has_evaluation(const struct gm_manifest *manifest, uint32_t after)
 {
     const uint32_t task = after ? gm_segment_task_count(manifest->recipe, manifest->step) - 1 : 0;
     const struct gm_task_id id = gm_segment_task(manifest->recipe, manifest->step, task);
@@ -226,10 +227,10 @@ static bool evaluates(const struct gm_manifest *manifest, uint32_t after)
 static uint32_t evaluation_output(const struct gm_manifest *manifest, struct gm_task_id id,
                                   uint32_t output)
 {
-    return gm_load_u32(manifest->evaluations + gm_manifest_evaluation_at(manifest, id, output));
+    return gm_load_u32(manifest->evaluations + gm_manifest_evaluation_offset(manifest, id, output));
 }
 
-static uint32_t validation_bits(const struct gm_manifest *manifest, uint32_t after)
+static uint32_t validation_loss_bits(const struct gm_manifest *manifest, uint32_t after)
 {
     struct gm_evaluation_part parts[GM_EVALUATION_TASKS_MAX];
     const uint32_t count = gm_evaluation_task_count(manifest->recipe);
@@ -294,8 +295,8 @@ static bool output_root(const struct gm_recipe *recipe, const uint8_t *blob, uin
     return filled && is_filled(row, gm_feed_output_bytes(recipe) - rows * row_bytes, 0);
 }
 
-bool gm_manifest_answers_fit(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
-                             struct gm_bytes blob)
+bool gm_manifest_answers_match(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
+                               struct gm_bytes blob)
 {
     struct gm_blake3 answers, results;
     bool fits = blob.size_bytes == gm_feed_answers_bytes(recipe);
@@ -321,19 +322,20 @@ struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
     struct gm_step_commit commit = {.trace = gm_blake3_derive("gradmill 2026-12-26 step trace 1",
                                                               manifest->roots + inputs,
                                                               count * GM_HASH_SIZE),
-                                    .state = root_after(manifest),
+                                    .state = state_root_after(manifest),
                                     .loss = manifest->loss,
                                     .task_count = gm_segment_task_count(recipe, manifest->step)};
     for (uint32_t after = 0; after < 2; after++)
-        commit.validation[after] =
-            evaluates(manifest, after) ? validation_bits(manifest, after) : GM_STEP_NO_LOSS;
+        commit.validation[after] = has_evaluation(manifest, after)
+                                       ? validation_loss_bits(manifest, after)
+                                       : GM_STEP_NO_LOSS;
     if (recipe->fed)
         rollouts_commit(manifest, &commit);
     return commit;
 }
 
 /* Returns whether `root` is the hash of a one-element tensor with these bits. */
-static bool names_number(const struct gm_hash *root, uint32_t bits)
+static bool is_root_of_scalar(const struct gm_hash *root, uint32_t bits)
 {
     uint8_t chunk[GM_TILE_BYTES] = {0};
     gm_store_u32(chunk, bits);
@@ -341,10 +343,10 @@ static bool names_number(const struct gm_hash *root, uint32_t bits)
     return gm_hash_equal(&hash, root);
 }
 
-static bool evaluation_fits(const struct gm_manifest *manifest, uint32_t after)
+static bool evaluation_matches_roots(const struct gm_manifest *manifest, uint32_t after)
 {
     const struct gm_recipe *recipe = manifest->recipe;
-    const bool there = evaluates(manifest, after);
+    const bool there = has_evaluation(manifest, after);
     bool fit = true;
     for (uint32_t i = 0; i < gm_evaluation_task_count(recipe); i++) {
         const struct gm_task_id id = evaluation_id(manifest, after, i);
@@ -353,19 +355,20 @@ static bool evaluation_fits(const struct gm_manifest *manifest, uint32_t after)
                   : NULL;
         for (uint32_t j = 0; j < GM_OUTPUT_GRADIENTS; j++) {
             const uint32_t bits = evaluation_output(manifest, id, j);
-            fit = fit && (there ? names_number(&roots[j], bits) : bits == 0);
+            fit = fit && (there ? is_root_of_scalar(&roots[j], bits) : bits == 0);
         }
     }
     return fit;
 }
 
-static bool metrics_fit(const struct gm_manifest *manifest)
+static bool losses_match_roots(const struct gm_manifest *manifest)
 {
     const uint32_t loss = manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS;
-    const bool fit = gm_segment_trains(manifest->recipe, manifest->step)
-                         ? names_number(&gm_manifest_state_after(manifest)[loss], manifest->loss)
-                         : manifest->loss == 0;
-    return fit && evaluation_fits(manifest, 0) && evaluation_fits(manifest, 1);
+    const bool fit =
+        gm_segment_step_trains(manifest->recipe, manifest->step)
+            ? is_root_of_scalar(&gm_manifest_state_after(manifest)[loss], manifest->loss)
+            : manifest->loss == 0;
+    return fit && evaluation_matches_roots(manifest, 0) && evaluation_matches_roots(manifest, 1);
 }
 
 static struct gm_hash zeros_root(uint64_t size_bytes)
@@ -388,7 +391,7 @@ static uint64_t blob_bytes(const struct gm_program *program, uint32_t output)
 
 /* Returns whether the input state is that of a DiLoCo replica's first step: the round's weights,
    followed by an optimizer state of zeros. Each size of zero tensor is hashed only once. */
-static bool is_restarted(const struct gm_manifest *manifest)
+static bool is_fresh_replica_state(const struct gm_manifest *manifest)
 {
     const struct gm_recipe *recipe = manifest->recipe;
     const struct gm_program *update = manifest->programs->update;
@@ -407,22 +410,23 @@ static bool is_restarted(const struct gm_manifest *manifest)
     return true;
 }
 
-static bool begins_with(const struct gm_manifest *manifest, const struct gm_hash *before)
+static bool input_state_matches(const struct gm_manifest *manifest, const struct gm_hash *before)
 {
     const struct gm_recipe *recipe = manifest->recipe;
-    const bool restarts = gm_diloco_is_inner(recipe) && gm_segment_trains(recipe, manifest->step) &&
+    const bool restarts = gm_diloco_is_inner(recipe) &&
+                          gm_segment_step_trains(recipe, manifest->step) &&
                           gm_diloco_run_at(&recipe->diloco, manifest->step).first == manifest->step;
     const struct gm_hash root =
         gm_state_root(manifest->roots, restarts ? recipe->param_count
                                                 : gm_manifest_input_count(recipe, manifest->step));
-    return gm_hash_equal(&root, before) && (!restarts || is_restarted(manifest));
+    return gm_hash_equal(&root, before) && (!restarts || is_fresh_replica_state(manifest));
 }
 
 static enum gm_status manifest_check(const struct gm_manifest *manifest,
                                      const struct gm_evidence_case *evidence, struct gm_error *err)
 {
     const struct gm_step_commit commit = gm_manifest_commit(manifest);
-    if (!begins_with(manifest, &evidence->before))
+    if (!input_state_matches(manifest, &evidence->before))
         return gm_error_set(err, GM_UNTRUSTED, "the step began with another state");
     if (!gm_hash_equal(&commit.trace, &evidence->commit.trace))
         return gm_error_set(err, GM_UNTRUSTED, "the roots are not those of the committed step");
@@ -432,7 +436,7 @@ static enum gm_status manifest_check(const struct gm_manifest *manifest,
         !gm_hash_equal(&commit.fed.results, &evidence->commit.fed.results))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the committed answers are not those of the rollouts");
-    if (!metrics_fit(manifest) ||
+    if (!losses_match_roots(manifest) ||
         memcmp(commit.validation, evidence->commit.validation, sizeof commit.validation) != 0)
         return gm_error_set(err, GM_UNTRUSTED, "a committed loss is not the one that was computed");
     return GM_OK;

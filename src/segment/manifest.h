@@ -31,14 +31,14 @@ struct gm_manifest {
 
 size_t gm_manifest_evaluations_bytes(const struct gm_recipe *recipe);
 /* Returns the byte offset in `evaluations` of one output of an evaluation task. */
-size_t gm_manifest_evaluation_at(const struct gm_manifest *manifest, struct gm_task_id id,
-                                 uint32_t output);
+size_t gm_manifest_evaluation_offset(const struct gm_manifest *manifest, struct gm_task_id id,
+                                     uint32_t output);
 
 /* Returns the number of input roots, which come before those of the tasks. */
 uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step);
 /* Returns the index of a task's first root. If `task` is the number of tasks, that is the number of
    all roots. */
-size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task);
+size_t gm_manifest_task_root_index(const struct gm_recipe *recipe, uint32_t step, uint32_t task);
 const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task);
 /* Returns the roots of the update task's outputs. The step must have an update. */
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest);
@@ -57,8 +57,8 @@ enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint
 
 /* Returns whether the blob holds the sampled answers that a step has committed to, and whether the
    rollout tasks chose exactly those. */
-bool gm_manifest_answers_fit(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
-                             struct gm_bytes blob);
+bool gm_manifest_answers_match(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
+                               struct gm_bytes blob);
 
 /* Returns the step's commit as derived from the manifest, without the attestations. */
 struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest);

@@ -27,7 +27,8 @@ static enum gm_status u32_read(struct gm_cbor_reader *r, const char *field, uint
     return GM_OK;
 }
 
-enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out, struct gm_error *err)
+enum gm_status gm_query_decode_next(struct gm_bytes *bytes, struct gm_query *out,
+                                    struct gm_error *err)
 {
     struct gm_cbor_reader r;
     uint32_t kind;
@@ -89,8 +90,8 @@ enum gm_status gm_query_check(const struct gm_query *query, const struct gm_reci
     return GM_OK;
 }
 
-bool gm_query_gradient_alone(const struct gm_query *query, const struct gm_recipe *recipe,
-                             struct gm_task_id *out)
+bool gm_query_is_single_gradient(const struct gm_query *query, const struct gm_recipe *recipe,
+                                 struct gm_task_id *out)
 {
     if (query->challenge_count != 1)
         return false;

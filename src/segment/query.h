@@ -38,8 +38,8 @@ struct gm_query {
 /* Encodes the query as one CBOR item. */
 void gm_query_encode(const struct gm_query *query, struct gm_buf *out);
 /* Decodes one query from the front of `bytes`, and advances them. `out` points into the bytes. */
-enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out,
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_query_decode_next(struct gm_bytes *bytes, struct gm_query *out,
+                                    struct gm_error *err) GM_MUST_USE;
 
 /* Returns GM_INVALID if the query names a task or a tensor that the step does not have. */
 enum gm_status gm_query_check(const struct gm_query *query, const struct gm_recipe *recipe,
@@ -47,7 +47,7 @@ enum gm_status gm_query_check(const struct gm_query *query, const struct gm_reci
                               struct gm_error *err) GM_MUST_USE;
 /* Returns whether the query challenges one gradient task and nothing else, so that no other task
    has to be rerun. */
-bool gm_query_gradient_alone(const struct gm_query *query, const struct gm_recipe *recipe,
-                             struct gm_task_id *out);
+bool gm_query_is_single_gradient(const struct gm_query *query, const struct gm_recipe *recipe,
+                                 struct gm_task_id *out);
 
 #endif

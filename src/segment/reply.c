@@ -38,8 +38,8 @@ enum gm_status gm_reply_limit_check(const struct gm_audit_case *audit, enum gm_t
     return GM_OK;
 }
 
-static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
-                                 void *out, uint64_t size_bytes, struct gm_error *err)
+static enum gm_status source_blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                       void *out, uint64_t size_bytes, struct gm_error *err)
 {
     struct gm_reply_sources *sources = ctx;
     const struct gm_task *task = sources->audit->task;
@@ -55,7 +55,7 @@ static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t
     return status;
 }
 
-struct gm_audit_known gm_reply_known(struct gm_reply_sources *sources)
+struct gm_audit_known gm_reply_sources_reader(struct gm_reply_sources *sources)
 {
-    return (struct gm_audit_known){sources, known_read};
+    return (struct gm_audit_known){sources, source_blob_read};
 }

@@ -33,6 +33,6 @@ struct gm_reply_sources {
 };
 /* Returns a reader of blobs that picks the right one of the two sources. `sources` must outlive
    it. */
-struct gm_audit_known gm_reply_known(struct gm_reply_sources *sources);
+struct gm_audit_known gm_reply_sources_reader(struct gm_reply_sources *sources);
 
 #endif

@@ -88,14 +88,14 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
     return GM_OK;
 }
 
-bool gm_segment_disputes(const struct gm_segment *segment, uint32_t step)
+bool gm_segment_step_is_disputed(const struct gm_segment *segment, uint32_t step)
 {
     return segment->purpose == GM_SEGMENT_DISPUTE && step + 1 == segment->first + segment->count;
 }
 
-bool gm_segment_traces(const struct gm_segment *segment, uint32_t step)
+bool gm_segment_step_is_traced(const struct gm_segment *segment, uint32_t step)
 {
-    return !segment->untraced || gm_segment_disputes(segment, step);
+    return !segment->untraced || gm_segment_step_is_disputed(segment, step);
 }
 
 struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count)
@@ -111,7 +111,7 @@ bool gm_segment_suits(const struct gm_recipe *recipe)
            recipe->shard_count <= GM_SEGMENT_SHARDS_MAX;
 }
 
-bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step)
+bool gm_segment_step_trains(const struct gm_recipe *recipe, uint32_t step)
 {
     assert(!gm_diloco_is_outer(recipe));
     return gm_diloco_is_inner(recipe)
@@ -119,7 +119,7 @@ bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step)
                : !recipe->fed || recipe->shard_count > 0;
 }
 
-bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step)
+bool gm_segment_step_ends_replica(const struct gm_recipe *recipe, uint32_t step)
 {
     if (!gm_diloco_is_inner(recipe))
         return false;
@@ -127,16 +127,16 @@ bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step)
     return run.task.kind == GM_TASK_GRADIENT && step + 1 == run.first + run.count;
 }
 
-bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                        uint32_t count)
+bool gm_segment_result_is_uploaded(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                                   uint32_t count)
 {
-    return count > 0 &&
-           (!gm_diloco_is_inner(recipe) || gm_segment_packs(recipe, segment->first + count - 1));
+    return count > 0 && (!gm_diloco_is_inner(recipe) ||
+                         gm_segment_step_ends_replica(recipe, segment->first + count - 1));
 }
 
 static uint32_t evaluations_before(const struct gm_recipe *recipe, uint32_t step)
 {
-    if (!gm_segment_trains(recipe, step))
+    if (!gm_segment_step_trains(recipe, step))
         return recipe->fed ? recipe->feed.rollout_count : gm_evaluation_task_count(recipe);
     return step == 0 && gm_graph_evaluates(recipe, 0) ? gm_evaluation_task_count(recipe) : 0;
 }
@@ -156,7 +156,7 @@ static uint32_t reductions_at(const struct gm_recipe *recipe, uint32_t level)
     return gm_graph_width(recipe, level) - (gm_graph_width(recipe, level - 1) % recipe->fanin == 1);
 }
 
-static uint32_t reductions(const struct gm_recipe *recipe)
+static uint32_t reduction_task_count(const struct gm_recipe *recipe)
 {
     uint32_t count = 0;
     for (uint32_t level = gm_graph_levels(recipe); level > 0; level--)
@@ -166,10 +166,10 @@ static uint32_t reductions(const struct gm_recipe *recipe)
 
 uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step)
 {
-    if (!gm_segment_trains(recipe, step))
+    if (!gm_segment_step_trains(recipe, step))
         return evaluations_before(recipe, step);
-    return evaluations_before(recipe, step) + recipe->shard_count + reductions(recipe) + 1 +
-           (gm_segment_packs(recipe, step) ? 1 : evaluations_after(recipe, step));
+    return evaluations_before(recipe, step) + recipe->shard_count + reduction_task_count(recipe) +
+           1 + (gm_segment_step_ends_replica(recipe, step) ? 1 : evaluations_after(recipe, step));
 }
 
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index)
@@ -188,7 +188,7 @@ struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step,
     }
     if (index == 0)
         return (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0};
-    return gm_segment_packs(recipe, step)
+    return gm_segment_step_ends_replica(recipe, step)
                ? (struct gm_task_id){GM_TASK_PACK, step, 0, 0}
                : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, index - 1};
 }
@@ -204,7 +204,7 @@ uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, st
                                                  evaluations_after(recipe, step));
     index += recipe->shard_count;
     if (id.kind == GM_TASK_UPDATE || id.kind == GM_TASK_PACK)
-        return index + reductions(recipe) + (id.kind == GM_TASK_PACK);
+        return index + reduction_task_count(recipe) + (id.kind == GM_TASK_PACK);
     for (uint32_t level = 1; level < id.level; level++)
         index += reductions_at(recipe, level);
     return index + id.index;
@@ -247,7 +247,7 @@ static uint64_t evaluations_until(const struct gm_recipe *recipe, uint32_t step)
 uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost cost,
                           uint32_t first, uint32_t count)
 {
-    if (!gm_segment_trains(recipe, first))
+    if (!gm_segment_step_trains(recipe, first))
         return saturated((wide)(cost.evaluate_flops == 0 ? 1 : cost.evaluate_flops) * count);
     const uint64_t evaluations =
         evaluations_until(recipe, first + count) - evaluations_until(recipe, first);
@@ -292,7 +292,7 @@ static struct gm_hash hash_with_lengths(const char *context, const void *bytes, 
     return gm_blake3_final(&hasher);
 }
 
-struct gm_step_fed gm_step_fed_kept(const struct gm_step_fed *fed)
+struct gm_step_fed gm_step_fed_stored_form(const struct gm_step_fed *fed)
 {
     struct gm_step_fed kept = *fed;
     kept.feed.lengths = NULL;
@@ -322,9 +322,9 @@ void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *o
     gm_buf_append(out, commit->attestations, commit->task_count * sizeof *commit->attestations);
 }
 
-enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step,
-                                   struct gm_bytes *bytes, struct gm_step_commit *out,
-                                   struct gm_error *err)
+enum gm_status gm_step_commit_decode_next(const struct gm_recipe *recipe, uint32_t step,
+                                          struct gm_bytes *bytes, struct gm_step_commit *out,
+                                          struct gm_error *err)
 {
     const size_t head_bytes = recipe->fed ? HEAD_BYTES_MAX : GM_STEP_COMMIT_HEAD_BYTES;
     struct gm_step_fed fed = {.feed = {0}};
@@ -394,10 +394,11 @@ uint64_t gm_segment_head_flops(const struct gm_segment *segment, const struct gm
                        : gm_segment_flops(recipe, cost, segment->first, head->count);
 }
 
-struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                               struct gm_segment_cost cost, const struct gm_segment_head *head,
-                               const struct gm_hash *name,
-                               const uint8_t lease[static GM_TOKEN_ID_BYTES])
+struct gm_work gm_segment_attested_work(const struct gm_segment *segment,
+                                        const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                                        const struct gm_segment_head *head,
+                                        const struct gm_hash *name,
+                                        const uint8_t lease[static GM_TOKEN_ID_BYTES])
 {
     struct gm_work work = {.task = *name,
                            .program = segment->recipe,
@@ -424,7 +425,7 @@ void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t 
 
 /* Returns the audit probability of a step with `own` operations, where the segment has `all`
    operations up to and including that step. */
-static uint32_t chance_ppm(const struct gm_segment *segment, uint64_t own, uint64_t all)
+static uint32_t audit_chance_ppm(const struct gm_segment *segment, uint64_t own, uint64_t all)
 {
     if (segment->audit_ppm == 0)
         return 0;
@@ -436,19 +437,20 @@ static uint32_t chance_ppm(const struct gm_segment *segment, uint64_t own, uint6
 uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                               struct gm_segment_cost cost, uint32_t step)
 {
-    return chance_ppm(segment, gm_segment_flops(recipe, cost, step, 1),
-                      gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first));
+    return audit_chance_ppm(
+        segment, gm_segment_flops(recipe, cost, step, 1),
+        gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first));
 }
 
 uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                                    struct gm_segment_cost cost, const struct gm_segment_head *head)
 {
     return recipe->fed
-               ? chance_ppm(segment, head->last_flops, head->fed_flops)
+               ? audit_chance_ppm(segment, head->last_flops, head->fed_flops)
                : gm_segment_audit_ppm(segment, recipe, cost, segment->first + head->count - 1);
 }
 
-uint32_t gm_segment_sums_every(const struct gm_recipe *recipe)
+uint32_t gm_segment_update_audit_interval(const struct gm_recipe *recipe)
 {
     return (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample < SUMS_TOKENS
                ? 1
@@ -457,8 +459,9 @@ uint32_t gm_segment_sums_every(const struct gm_recipe *recipe)
 
 /* Picks a gradient or evaluation task to audit, in proportion to its cost, using the random
    `word`. */
-static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cost cost,
-                           uint32_t step, uint64_t word)
+static uint32_t gradient_or_evaluation_draw(const struct gm_recipe *recipe,
+                                            struct gm_segment_cost cost, uint32_t step,
+                                            uint64_t word)
 {
     const uint32_t before = evaluations_before(recipe, step);
     const uint64_t at = word % gm_segment_flops(recipe, cost, step, 1);
@@ -471,8 +474,9 @@ static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cos
 
 /* Picks a gradient or rollout task of a fed step to audit, in proportion to its cost. Decoding does
    not count, since no tile shows whether the answers were decoded. */
-static uint32_t fed_draw(const struct gm_recipe *recipe, const struct gm_feed_cost *cost,
-                         uint32_t step, uint64_t word)
+static uint32_t gradient_or_rollout_draw(const struct gm_recipe *recipe,
+                                         const struct gm_feed_cost *cost, uint32_t step,
+                                         uint64_t word)
 {
     const struct gm_feed rows = {.shard_count = recipe->shard_count,
                                  .shard_class = recipe->feed.shard_class};
@@ -506,18 +510,19 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
         .outputs = gm_load_u64(seed.bytes + 24) % GM_SEGMENT_OUTPUTS_EVERY == 0};
     if (gm_load_u64(seed.bytes) % GM_PPM >= gm_segment_head_audit_ppm(segment, recipe, cost, head))
         return draw;
-    if (!gm_segment_trains(&own, step)) {
-        draw.tasks[draw.count++] = own.fed ? fed_draw(&own, &cost.fed, step, word)
+    if (!gm_segment_step_trains(&own, step)) {
+        draw.tasks[draw.count++] = own.fed ? gradient_or_rollout_draw(&own, &cost.fed, step, word)
                                            : (uint32_t)(word % gm_evaluation_task_count(&own));
         return draw;
     }
-    const bool packs = gm_segment_packs(&own, step);
-    const uint32_t heavy =
-        own.fed ? fed_draw(&own, &cost.fed, step, word) : heavy_draw(&own, cost, step, word);
+    const bool packs = gm_segment_step_ends_replica(&own, step);
+    const uint32_t heavy = own.fed ? gradient_or_rollout_draw(&own, &cost.fed, step, word)
+                                   : gradient_or_evaluation_draw(&own, cost, step, word);
     const uint32_t sums = evaluations_before(&own, step) + own.shard_count;
-    const uint32_t reduction_count = reductions(&own);
-    const bool summed =
-        gm_load_u64(seed.bytes + 24) / GM_SEGMENT_OUTPUTS_EVERY % gm_segment_sums_every(&own) == 0;
+    const uint32_t reduction_count = reduction_task_count(&own);
+    const bool summed = gm_load_u64(seed.bytes + 24) / GM_SEGMENT_OUTPUTS_EVERY %
+                            gm_segment_update_audit_interval(&own) ==
+                        0;
     if (heavy < sums)
         draw.tasks[draw.count++] = heavy;
     if (summed && reduction_count > 0 && !packs)

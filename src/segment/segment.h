@@ -54,8 +54,8 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
                                  struct gm_error *err) GM_MUST_USE;
 
 /* Returns whether `step` is the one that this segment's dispute is about. */
-bool gm_segment_disputes(const struct gm_segment *segment, uint32_t step);
-bool gm_segment_traces(const struct gm_segment *segment, uint32_t step);
+bool gm_segment_step_is_disputed(const struct gm_segment *segment, uint32_t step);
+bool gm_segment_step_is_traced(const struct gm_segment *segment, uint32_t step);
 
 /* A state's root is a hash over the roots of its tensors, with this context string. */
 #define GM_STATE_ROOT_CONTEXT "gradmill 2026-12-26 state root 1"
@@ -79,13 +79,13 @@ uint32_t gm_segment_first_gradient(const struct gm_recipe *recipe, uint32_t step
 
 /* These return whether the step has gradients and an update, and whether it ends with the PACK task
    of a DiLoCo replica. */
-bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step);
-bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step);
+bool gm_segment_step_trains(const struct gm_recipe *recipe, uint32_t step);
+bool gm_segment_step_ends_replica(const struct gm_recipe *recipe, uint32_t step);
 
 /* Returns whether the worker uploads a result after `count` steps of a segment that was leased for
    training. That result is the last state, or the result of a whole DiLoCo replica. */
-bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                        uint32_t count);
+bool gm_segment_result_is_uploaded(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                                   uint32_t count);
 
 /* Counts the floating-point operations of a job's steps. */
 struct gm_segment_cost {
@@ -118,7 +118,7 @@ void gm_step_fed_store(const struct gm_step_fed *fed, uint8_t out[static GM_STEP
 struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES]);
 /* Returns the part of `fed` that a broker stores. It lacks the answers' lengths, but its hash
    `answers` covers them, so two runs have the same input only if they claim the same lengths. */
-struct gm_step_fed gm_step_fed_kept(const struct gm_step_fed *fed);
+struct gm_step_fed gm_step_fed_stored_form(const struct gm_step_fed *fed);
 
 /* Holds what a worker needs for the next step of a job that the buyer feeds with data. */
 struct gm_step_input {
@@ -148,9 +148,9 @@ enum {
 void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out);
 /* Decodes the commit of this step from the front of `bytes`, and advances them. `out` points into
    the bytes. */
-enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step,
-                                   struct gm_bytes *bytes, struct gm_step_commit *out,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_step_commit_decode_next(const struct gm_recipe *recipe, uint32_t step,
+                                          struct gm_bytes *bytes, struct gm_step_commit *out,
+                                          struct gm_error *err) GM_MUST_USE;
 
 /* These return the hash chain's value before a segment's first step, and after one more commit. */
 struct gm_hash gm_segment_chain_begin(const struct gm_segment *segment);
@@ -175,10 +175,11 @@ uint64_t gm_segment_head_flops(const struct gm_segment *segment, const struct gm
 /* Returns the work that a worker's attestation of `head` states. Its task is `name`, the hash of
    the segment's encoding. Its program is the recipe, its inputs and outputs are state roots, and
    its trace is the hash chain, with one record per step. */
-struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                               struct gm_segment_cost cost, const struct gm_segment_head *head,
-                               const struct gm_hash *name,
-                               const uint8_t lease[static GM_TOKEN_ID_BYTES]);
+struct gm_work gm_segment_attested_work(const struct gm_segment *segment,
+                                        const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                                        const struct gm_segment_head *head,
+                                        const struct gm_hash *name,
+                                        const uint8_t lease[static GM_TOKEN_ID_BYTES]);
 
 /* ---- choosing the steps to audit ---- */
 
@@ -202,7 +203,7 @@ uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_
 uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                                    struct gm_segment_cost cost, const struct gm_segment_head *head);
 /* Returns n, where one audit in n also challenges the update and a reduction. */
-uint32_t gm_segment_sums_every(const struct gm_recipe *recipe);
+uint32_t gm_segment_update_audit_interval(const struct gm_recipe *recipe);
 
 struct gm_segment_draw {
     uint32_t count; /* the number of challenged tasks, or 0 if the step is not audited */

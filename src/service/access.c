@@ -21,7 +21,7 @@ static const char GPU_GROUPS[] = "video render";
 
 /* ---- finding missing permissions ---- */
 
-void gm_service_nodes_find(const char *needs, struct gm_names *out)
+void gm_service_gpu_files_find(const char *needs, struct gm_names *out)
 {
     const bool opencl = gm_text_word_find(needs, "opencl") != NULL;
     if (opencl || gm_text_word_find(needs, "cuda") != NULL) {
@@ -53,10 +53,10 @@ struct gm_service_access gm_service_access_read(const char *needs)
     access.lacks_sleep = gm_text_word_find(needs, "sleep") != NULL &&
                          strcmp(access.user, "root") != 0 && gm_path_exists(LOGIN_POLICY) &&
                          !file_exists(RULES_FOLDER, access.user, ".rules");
-    gm_service_nodes_find(needs, &nodes);
+    gm_service_gpu_files_find(needs, &nodes);
     for (size_t i = 0; i < nodes.count && access.closed[0] == '\0'; i++) {
         char group[GM_GROUP_NAME_SIZE];
-        if (gm_access_lasts(nodes.names[i], group))
+        if (gm_access_survives_logout(nodes.names[i], group))
             continue;
         (void)snprintf(access.closed, sizeof access.closed, "%s", nodes.names[i]);
         access.group_opens = group[0] != '\0' && gm_text_word_find(GPU_GROUPS, group) != NULL;
@@ -95,7 +95,7 @@ void gm_service_access_text(const struct gm_service_access *access, const char *
     gm_service_shell_word(&command, access->user);
     gm_text_append(out, GM_SERVICE_GAPS_SIZE, " To allow that, run this%s: sudo %s",
                    access->group_opens ? " and restart the machine" : "",
-                   gm_service_text(&command));
+                   gm_service_buf_string(&command));
     gm_buf_fini(&command);
 }
 
@@ -123,10 +123,10 @@ static enum gm_status groups_grant(const char *user, bool *regrouped, struct gm_
 {
     struct gm_names nodes = {.count = 0};
     enum gm_status status = GM_OK;
-    gm_service_nodes_find("opencl", &nodes);
+    gm_service_gpu_files_find("opencl", &nodes);
     for (size_t i = 0; status == GM_OK && i < nodes.count; i++) {
         char group[GM_GROUP_NAME_SIZE];
-        (void)gm_access_lasts(nodes.names[i], group);
+        (void)gm_access_survives_logout(nodes.names[i], group);
         if (group[0] == '\0' || gm_text_word_find(GPU_GROUPS, group) == NULL)
             continue;
         status = gm_service_command(GM_WORDS("usermod", "--append", "--groups", group, user), err);
@@ -136,7 +136,7 @@ static enum gm_status groups_grant(const char *user, bool *regrouped, struct gm_
     return status;
 }
 
-enum gm_status gm_service_allow(const char *user, bool *regrouped, struct gm_error *err)
+enum gm_status gm_service_permissions_grant(const char *user, bool *regrouped, struct gm_error *err)
 {
     static const char letters[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";

@@ -16,7 +16,7 @@ struct gm_service_access {
     bool lacks_linger, lacks_sleep;
     /* a GPU device file that the user cannot open after a logout, or "" */
     char closed[GM_GROUP_NAME_SIZE];
-    /* Joining a group, as gm_service_allow arranges, would give access to that file. */
+    /* Joining a group, as gm_service_permissions_grant arranges, would give access to that file. */
     bool group_opens;
 };
 
@@ -27,11 +27,11 @@ struct gm_service_access gm_service_access_read(const char *needs);
 void gm_service_access_text(const struct gm_service_access *access, const char *program,
                             char out[static GM_SERVICE_GAPS_SIZE]);
 /* Appends the paths of the GPU device files that a service with these needs opens. */
-void gm_service_nodes_find(const char *needs, struct gm_names *out);
+void gm_service_gpu_files_find(const char *needs, struct gm_names *out);
 
 /* Grants a user lingering, the right to block sleep, and the GPUs' groups, which only root can do.
  *regrouped tells whether the user has joined a group, which running processes do not notice. */
-enum gm_status gm_service_allow(const char *user, bool *regrouped,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_service_permissions_grant(const char *user, bool *regrouped,
+                                            struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -63,7 +63,7 @@ enum gm_status gm_service_file_write(const char *path, unsigned mode, struct gm_
     return status;
 }
 
-const char *gm_service_text(struct gm_buf *text)
+const char *gm_service_buf_string(struct gm_buf *text)
 {
     gm_buf_append(text, "", 1);
     if (text->status != GM_OK)

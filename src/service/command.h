@@ -23,6 +23,6 @@ enum gm_status gm_service_file_write(const char *path, unsigned mode, struct gm_
                                      struct gm_error *err) GM_MUST_USE;
 /* Returns the buffer as a C string, whose terminating zero a later append overwrites. Returns "" if
    the buffer has failed. */
-const char *gm_service_text(struct gm_buf *text);
+const char *gm_service_buf_string(struct gm_buf *text);
 
 #endif

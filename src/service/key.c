@@ -15,8 +15,8 @@ static const char *path_in(char out[static GM_PATH_MAX], const char *folder, con
     return out;
 }
 
-enum gm_status gm_service_key_review(const char *folder, struct gm_device_notes notes,
-                                     struct gm_error *err)
+enum gm_status gm_service_key_change_check(const char *folder, struct gm_device_notes notes,
+                                           struct gm_error *err)
 {
     char path[GM_PATH_MAX], public[GM_PATH_MAX], hex[GM_KEY_HEX_SIZE], name[GM_KEY_HEX_SIZE];
     struct gm_key_public before;
@@ -45,8 +45,8 @@ enum gm_status gm_service_key_review(const char *folder, struct gm_device_notes 
 
 /* When a service moves to another folder, this copies its key there, so that the old folder can be
    deleted. A different key that the new folder already has is neither replaced nor used. */
-static enum gm_status key_carry(struct gm_service *service, const char *folder,
-                                struct gm_error *err)
+static enum gm_status key_copy_to_new_folder(struct gm_service *service, const char *folder,
+                                             struct gm_error *err)
 {
     char earlier[GM_PATH_MAX], path[GM_PATH_MAX];
     struct gm_key key, other;
@@ -82,13 +82,13 @@ enum gm_status gm_service_key_make(struct gm_service *service, struct gm_error *
     GM_TRY(gm_dir_make(folder, 0700, err));
     GM_TRY(gm_dir_write_check(folder, err));
     if (service->manager->user == NULL && !gm_args_has(&service->args, "--key"))
-        GM_TRY(key_carry(service, folder, err));
+        GM_TRY(key_copy_to_new_folder(service, folder, err));
     if (gm_args_has(&service->args, "--key")) {
         (void)snprintf(service->key, GM_PATH_MAX, "%s", gm_args_value(&service->args, "--key"));
         return GM_OK;
     }
     const bool existed = gm_path_exists(path_in(service->key, folder, "worker.key"));
-    GM_TRY(gm_service_key_review(folder, service->notes, err));
+    GM_TRY(gm_service_key_change_check(folder, service->notes, err));
     if (existed)
         return GM_OK;
     GM_TRY(gm_join_key_ensure(service->key, &key, err));

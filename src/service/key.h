@@ -8,7 +8,7 @@
 /* Compares the folder's worker.key with its worker.key.pub, and creates a new key if only the
    public key is left. If they do not match, the old public key is saved under another name, and
    `notes` gets a warning. */
-enum gm_status gm_service_key_review(const char *folder, struct gm_device_notes notes,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_service_key_change_check(const char *folder, struct gm_device_notes notes,
+                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -93,7 +93,7 @@ static enum gm_status task_install(const struct gm_service *service, struct gm_e
     GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
     gm_buf_init(&xml, GM_SERVICE_FILE_BYTES);
     gm_service_task_text(&xml, user, program, working_folder);
-    const enum gm_status status = gm_logon_task_write(name, gm_service_text(&xml), err);
+    const enum gm_status status = gm_logon_task_write(name, gm_service_buf_string(&xml), err);
     gm_buf_fini(&xml);
     GM_TRY(status);
     GM_TRY(tray_start_in(working_folder, err));

@@ -36,7 +36,7 @@ static enum gm_status values_check(const struct gm_args *args, struct gm_error *
     uint64_t grace_ms = 0, test_ms;
     for (size_t i = 0; i < args->repeat_count; i++) {
         if (strcmp(args->repeats[i].name, "--join") != 0 &&
-            !gm_service_is_plain(args->repeats[i].value))
+            !gm_service_text_is_printable(args->repeats[i].value))
             return gm_error_set(err, GM_USAGE,
                                 "%s: a service takes only UTF-8 without control characters",
                                 args->repeats[i].name);

@@ -36,7 +36,7 @@ bool gm_service_user_folder_find(char out[static GM_PATH_MAX])
     gm_buf_init(&named, GM_PATH_MAX);
     const bool is_file = gm_path_is_file(link) && gm_file_read(link, &named, &ignored) == GM_OK;
     const bool found =
-        gm_path_resolve(is_file ? gm_service_text(&named) : link, out, &ignored) == GM_OK;
+        gm_path_resolve(is_file ? gm_service_buf_string(&named) : link, out, &ignored) == GM_OK;
     gm_buf_fini(&named);
     return found;
 }
@@ -50,7 +50,8 @@ bool gm_service_folder_find(char out[static GM_PATH_MAX])
            gm_path_exists(RUNTIME_FOLDER);
 }
 
-enum gm_status gm_service_ask(const char *ask, struct gm_buf *answer, struct gm_error *err)
+enum gm_status gm_service_control_request(const char *ask, struct gm_buf *answer,
+                                          struct gm_error *err)
 {
     char folder[GM_PATH_MAX];
     if (gm_control_ask(DEFAULT_FOLDER, ask, answer, err) == GM_OK)
@@ -87,7 +88,7 @@ enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PAT
 enum gm_status gm_service_program_find(const char *called, char out[static GM_PATH_MAX],
                                        struct gm_error *err)
 {
-    const char *running = gm_process_program_again();
+    const char *running = gm_process_reexec_path();
     const char *folders = strchr(called, '/') == NULL ? getenv("PATH") : NULL;
     if (folders == NULL && gm_path_is_same(called, running))
         return gm_service_path_absolute(called, out, err);
@@ -110,7 +111,7 @@ enum gm_status gm_service_sibling_path(const char *name, char out[static GM_PATH
     return GM_OK;
 }
 
-void gm_service_gaps(char out[static GM_SERVICE_GAPS_SIZE])
+void gm_service_missing_permissions(char out[static GM_SERVICE_GAPS_SIZE])
 {
     char program[GM_PATH_MAX];
     struct gm_error ignored;

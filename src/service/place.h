@@ -24,8 +24,8 @@ enum { GM_SERVICE_GAPS_SIZE = 512 };
 
 /* Sends a request to the worker in ./gradmill-worker, or else to this user's service, or else to
    the system's, as gm_control_ask does. Returns GM_NOT_FOUND if none of them runs. */
-enum gm_status gm_service_ask(const char *ask, struct gm_buf *answer,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_service_control_request(const char *ask, struct gm_buf *answer,
+                                          struct gm_error *err) GM_MUST_USE;
 
 /* Finds the folder in which this user's service has run, or else that of the system's service. This
    user may be unable to read the latter, and it is then found only while its worker runs. */
@@ -48,6 +48,6 @@ enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PAT
 
 /* Writes which permissions this worker will lack after its user has logged out, and how to grant
    them. The text is empty if none is lacking, or if this process is not a user's service. */
-void gm_service_gaps(char out[static GM_SERVICE_GAPS_SIZE]);
+void gm_service_missing_permissions(char out[static GM_SERVICE_GAPS_SIZE]);
 
 #endif

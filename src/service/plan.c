@@ -27,19 +27,20 @@ static bool machine_has_gpu(void)
 
 /* ---- the broker and the key ---- */
 
-static enum gm_status earlier_take(struct gm_service *service, const char *name,
-                                   const char *variable, char *room, size_t size_bytes,
-                                   struct gm_error *err)
+static enum gm_status earlier_setting_reuse(struct gm_service *service, const char *name,
+                                            const char *variable, char *room, size_t size_bytes,
+                                            struct gm_error *err)
 {
     return !gm_args_has(&service->args, name) &&
-                   gm_service_env_get(gm_service_text(&service->env), variable, room, size_bytes)
+                   gm_service_env_get(gm_service_buf_string(&service->env), variable, room,
+                                      size_bytes)
                ? gm_args_default(&service->args, name, room, err)
                : GM_OK;
 }
 
 /* If the broker is the one saved by `gradmill join`, the service also uses the key saved with it,
    as a worker does. */
-static enum gm_status joined_key_take(struct gm_service *service, struct gm_error *err)
+static enum gm_status saved_key_use(struct gm_service *service, struct gm_error *err)
 {
     struct gm_config config;
     if (gm_args_has(&service->args, "--key") || gm_args_has(&service->args, "--broker") ||
@@ -59,12 +60,13 @@ static enum gm_status broker_choose(struct gm_service *service, const char *line
     char hex[GM_KEY_HEX_SIZE];
     if (line != NULL && gm_args_given(args, "--join") != NULL)
         return gm_error_set(err, GM_USAGE, "LINE and --join: expected one of them");
-    GM_TRY(earlier_take(service, "--proxy", "GRADMILL_PROXY", service->proxy, sizeof service->proxy,
-                        err));
-    GM_TRY(earlier_take(service, "--key", "GRADMILL_KEY", service->key, sizeof service->key, err));
+    GM_TRY(earlier_setting_reuse(service, "--proxy", "GRADMILL_PROXY", service->proxy,
+                                 sizeof service->proxy, err));
+    GM_TRY(earlier_setting_reuse(service, "--key", "GRADMILL_KEY", service->key,
+                                 sizeof service->key, err));
     if (line == NULL && !gm_args_has(args, "--broker"))
-        GM_TRY(earlier_take(service, "--join", "GRADMILL_JOIN", service->line, sizeof service->line,
-                            err));
+        GM_TRY(earlier_setting_reuse(service, "--join", "GRADMILL_JOIN", service->line,
+                                     sizeof service->line, err));
     line = line != NULL ? line : gm_args_value(args, "--join");
     if (line == NULL && !gm_market_named(args))
         return gm_error_set(err, GM_USAGE,
@@ -72,7 +74,7 @@ static enum gm_status broker_choose(struct gm_service *service, const char *line
                             "tcp://HOST:7700\", or an invitation");
     GM_TRY(gm_market_broker_read(args, line, &settings, err));
     if (line == NULL)
-        GM_TRY(joined_key_take(service, err));
+        GM_TRY(saved_key_use(service, err));
     (void)snprintf(service->line, sizeof service->line, "broker %s at %s%s%s",
                    gm_key_public_hex(hex, &settings.line.broker), settings.line.address,
                    settings.line.invitation[0] != '\0' ? " invitation " : "",
@@ -110,7 +112,7 @@ static enum gm_status folder_default(const struct gm_service *service, char out[
     return GM_OK;
 }
 
-static enum gm_status paths_settle(struct gm_service *service, struct gm_error *err)
+static enum gm_status paths_make_absolute(struct gm_service *service, struct gm_error *err)
 {
     static const char *const names[GM_SERVICE_PATHS] = {"--dir",    "--key",        "--policy",
                                                         "--models", "--http-token", "--cache"};
@@ -135,7 +137,7 @@ static enum gm_status paths_settle(struct gm_service *service, struct gm_error *
             continue;
         GM_TRY(gm_service_path_absolute(value, path, err));
         GM_TRY(gm_service_option_set(&service->args, names[i], path, err));
-        if (!gm_service_is_plain(path))
+        if (!gm_service_text_is_printable(path))
             return gm_error_set(err, GM_USAGE, "%s: a service cannot take this path", names[i]);
         if (i == 0 || is_cache)
             continue;
@@ -154,7 +156,8 @@ const char *gm_service_working_folder(const struct gm_service *service,
 {
     struct gm_error ignored;
     const bool stays = gm_args_has(&service->args, "--policy") &&
-                       gm_path_current(room, &ignored) == GM_OK && gm_service_is_plain(room);
+                       gm_path_current(room, &ignored) == GM_OK &&
+                       gm_service_text_is_printable(room);
     return stays ? room : NULL;
 }
 
@@ -169,5 +172,5 @@ enum gm_status gm_service_plan(struct gm_service *service, const struct gm_args 
     service->args = *args;
     GM_TRY(broker_choose(service, line, err));
     GM_TRY(gm_service_options_complete(&service->args, machine_has_gpu(), err));
-    return paths_settle(service, err);
+    return paths_make_absolute(service, err);
 }

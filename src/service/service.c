@@ -32,15 +32,15 @@ static const char *const carried[] = {"CUDA_VISIBLE_DEVICES",
 
 /* Shows the buffer's text to the user, and frees it. gm_device_note would truncate a long
    command. */
-static void buffer_tell(const struct gm_service *service, struct gm_buf *text)
+static void buffer_print_and_free(const struct gm_service *service, struct gm_buf *text)
 {
-    service->notes.tell(service->notes.ctx, gm_service_text(text));
+    service->notes.tell(service->notes.ctx, gm_service_buf_string(text));
     gm_buf_fini(text);
 }
 
 /* ---- without a service manager ---- */
 
-static enum gm_status command_tell(const struct gm_service *service, struct gm_error *err)
+static enum gm_status manual_command_print(const struct gm_service *service, struct gm_error *err)
 {
     struct gm_buf text;
     (void)err;
@@ -55,14 +55,14 @@ static enum gm_status command_tell(const struct gm_service *service, struct gm_e
     gm_buf_print(&text, " worker ");
     gm_service_options_write(&text, &service->args, true, gm_service_shell_word);
     gm_buf_print(&text, ")");
-    buffer_tell(service, &text);
+    buffer_print_and_free(service, &text);
     return GM_OK;
 }
 
 enum gm_status gm_service_open(struct gm_service *service, const char *called,
                                struct gm_device_notes notes, struct gm_error *err)
 {
-    static const struct gm_service_manager none = {.install = command_tell};
+    static const struct gm_service_manager none = {.install = manual_command_print};
     const struct gm_service_manager *manager = gm_service_manager_find();
     service->manager = manager != NULL ? manager : &none;
     service->notes = notes;
@@ -74,7 +74,8 @@ enum gm_status gm_service_open(struct gm_service *service, const char *called,
         gm_text_append(service->env_path, GM_PATH_MAX, "%s/worker.env", service->manager->folder);
     else
         return gm_error_set(err, GM_REFUSED, "only root can change the package's service");
-    if (!gm_service_is_plain(service->program) || !gm_service_is_plain(service->env_path))
+    if (!gm_service_text_is_printable(service->program) ||
+        !gm_service_text_is_printable(service->env_path))
         return gm_error_set(err, GM_USAGE, "a service cannot take the path of %s or of %s",
                             service->program, service->env_path);
     return GM_OK;
@@ -98,8 +99,8 @@ static bool never_stop(void *ctx, const struct gm_load_subject *subject)
     return false;
 }
 
-static enum gm_status devices_load(const struct gm_service *service, struct gm_devices *devices,
-                                   uint64_t for_ms, struct gm_error *err)
+static enum gm_status load_test_run(const struct gm_service *service, struct gm_devices *devices,
+                                    uint64_t for_ms, struct gm_error *err)
 {
     struct gm_load_subject subjects[GM_DEVICES_MAX];
     char text[GM_ERROR_TEXT_SIZE];
@@ -140,9 +141,9 @@ static enum gm_status devices_test(const struct gm_service *service, struct gm_d
         const struct gm_device_info *info = &devices->infos[i];
         const size_t start = now.size_bytes;
         gm_buf_print(&now, "%s %s: %s, %s\n", info->backend, info->id, info->name, info->driver);
-        const char *lines = gm_service_text(&now);
+        const char *lines = gm_service_buf_string(&now);
         passed = passed && now.status == GM_OK &&
-                 strstr(gm_service_text(&before), lines + start) != NULL;
+                 strstr(gm_service_buf_string(&before), lines + start) != NULL;
     }
     gm_buf_fini(&before);
     enum gm_status status = GM_OK;
@@ -151,7 +152,7 @@ static enum gm_status devices_test(const struct gm_service *service, struct gm_d
                                        "installation. --test-for repeats it.");
     } else {
         gm_path_discard(path);
-        status = devices_load(service, devices, for_ms, err);
+        status = load_test_run(service, devices, for_ms, err);
         if (status == GM_OK)
             return gm_service_file_write(path, 0644, &now, err);
     }
@@ -170,8 +171,8 @@ static enum gm_status devices_examine(struct gm_service *service, struct gm_erro
     for (uint32_t i = 0; status == GM_OK && i < devices->count; i++) {
         const struct gm_device_info *info = &devices->infos[i];
         const char *limit =
-            gm_keeper_blind_limit(info, gm_args_has(&service->args, "--max-temperature"),
-                                  gm_args_has(&service->args, "--max-power"));
+            gm_keeper_limit_without_sensor(info, gm_args_has(&service->args, "--max-temperature"),
+                                           gm_args_has(&service->args, "--max-power"));
         if (limit != NULL)
             gm_text_append(service->blind, sizeof service->blind, "%s%s (%s)",
                            service->blind[0] != '\0' ? ", " : "", devices->labels[i], limit);
@@ -192,34 +193,35 @@ static void variable_set(struct gm_service *service, const char *name, const cha
 {
     struct gm_buf next;
     gm_buf_init(&next, GM_SERVICE_FILE_BYTES);
-    gm_service_env_set(&next, gm_service_text(&service->env), name, value);
+    gm_service_env_set(&next, gm_service_buf_string(&service->env), name, value);
     if (service->env.status != GM_OK)
         next.status = service->env.status;
     gm_buf_fini(&service->env);
     service->env = next;
 }
 
-static void dropped_tell(struct gm_service *service, const char *options)
+static void dropped_options_warn(struct gm_service *service, const char *options)
 {
     char earlier[GM_SERVICE_FILE_BYTES];
     struct gm_buf text;
-    if (!gm_service_env_get(gm_service_text(&service->env), "OPTIONS", earlier, sizeof earlier))
+    if (!gm_service_env_get(gm_service_buf_string(&service->env), "OPTIONS", earlier,
+                            sizeof earlier))
         return;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Warning: an installation replaces all options, so these no longer apply:");
     if (gm_service_options_dropped(&text, earlier, options))
-        buffer_tell(service, &text);
+        buffer_print_and_free(service, &text);
     else
         gm_buf_fini(&text);
 }
 
 /* Warns if the service changes to another broker. Only the broker's key at the start of the --join
    line is compared, since its addresses may change. */
-static void departure_tell(struct gm_service *service)
+static void broker_change_warn(struct gm_service *service)
 {
     char earlier[sizeof service->line];
     struct gm_buf text;
-    if (!gm_service_env_get(gm_service_text(&service->env), "GRADMILL_JOIN", earlier,
+    if (!gm_service_env_get(gm_service_buf_string(&service->env), "GRADMILL_JOIN", earlier,
                             sizeof earlier))
         return;
     char *key = strchr(earlier, ' '), *addresses = strstr(earlier, " at ");
@@ -234,7 +236,7 @@ static void departure_tell(struct gm_service *service)
     gm_service_shell_word(&text, key + 1);
     gm_buf_print(&text, " --broker ");
     gm_service_shell_word(&text, addresses + strlen(" at "));
-    buffer_tell(service, &text);
+    buffer_print_and_free(service, &text);
 }
 
 /* Writes worker.env. Only its owner can read it, since a proxy's URL may hold a password. */
@@ -245,14 +247,14 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     char *invitation = strstr(service->line, " invitation ");
     if (invitation != NULL)
         *invitation = '\0';
-    departure_tell(service);
+    broker_change_warn(service);
     variable_set(service, "GRADMILL_JOIN", service->line);
     variable_set(service, "GRADMILL_PROXY", gm_args_value(&service->args, "--proxy"));
     variable_set(service, "GRADMILL_KEY", gm_args_value(&service->args, "--key"));
     gm_buf_init(&options, GM_SERVICE_FILE_BYTES);
     gm_service_options_write(&options, &service->args, own, gm_service_options_word);
-    dropped_tell(service, gm_service_text(&options));
-    variable_set(service, "OPTIONS", gm_service_text(&options));
+    dropped_options_warn(service, gm_service_buf_string(&options));
+    variable_set(service, "OPTIONS", gm_service_buf_string(&options));
     if (options.status != GM_OK)
         service->env.status = options.status;
     gm_buf_fini(&options);
@@ -260,7 +262,7 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
        value, since sudo hides most variables. */
     for (size_t i = 0; i < sizeof carried / sizeof *carried; i++) {
         const char *value = getenv(carried[i]);
-        if (value != NULL ? gm_service_is_plain(value) : own)
+        if (value != NULL ? gm_service_text_is_printable(value) : own)
             variable_set(service, carried[i], value);
     }
     return gm_service_file_write(service->env_path, 0600, &service->env, err);
@@ -281,7 +283,7 @@ static enum gm_status link_write(const struct gm_service *service, struct gm_err
 /* Installs and starts the process that reports the desktop's idle time. Only a user's service needs
    this, since the Debian package has an autostart entry for all users. setsid lets the reporter
    outlive this process. */
-static enum gm_status reporter_install(const struct gm_service *service, struct gm_error *err)
+static enum gm_status idle_reporter_install(const struct gm_service *service, struct gm_error *err)
 {
     const char *const *words = GM_WORDS("setsid", "--fork", service->program, "service", "desktop");
     const struct gm_child_setup setup = {.program = words[0], .words = words, .log = "/dev/null"};
@@ -304,7 +306,7 @@ static void settings_tell(const struct gm_service *service)
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Its options: ");
     gm_service_options_write(&text, &service->args, false, gm_service_shell_word);
-    buffer_tell(service, &text);
+    buffer_print_and_free(service, &text);
     gm_device_note(service->notes, "Its pay goes to the key %s: back that file up.", service->key);
     if (!gm_args_has(&service->args, "--idle") || GM_SERVICE_HAS_TRAY)
         return;
@@ -313,7 +315,7 @@ static void settings_tell(const struct gm_service *service)
                         "idleness, so their config needs this line: exec ");
     gm_service_shell_word(&text, service->program);
     gm_buf_print(&text, " service desktop");
-    buffer_tell(service, &text);
+    buffer_print_and_free(service, &text);
 }
 
 /* Warns about options that a worker accepts, but that keep a service from earning. */
@@ -341,7 +343,7 @@ static void warnings_tell(const struct gm_service *service)
 
 /* Warns if a worker still runs in the folder, and returns whether one does. No service manager can
    stop a worker that was started by hand. */
-static bool stray_tell(const struct gm_service *service, const char *folder)
+static bool running_worker_warn(const struct gm_service *service, const char *folder)
 {
     struct gm_buf text;
     struct gm_error ignored;
@@ -354,11 +356,11 @@ static bool stray_tell(const struct gm_service *service, const char *folder)
     gm_buf_print(&text, "Warning: a worker still runs, and keeps the options that it was started "
                         "with. To end it, run: gradmill finish --dir ");
     gm_service_shell_word(&text, folder);
-    buffer_tell(service, &text);
+    buffer_print_and_free(service, &text);
     return true;
 }
 
-static void stop_tell(const struct gm_service *service)
+static void stop_wait_announce(const struct gm_service *service)
 {
     gm_device_note(service->notes,
                    "Waiting for the running worker to hand in its task, for at most %d minutes.",
@@ -369,7 +371,7 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
 {
     const bool ran = gm_service_runs(service);
     if (ran) {
-        stop_tell(service);
+        stop_wait_announce(service);
         GM_TRY(service->manager->stop(err));
     }
     enum gm_status status = devices_examine(service, err);
@@ -383,12 +385,12 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
         return gm_error_at(err, status, "nothing was installed");
     }
     char earlier[GM_PATH_MAX];
-    if (!gm_service_folder_find(earlier) || !stray_tell(service, earlier))
-        (void)stray_tell(service, gm_args_value(&service->args, "--dir"));
+    if (!gm_service_folder_find(earlier) || !running_worker_warn(service, earlier))
+        (void)running_worker_warn(service, gm_args_value(&service->args, "--dir"));
     if (service->manager->user == NULL)
         GM_TRY(link_write(service, err));
     if (service->manager->user == NULL && !GM_SERVICE_HAS_TRAY)
-        GM_TRY(reporter_install(service, err));
+        GM_TRY(idle_reporter_install(service, err));
     GM_TRY(service->manager->install(service, err));
     settings_tell(service);
     warnings_tell(service);
@@ -407,10 +409,10 @@ enum gm_status gm_service_uninstall(struct gm_service *service, char folder[stat
     else if (!gm_service_folder_find(folder))
         folder[0] = '\0';
     if (gm_service_runs(service))
-        stop_tell(service);
+        stop_wait_announce(service);
     if (manager->uninstall != NULL)
         GM_TRY(manager->uninstall(err));
-    if (folder[0] == '\0' || !stray_tell(service, folder))
+    if (folder[0] == '\0' || !running_worker_warn(service, folder))
         gm_device_note(service->notes, "The service no longer runs.");
     gm_device_note(service->notes, "%s",
                    manager->uninstall != NULL

@@ -30,7 +30,7 @@ static enum gm_status package_resume(struct gm_error *err)
     return gm_service_command(GM_WORDS("systemctl", "restart", UNIT), err);
 }
 
-static bool package_may(const char *test, const char *path)
+static bool package_user_can_access(const char *test, const char *path)
 {
     return gm_service_command_succeeds(
         GM_WORDS("runuser", "-u", "gradmill", "--", "test", test, path));
@@ -43,7 +43,7 @@ static enum gm_status package_file_check(const char *path, struct gm_error *err)
     static const char *const hidden[] = {"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"};
     char real[GM_PATH_MAX];
     GM_TRY(gm_path_resolve(path, real, err));
-    bool readable = package_may("-r", path);
+    bool readable = package_user_can_access("-r", path);
     for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++) {
         const size_t length = strlen(hidden[i]);
         if (strncmp(real, hidden[i], length) == 0 || strncmp(path, hidden[i], length) == 0)
@@ -58,12 +58,12 @@ static enum gm_status package_file_check(const char *path, struct gm_error *err)
 
 /* Warns if the service cannot open a device node that it needs. The package ships the polkit rule,
    but its user is only in the groups that existed when the package was installed. */
-static void package_nodes_check(const struct gm_service *service)
+static void package_device_nodes_check(const struct gm_service *service)
 {
     struct gm_names nodes = {.count = 0};
-    gm_service_nodes_find(service->needs, &nodes);
+    gm_service_gpu_files_find(service->needs, &nodes);
     for (size_t i = 0; i < nodes.count; i++) {
-        if (package_may("-w", nodes.names[i]))
+        if (package_user_can_access("-w", nodes.names[i]))
             continue;
         gm_device_note(
             service->notes,
@@ -83,7 +83,7 @@ static enum gm_status package_install(const struct gm_service *service, struct g
     GM_TRY(package_resume(err));
     gm_device_note(service->notes, "The worker runs as the system's service. Its log: "
                                    "journalctl -u gradmill-worker");
-    package_nodes_check(service);
+    package_device_nodes_check(service);
     if (owner == NULL || strcmp(owner, "root") == 0)
         return GM_OK;
     GM_TRY(gm_service_command(GM_WORDS("usermod", "--append", "--groups", "gradmill", "--", owner),
@@ -194,7 +194,7 @@ const struct gm_service_manager *gm_service_manager_find(void)
                : NULL;
 }
 
-static bool config_has(const char *name)
+static bool config_file_exists(const char *name)
 {
     char path[GM_PATH_MAX];
     struct gm_error ignored;
@@ -203,13 +203,13 @@ static bool config_has(const char *name)
 
 const char *gm_service_absence_advice(void)
 {
-    if (config_has(GM_SERVICE_USER_UNIT))
+    if (config_file_exists(GM_SERVICE_USER_UNIT))
         return "your service gradmill-worker is installed, and its log says why it has stopped: "
                "journalctl --user -u gradmill-worker";
     if (gm_path_exists("/etc/systemd/system/multi-user.target.wants/" GM_SERVICE_UNIT))
         return "the system's service gradmill-worker is installed, and its log says why it has "
                "stopped: journalctl -u gradmill-worker";
-    if (config_has(GM_SERVICE_AUTOSTART) && config_has(GM_SERVICE_LINK))
+    if (config_file_exists(GM_SERVICE_AUTOSTART) && config_file_exists(GM_SERVICE_LINK))
         return "your service is installed without systemd, so start it with the command that "
                "gradmill service install has printed";
     return NULL;

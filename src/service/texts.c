@@ -8,7 +8,7 @@
 #include "base/os/path.h"
 #include "base/plain_text.h"
 
-bool gm_service_is_plain(const char *text)
+bool gm_service_text_is_printable(const char *text)
 {
     char copy[GM_PATH_MAX];
     gm_plain_copy(copy, sizeof copy, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
@@ -39,7 +39,7 @@ static void quoted_append(struct gm_buf *out, const char *text, const char *esca
     gm_buf_print(out, "\"");
 }
 
-static bool is_bare(const char *word)
+static bool needs_no_quoting(const char *word)
 {
     static const char safe[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/=+@";
@@ -61,11 +61,11 @@ static void windows_word_append(struct gm_buf *out, const char *word)
 
 void gm_service_shell_word(struct gm_buf *out, const char *word)
 {
-    if (!is_bare(word) && gm_system_is_windows()) {
+    if (!needs_no_quoting(word) && gm_system_is_windows()) {
         windows_word_append(out, word);
         return;
     }
-    const char *quote = is_bare(word) ? "" : "'";
+    const char *quote = needs_no_quoting(word) ? "" : "'";
     gm_buf_print(out, "%s", quote);
     escaped_append(out, word, "'", "'\\'", "");
     gm_buf_print(out, "%s", quote);
@@ -73,7 +73,7 @@ void gm_service_shell_word(struct gm_buf *out, const char *word)
 
 void gm_service_options_word(struct gm_buf *out, const char *word)
 {
-    if (is_bare(word))
+    if (needs_no_quoting(word))
         gm_buf_print(out, "%s", word);
     else
         quoted_append(out, word, "\"\\", "\\", "");
@@ -249,7 +249,7 @@ void gm_service_autostart_text(struct gm_buf *out, const char *program)
                       "Comment=Tells the Gradmill worker when nobody uses this desktop\n"
                       "NoDisplay=true\n"
                       "Exec=");
-    if (is_bare(program))
+    if (needs_no_quoting(program))
         gm_buf_print(out, "%s", program);
     else
         quoted_append(out, program, "\"`$\\", "\\\\", "%\\");

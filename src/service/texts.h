@@ -1,6 +1,6 @@
 /* These pure functions build and parse a service's configuration files. Each writer appends to a
    buffer, whose status reports any failure. Values must be UTF-8 without control characters
-   (gm_service_is_plain). */
+   (gm_service_text_is_printable). */
 #ifndef GM_SERVICE_TEXTS_H
 #define GM_SERVICE_TEXTS_H
 
@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "base/names.h"
 
-bool gm_service_is_plain(const char *text);
+bool gm_service_text_is_printable(const char *text);
 
 /* These quote a word so that it is read back unchanged: the first by a shell, and the second by
    systemd in $OPTIONS. */

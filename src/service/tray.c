@@ -47,7 +47,7 @@ static enum gm_status settings_apply(struct gm_names *words, struct gm_error *er
     GM_TRY(gm_service_config_path(GM_SERVICE_ENV, path, err));
     gm_buf_init(&env, GM_SERVICE_FILE_BYTES);
     enum gm_status status = gm_service_env_read(path, &env, err);
-    const char *text = gm_service_text(&env);
+    const char *text = gm_service_buf_string(&env);
     if (status == GM_OK) {
         (void)gm_service_env_get(text, "OPTIONS", options, sizeof options);
         status = variables_set(text, err);
@@ -114,13 +114,13 @@ static bool icon_show(struct tray *tray)
 {
     struct gm_tray_face face;
     json_t *glance = worker_ask(tray, "glance");
-    gm_tray_face_make(&tray->state, glance, &face);
+    gm_tray_appearance_make(&tray->state, glance, &face);
     json_decref(glance);
     return gm_tray_show(tray->icon, &face);
 }
 
 /* Carries out the menu commands that neither start nor stop the worker. */
-static void command_obey(struct tray *tray, enum gm_tray_command command)
+static void menu_command_run(struct tray *tray, enum gm_tray_command command)
 {
     const char *ask = command == GM_TRAY_PAUSE        ? "pause 0"
                       : command == GM_TRAY_PAUSE_HOUR ? "pause 3600000"
@@ -140,7 +140,7 @@ static void command_obey(struct tray *tray, enum gm_tray_command command)
 static enum gm_status tray_loop(struct tray *tray, struct gm_error *err)
 {
     for (enum gm_tray_command command = GM_TRAY_NONE;;) {
-        command_obey(tray, command);
+        menu_command_run(tray, command);
         struct gm_tray_event event = {.icon_is_shown = icon_show(tray), .command = command};
         event.now_ms = gm_clock_monotonic_ns() / 1000000;
         event.worker_ended = tray->state.runs && !gm_child_runs(&tray->worker);

@@ -12,7 +12,7 @@ enum { COMMANDS_MAX = 6 }; /* Menu items reserved for the commands below the sta
 
 /* ---- starting and stopping the worker ---- */
 
-static bool is_lasting_mistake(int exit_code)
+static bool is_permanent_failure(int exit_code)
 {
     return exit_code == gm_status_exit_code(GM_USAGE) ||
            exit_code == gm_status_exit_code(GM_INVALID) ||
@@ -37,7 +37,7 @@ enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tr
     if (event->worker_ended) {
         state->runs = false;
         state->exit_code = event->exit_code;
-        state->given_up = is_lasting_mistake(event->exit_code);
+        state->given_up = is_permanent_failure(event->exit_code);
         state->start_ms = event->now_ms + GM_TRAY_RESTART_MS;
     }
     /* A worker exits with 0 after `gradmill finish`, or when its own options have ended it. */
@@ -58,7 +58,7 @@ enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tr
 
 /* ---- the icon ---- */
 
-static const char *text_of(const json_t *glance, const char *name)
+static const char *status_field_text(const json_t *glance, const char *name)
 {
     const char *text = json_string_value(json_object_get(glance, name));
     return text != NULL ? text : "";
@@ -74,11 +74,11 @@ static void item_add(struct gm_tray_face *face, const char *text, enum gm_tray_c
 }
 
 /* Adds the menu's first line, and returns the colour that goes with it. */
-static uint32_t state_add(const struct gm_tray_state *state, const json_t *glance,
-                          struct gm_tray_face *face)
+static uint32_t status_line_add(const struct gm_tray_state *state, const json_t *glance,
+                                struct gm_tray_face *face)
 {
     char text[2 * GM_TRAY_TEXT_SIZE] = "Gradmill: ";
-    const char *why = text_of(glance, "why");
+    const char *why = status_field_text(glance, "why");
     const bool failed = !state->runs && state->exit_code != 0;
     if (state->quits)
         gm_text_append(text, sizeof text, "handing in its work before it quits");
@@ -88,14 +88,14 @@ static uint32_t state_add(const struct gm_tray_state *state, const json_t *glanc
     else if (glance == NULL)
         gm_text_append(text, sizeof text, "waiting for the worker to answer");
     else
-        gm_text_append(text, sizeof text, "%s%s%s", text_of(glance, "state"),
+        gm_text_append(text, sizeof text, "%s%s%s", status_field_text(glance, "state"),
                        why[0] != '\0' ? ", " : "", why);
     item_add(face, text, GM_TRAY_NONE);
     if (failed || json_is_true(json_object_get(glance, "troubled")))
         return RED;
     if (glance == NULL || json_is_true(json_object_get(glance, "paused")))
         return GREY;
-    return strcmp(text_of(glance, "state"), "working") == 0 ? GREEN : BLUE;
+    return strcmp(status_field_text(glance, "state"), "working") == 0 ? GREEN : BLUE;
 }
 
 static void commands_add(const struct gm_tray_state *state, const json_t *glance,
@@ -117,12 +117,12 @@ static void commands_add(const struct gm_tray_state *state, const json_t *glance
         item_add(face, "Quit until the next logon", GM_TRAY_QUIT);
 }
 
-void gm_tray_face_make(const struct gm_tray_state *state, const json_t *glance,
-                       struct gm_tray_face *out)
+void gm_tray_appearance_make(const struct gm_tray_state *state, const json_t *glance,
+                             struct gm_tray_face *out)
 {
     const json_t *lines = json_object_get(glance, "lines");
     *out = (struct gm_tray_face){.item_count = 0};
-    out->color = state_add(state, glance, out);
+    out->color = status_line_add(state, glance, out);
     for (size_t i = 0; out->item_count < GM_TRAY_ITEMS_MAX - COMMANDS_MAX &&
                        json_is_string(json_array_get(lines, i));
          i++)

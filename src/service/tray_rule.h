@@ -53,7 +53,7 @@ enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tr
 
 /* Chooses what the tray icon shows. `glance` is the worker's short status, from the request
    "glance", or NULL if the worker has not answered. */
-void gm_tray_face_make(const struct gm_tray_state *state, const json_t *glance,
-                       struct gm_tray_face *out);
+void gm_tray_appearance_make(const struct gm_tray_state *state, const json_t *glance,
+                             struct gm_tray_face *out);
 
 #endif

@@ -34,7 +34,7 @@ static enum gm_status file_write(const char *folder, const char *name, json_t *o
 /* Returns the hash as a JSON string in the form "0x...". */
 static json_t *hash_json(const struct gm_hash *hash)
 {
-    char *text = gm_evm_text((struct gm_bytes){hash->bytes, sizeof hash->bytes});
+    char *text = gm_evm_hex_encode((struct gm_bytes){hash->bytes, sizeof hash->bytes});
     json_t *value = text != NULL ? json_string(text) : NULL;
     gm_mem_free(text);
     return value;
@@ -50,7 +50,7 @@ static json_t *bytes_json(const uint8_t *bytes, size_t size_bytes)
     return list;
 }
 
-static json_t *evm_value(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf)
+static json_t *evm_leaf_json(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf)
 {
     char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
     char amount[GM_PAYOUT_AMOUNT_CHARS];
@@ -64,20 +64,21 @@ static json_t *evm_value(const struct gm_payout_tree *tree, const struct gm_payo
 
 /* Returns the tree in the format that @openzeppelin/merkle-tree writes with `dump` and reads with
    `load`. */
-static json_t *evm_tree(const struct gm_payout_tree *tree)
+static json_t *evm_tree_json(const struct gm_payout_tree *tree)
 {
     json_t *nodes = json_array(), *values = json_array();
     for (size_t i = 0; i < tree->node_count; i++)
         (void)json_array_append_new(nodes, hash_json(&tree->nodes[i]));
     for (size_t i = 0; i < tree->leaf_count; i++)
-        (void)json_array_append_new(values, evm_value(tree, &tree->leaves[i]));
+        (void)json_array_append_new(values, evm_leaf_json(tree, &tree->leaves[i]));
     return json_pack("{s:s, s:[s, s, s, s], s:o, s:o}", "format", "standard-v1", "leafEncoding",
                      "uint256", "address", "address", "uint256", "tree", nodes, "values", values);
 }
 
 /* Returns one leaf for Jito's distributor, which sums the amounts of stakers, searchers and
    validators. The whole payout goes into the unlocked staker amount. */
-static json_t *solana_node(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf)
+static json_t *solana_leaf_json(const struct gm_payout_tree *tree,
+                                const struct gm_payout_leaf *leaf)
 {
     struct gm_hash proof[GM_PAYOUT_PROOF_MAX];
     const size_t count = gm_payout_tree_proof(tree, leaf, proof);
@@ -92,11 +93,11 @@ static json_t *solana_node(const struct gm_payout_tree *tree, const struct gm_pa
 }
 
 /* Returns the tree in the file format of Jito's merkle-distributor. */
-static json_t *solana_tree(const struct gm_payout_tree *tree)
+static json_t *solana_tree_json(const struct gm_payout_tree *tree)
 {
     json_t *nodes = json_array();
     for (size_t i = 0; i < tree->leaf_count; i++)
-        (void)json_array_append_new(nodes, solana_node(tree, &tree->leaves[i]));
+        (void)json_array_append_new(nodes, solana_leaf_json(tree, &tree->leaves[i]));
     return json_pack("{s:o, s:I, s:I, s:o}", "merkle_root",
                      bytes_json(tree->root.bytes, GM_HASH_SIZE), "max_num_nodes",
                      (json_int_t)tree->leaf_count, "max_total_claim", (json_int_t)tree->sum.low,
@@ -143,9 +144,9 @@ enum gm_status gm_settlement_write(const char *dir, uint64_t day, const struct g
     for (size_t i = 0; i < tree->leaf_count && status == GM_OK; i++)
         status = claim_write(*folder, date, tree, &tree->leaves[i], err);
     if (status == GM_OK)
-        status = file_write(*folder, "tree.json",
-                            contract->chain == GM_CHAIN_SOLANA ? solana_tree(tree) : evm_tree(tree),
-                            err);
+        status = file_write(
+            *folder, "tree.json",
+            contract->chain == GM_CHAIN_SOLANA ? solana_tree_json(tree) : evm_tree_json(tree), err);
     if (status != GM_OK) {
         gm_mem_free(*folder);
         *folder = NULL;

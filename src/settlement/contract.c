@@ -10,19 +10,19 @@ struct claim {
 };
 
 /* Calls a view function of the contract that takes no arguments and returns one ABI word. */
-static enum gm_status word_ask(const struct claim *claim, const char *view, struct gm_hash *out,
-                               struct gm_error *err)
+static enum gm_status view_function_call(const struct claim *claim, const char *view,
+                                         struct gm_hash *out, struct gm_error *err)
 {
     struct gm_buf call;
     gm_buf_init(&call, 256);
     gm_evm_put_function(&call, view);
     enum gm_status status =
-        gm_evm_ask(claim->url, claim->file->contract.address, gm_buf_view(&call), out, err);
+        gm_evm_view_call(claim->url, claim->file->contract.address, gm_buf_view(&call), out, err);
     gm_buf_fini(&call);
     return status;
 }
 
-static enum gm_status claimed_ask(struct claim *claim, struct gm_error *err)
+static enum gm_status claimed_amount_query(struct claim *claim, struct gm_error *err)
 {
     struct gm_buf call;
     struct gm_hash word;
@@ -30,10 +30,10 @@ static enum gm_status claimed_ask(struct claim *claim, struct gm_error *err)
     gm_evm_put_function(&call, "claimed(address)");
     gm_evm_put_address(&call, claim->file->address);
     enum gm_status status =
-        gm_evm_ask(claim->url, claim->file->contract.address, gm_buf_view(&call), &word, err);
+        gm_evm_view_call(claim->url, claim->file->contract.address, gm_buf_view(&call), &word, err);
     gm_buf_fini(&call);
     GM_TRY(status);
-    return gm_evm_number(&word, &claim->claimed)
+    return gm_evm_number_decode(&word, &claim->claimed)
                ? GM_OK
                : gm_error_set(err, GM_PEER,
                               "%s: the contract reports an amount that it cannot have paid",
@@ -47,12 +47,12 @@ static enum gm_status root_check(const struct claim *claim, struct gm_error *err
     struct gm_hash root, pending, at;
     struct gm_payout_amount from;
     char when[GM_TEXT_TIME_CHARS];
-    GM_TRY(word_ask(claim, "root()", &root, err));
+    GM_TRY(view_function_call(claim, "root()", &root, err));
     if (gm_hash_equal(&root, &claim->file->root))
         return GM_OK;
-    GM_TRY(word_ask(claim, "pending_root()", &pending, err));
-    GM_TRY(word_ask(claim, "pending_from()", &at, err));
-    if (gm_hash_equal(&pending, &claim->file->root) && gm_evm_number(&at, &from) &&
+    GM_TRY(view_function_call(claim, "pending_root()", &pending, err));
+    GM_TRY(view_function_call(claim, "pending_from()", &at, err));
+    if (gm_hash_equal(&pending, &claim->file->root) && gm_evm_number_decode(&at, &from) &&
         from.high == 0 && from.low != 0)
         return gm_error_set(err, GM_BUSY,
                             "it can be claimed from %s on: until then anybody may "
@@ -75,7 +75,7 @@ char *gm_contract_claim_data(const struct gm_settlement_claim *file)
     gm_evm_put_number(&call, (struct gm_payout_amount){0, file->proof_count});
     for (size_t i = 0; i < file->proof_count; i++)
         gm_evm_put_hash(&call, &file->proof[i]);
-    char *text = call.status == GM_OK ? gm_evm_text(gm_buf_view(&call)) : NULL;
+    char *text = call.status == GM_OK ? gm_evm_hex_encode(gm_buf_view(&call)) : NULL;
     gm_buf_fini(&call);
     return text;
 }
@@ -89,14 +89,14 @@ char *gm_contract_propose_data(const struct gm_payout_tree *tree, uint64_t day)
     gm_evm_put_function(&call, "propose(bytes32,uint256)");
     gm_evm_put_hash(&call, &tree->root);
     gm_evm_put_number(&call, (struct gm_payout_amount){0, day});
-    char *text = gm_evm_text(gm_buf_view(&call));
+    char *text = gm_evm_hex_encode(gm_buf_view(&call));
     gm_buf_fini(&call);
     return text;
 }
 
-enum gm_status gm_contract_claim_ask(const char *url, const struct gm_settlement_claim *file,
-                                     struct gm_payout_amount *claimed, char **data,
-                                     struct gm_error *err)
+enum gm_status gm_contract_claim_query(const char *url, const struct gm_settlement_claim *file,
+                                       struct gm_payout_amount *claimed, char **data,
+                                       struct gm_error *err)
 {
     struct claim claim = {.file = file, .url = url};
     uint64_t chain;
@@ -106,9 +106,9 @@ enum gm_status gm_contract_claim_ask(const char *url, const struct gm_settlement
         return gm_error_set(err, GM_USAGE,
                             "--rpc: a server of chain %llu, but the claim is on %llu",
                             (unsigned long long)chain, (unsigned long long)file->contract.chain);
-    GM_TRY(claimed_ask(&claim, err));
+    GM_TRY(claimed_amount_query(&claim, err));
     *claimed = claim.claimed;
-    const struct gm_payout_amount due = gm_payout_amount_less(file->amount, claim.claimed);
+    const struct gm_payout_amount due = gm_payout_amount_subtract(file->amount, claim.claimed);
     if (due.high == 0 && due.low == 0)
         return GM_OK;
     GM_TRY(root_check(&claim, err));

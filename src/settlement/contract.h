@@ -17,8 +17,8 @@ char *gm_contract_claim_data(const struct gm_settlement_claim *file) GM_MUST_USE
    claims the rest, or NULL if nothing is due. Returns GM_USAGE if the server is on another chain,
    GM_BUSY if the file's Merkle root is proposed but not yet in force, and GM_STALE if the contract
    uses another root. */
-enum gm_status gm_contract_claim_ask(const char *url, const struct gm_settlement_claim *file,
-                                     struct gm_payout_amount *claimed, char **data,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_contract_claim_query(const char *url, const struct gm_settlement_claim *file,
+                                       struct gm_payout_amount *claimed, char **data,
+                                       struct gm_error *err) GM_MUST_USE;
 
 #endif

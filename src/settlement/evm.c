@@ -42,7 +42,7 @@ void gm_evm_put_hash(struct gm_buf *out, const struct gm_hash *hash)
     gm_buf_append(out, hash->bytes, sizeof hash->bytes);
 }
 
-char *gm_evm_text(struct gm_bytes bytes)
+char *gm_evm_hex_encode(struct gm_bytes bytes)
 {
     char *text = gm_mem_new(bytes.size_bytes + 2, 2);
     if (text == NULL)
@@ -53,7 +53,7 @@ char *gm_evm_text(struct gm_bytes bytes)
     return text;
 }
 
-bool gm_evm_number(const struct gm_hash *word, struct gm_payout_amount *out)
+bool gm_evm_number_decode(const struct gm_hash *word, struct gm_payout_amount *out)
 {
     *out = (struct gm_payout_amount){0, 0};
     for (size_t i = 0; i < GM_EVM_WORD_BYTES; i++) {
@@ -100,10 +100,11 @@ static enum gm_status rpc_ask(const char *url, const char *method, json_t *param
     return status;
 }
 
-enum gm_status gm_evm_ask(const char *url, const uint8_t *contract, struct gm_bytes call,
-                          struct gm_hash *word, struct gm_error *err)
+enum gm_status gm_evm_view_call(const char *url, const uint8_t *contract, struct gm_bytes call,
+                                struct gm_hash *word, struct gm_error *err)
 {
-    char *to = gm_evm_text((struct gm_bytes){contract, ADDRESS_BYTES}), *data = gm_evm_text(call);
+    char *to = gm_evm_hex_encode((struct gm_bytes){contract, ADDRESS_BYTES}),
+         *data = gm_evm_hex_encode(call);
     json_t *params = to != NULL && data != NULL
                          ? json_pack("[{s:s, s:s}, s]", "to", to, "data", data, "latest")
                          : NULL;

@@ -45,7 +45,8 @@ struct day {
     uint64_t day;
 };
 
-static enum gm_status tree_take(void *ctx, const struct gm_payout_tree *tree, struct gm_error *err)
+static enum gm_status tree_record(void *ctx, const struct gm_payout_tree *tree,
+                                  struct gm_error *err)
 {
     const struct day *day = ctx;
     GM_TRY(root_add(day->history, day->day, tree, err));
@@ -76,9 +77,9 @@ enum gm_status gm_payout_history_add(struct gm_payout_history *history,
                                      const struct gm_tlog_books *books, struct gm_error *err)
 {
     struct gm_payout_list list;
-    GM_TRY(gm_payout_list_of_books(&list, books, err));
-    const enum gm_status status = gm_payout_list_trees(&list, GM_PAYOUT_CHANGED, tree_take,
-                                                       &(struct day){history, list.day}, err);
+    GM_TRY(gm_payout_list_from_ledger(&list, books, err));
+    const enum gm_status status = gm_payout_list_trees_visit(&list, GM_PAYOUT_CHANGED, tree_record,
+                                                             &(struct day){history, list.day}, err);
     if (history->since != NULL)
         totals_replace(history, &list);
     else

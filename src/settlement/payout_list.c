@@ -31,8 +31,8 @@ enum gm_status gm_payout_list_add(struct gm_payout_list *payouts, uint64_t day,
     return GM_OK;
 }
 
-enum gm_status gm_payout_list_of_books(struct gm_payout_list *out,
-                                       const struct gm_tlog_books *books, struct gm_error *err)
+enum gm_status gm_payout_list_from_ledger(struct gm_payout_list *out,
+                                          const struct gm_tlog_books *books, struct gm_error *err)
 {
     *out = (struct gm_payout_list){.day = books->day,
                                    .list = gm_mem_new(books->count, sizeof *out->list)};
@@ -64,14 +64,14 @@ static bool any_changed(const struct gm_payout *accounts, size_t count)
     return false;
 }
 
-enum gm_status gm_payout_list_trees(const struct gm_payout_list *payouts,
-                                    enum gm_payout_which which, gm_payout_tree_take *take,
-                                    void *ctx, struct gm_error *err)
+enum gm_status gm_payout_list_trees_visit(const struct gm_payout_list *payouts,
+                                          enum gm_payout_which which, gm_payout_tree_take *take,
+                                          void *ctx, struct gm_error *err)
 {
     for (size_t at = 0, count; at < payouts->count; at += count) {
         const struct gm_payout *accounts = payouts->list + at;
         struct gm_payout_tree tree;
-        count = gm_payouts_of_one(accounts, payouts->count - at);
+        count = gm_payouts_same_contract_count(accounts, payouts->count - at);
         if (which == GM_PAYOUT_CHANGED && !any_changed(accounts, count))
             continue;
         if (gm_payout_tree_make(&tree, accounts, count) != GM_OK)

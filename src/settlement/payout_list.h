@@ -23,9 +23,9 @@ enum gm_status gm_payout_list_add(struct gm_payout_list *payouts, uint64_t day,
                                   struct gm_bytes rows, bool *more,
                                   struct gm_error *err) GM_MUST_USE;
 /* Builds the payout list for the last day of the replayed ledger `books`. */
-enum gm_status gm_payout_list_of_books(struct gm_payout_list *out,
-                                       const struct gm_tlog_books *books,
-                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_payout_list_from_ledger(struct gm_payout_list *out,
+                                          const struct gm_tlog_books *books,
+                                          struct gm_error *err) GM_MUST_USE;
 void gm_payout_list_fini(struct gm_payout_list *payouts);
 
 enum gm_payout_which {
@@ -36,8 +36,8 @@ typedef enum gm_status gm_payout_tree_take(void *ctx, const struct gm_payout_tre
                                            struct gm_error *err);
 /* Calls `take` with the Merkle tree of each contract, skipping trees that have no leaves. Stops at
    the first failure. */
-enum gm_status gm_payout_list_trees(const struct gm_payout_list *payouts,
-                                    enum gm_payout_which which, gm_payout_tree_take *take,
-                                    void *ctx, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_payout_list_trees_visit(const struct gm_payout_list *payouts,
+                                          enum gm_payout_which which, gm_payout_tree_take *take,
+                                          void *ctx, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -30,8 +30,8 @@ char *gm_payout_amount_text(char out[GM_PAYOUT_AMOUNT_CHARS], struct gm_payout_a
                             uint64_t decimals);
 bool gm_payout_amount_read(struct gm_payout_amount *out, const char *text) GM_MUST_USE;
 /* Returns `amount` minus `less`, or 0 if that would be negative. */
-struct gm_payout_amount gm_payout_amount_less(struct gm_payout_amount amount,
-                                              struct gm_payout_amount less);
+struct gm_payout_amount gm_payout_amount_subtract(struct gm_payout_amount amount,
+                                                  struct gm_payout_amount less);
 
 struct gm_payout_leaf {
     uint8_t address[GM_CHAIN_ADDRESS_MAX];
@@ -51,7 +51,7 @@ struct gm_payout_tree {
 
 /* Returns how many leading payouts have the same contract as the first. In a sorted list, each
    contract's payouts are adjacent. */
-size_t gm_payouts_of_one(const struct gm_payout *payouts, size_t count);
+size_t gm_payouts_same_contract_count(const struct gm_payout *payouts, size_t count);
 /* Builds the tree from one or more sorted payouts of one contract. An amount below the token's
    smallest unit gets no leaf, and a tree without leaves has an all-zero root. The only failure is
    GM_NO_MEMORY. */

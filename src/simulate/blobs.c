@@ -19,15 +19,16 @@ static enum gm_status store_read(void *store, const struct gm_hash *root, uint64
     return gm_blob_store_read(store, root, offset_bytes, out, size_bytes, NULL);
 }
 
-struct gm_simulate_files gm_simulate_files_of(struct gm_blob_store *store)
+struct gm_simulate_files gm_simulate_files_from_store(struct gm_blob_store *store)
 {
     return (struct gm_simulate_files){store, store_has, store_read};
 }
 
 /* ---- the blob callbacks that the broker calls ---- */
 
-static const struct gm_simulate_files *files_with(const struct gm_market_sim *sim,
-                                                  const struct gm_hash *root, uint64_t *size_bytes)
+static const struct gm_simulate_files *files_containing_blob(const struct gm_market_sim *sim,
+                                                             const struct gm_hash *root,
+                                                             uint64_t *size_bytes)
 {
     for (size_t i = 0; i < sim->job_count; i += sim->options.copy_count) {
         const struct gm_simulate_files *files = &sim->jobs[i].given->files;
@@ -53,28 +54,28 @@ static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t 
     uint64_t whole_bytes;
     if (!blob_has(ctx, root))
         return GM_NOT_FOUND;
-    const struct gm_simulate_files *files = files_with(at->sim, root, &whole_bytes);
+    const struct gm_simulate_files *files = files_containing_blob(at->sim, root, &whole_bytes);
     if (files != NULL)
         return files->read(files->ctx, root, offset_bytes, out, size_bytes);
     memset(out, 0, size_bytes);
     if (offset_bytes == 0 && size_bytes >= sizeof one)
-        gm_store_u32(out, at->sim->losses_vary ? gm_fake_word(root) : one);
+        gm_store_u32(out, at->sim->losses_vary ? gm_fake_result_first_word(root) : one);
     return GM_OK;
 }
 
-static void usage(void *ctx, uint64_t *used_bytes, uint64_t *max_bytes)
+static void blob_usage_get(void *ctx, uint64_t *used_bytes, uint64_t *max_bytes)
 {
     (void)ctx;
     *used_bytes = *max_bytes = 0;
 }
 
-static enum gm_status lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
-                             struct gm_error *err)
+static enum gm_status blob_lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
+                                  struct gm_error *err)
 {
     struct gm_market_sim *sim = ((struct gm_sim_broker *)ctx)->sim;
     const struct gm_sim_job *job = gm_simulate_job_named(sim, name);
     uint64_t size_bytes = 0;
-    const struct gm_simulate_files *files = files_with(sim, name, &size_bytes);
+    const struct gm_simulate_files *files = files_containing_blob(sim, name, &size_bytes);
     if (!blob_has(ctx, name) || (job == NULL && files == NULL))
         return gm_error_set(err, GM_NOT_FOUND, "no such blob");
     if (job != NULL) {
@@ -91,8 +92,11 @@ static enum gm_status lookup(void *ctx, const struct gm_hash *name, struct gm_by
 
 struct gm_broker_blobs gm_simulate_blobs(struct gm_sim_broker *at)
 {
-    return (struct gm_broker_blobs){
-        .ctx = at, .has = blob_has, .read = part_read, .usage = usage, .lookup = {at, lookup}};
+    return (struct gm_broker_blobs){.ctx = at,
+                                    .has = blob_has,
+                                    .read = part_read,
+                                    .usage = blob_usage_get,
+                                    .lookup = {at, blob_lookup}};
 }
 
 /* ---- uploads and garbage collection ---- */
@@ -104,9 +108,9 @@ enum gm_status gm_simulate_blob_add(struct gm_blob_table *blobs, const struct gm
                : GM_NO_MEMORY;
 }
 
-enum gm_status gm_simulate_blob_take(const struct gm_machine *machine,
-                                     const struct gm_simulate_worker *hand,
-                                     const struct gm_hash *root, uint64_t size_bytes)
+enum gm_status gm_simulate_blob_upload(const struct gm_machine *machine,
+                                       const struct gm_simulate_worker *hand,
+                                       const struct gm_hash *root, uint64_t size_bytes)
 {
     struct gm_sim_broker *at = machine->at;
     if (at->sim->now_ms < at->wakes_ms || at->sim->now_ms < at->online_ms)
@@ -119,14 +123,14 @@ enum gm_status gm_simulate_blob_take(const struct gm_machine *machine,
     return gm_simulate_blob_add(&at->blobs, root);
 }
 
-enum gm_status gm_simulate_output_take(const struct gm_machine *machine,
-                                       const struct gm_simulate_worker *hand,
-                                       const struct gm_program *program,
-                                       const struct gm_hash *roots, uint32_t output)
+enum gm_status gm_simulate_output_upload(const struct gm_machine *machine,
+                                         const struct gm_simulate_worker *hand,
+                                         const struct gm_program *program,
+                                         const struct gm_hash *roots, uint32_t output)
 {
     struct gm_tile_layout layout;
     GM_TRY(gm_tensor_layout(&program->values[program->outputs[output].value], &layout, NULL));
-    return gm_simulate_blob_take(machine, hand, &roots[output], layout.blob_bytes);
+    return gm_simulate_blob_upload(machine, hand, &roots[output], layout.blob_bytes);
 }
 
 static void live_mark(void *ctx, const struct gm_hash *root)

@@ -94,7 +94,8 @@ enum gm_status gm_simulate_broker_start(struct gm_sim_broker *at, struct gm_erro
 
 /* ---- replies and audit checks ---- */
 
-static struct gm_sim_job *job_leased(const struct gm_sim_broker *at, const struct gm_message *reply)
+static struct gm_sim_job *lease_reply_job_find(const struct gm_sim_broker *at,
+                                               const struct gm_message *reply)
 {
     struct gm_lease_token token;
     if (reply->type != GM_MESSAGE_LEASE ||
@@ -130,13 +131,13 @@ static enum gm_status reply_send(struct gm_sim_broker *at, const struct gm_broke
                                              .life = waiter->life,
                                              .number = waiter->number,
                                              .channel = waiter->channel,
-                                             .job = job_leased(at, &reply->message),
+                                             .job = lease_reply_job_find(at, &reply->message),
                                              .bytes = bytes.data,
                                              .size_bytes = bytes.size_bytes};
     return gm_simulate_event_put(sim, 1 + gm_simulate_random_draw(sim) % WAY_MS, &moment);
 }
 
-static enum gm_broker_outcome answer_judge(const struct gm_broker_check *check)
+static enum gm_broker_outcome fake_answer_outcome(const struct gm_broker_check *check)
 {
     enum gm_broker_outcome found = GM_BROKER_OUTCOME_RIGHT;
     for (; found < GM_BROKER_OUTCOME_UNANSWERED; found++) {
@@ -181,7 +182,7 @@ static enum gm_status check_begin(struct gm_sim_broker *at, const struct gm_brok
     if (check->side_count > 0)
         GM_TRY(gm_simulate_evidence_check(sim, check, &moment, err));
     else
-        moment.outcome = answer_judge(check);
+        moment.outcome = fake_answer_outcome(check);
     const uint64_t done_ms = check_queue(at, (uint64_t)gm_speed_check_ms(answer_bytes(at, check)));
     return gm_simulate_event_put(sim, 1 + done_ms + gm_simulate_random_draw(sim) % CHECK_JITTER_MS,
                                  &moment);
@@ -309,8 +310,8 @@ enum gm_status gm_simulate_broker_receive(const struct gm_simulate_event *moment
     return gm_simulate_broker_event(moment->at, &event, err);
 }
 
-enum gm_status gm_simulate_broker_leave(struct gm_market_sim *sim, size_t machine,
-                                        struct gm_error *err)
+enum gm_status gm_simulate_connections_close(struct gm_market_sim *sim, size_t machine,
+                                             struct gm_error *err)
 {
     struct gm_sim_broker *at = sim->machines[machine].at;
     for (size_t i = 0; i < sim->waiter_count; i++) {
@@ -362,7 +363,7 @@ enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at, struct gm_e
 
 /* Checks that no credit was created or lost, that the escrow accounts match the individual escrowed
    payments (lots), and that ended jobs have refunded their whole budgets. */
-enum gm_status gm_simulate_broker_books_check(const struct gm_sim_broker *at, struct gm_error *err)
+enum gm_status gm_simulate_broker_ledger_check(const struct gm_sim_broker *at, struct gm_error *err)
 {
     const struct gm_broker *broker = at->broker;
     int64_t all_nano = 0, held_nano = 0, budgets_nano = 0;

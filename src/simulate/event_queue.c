@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-static uint8_t *thing_at(const struct gm_event_queue *agenda, size_t place)
+static uint8_t *event_at(const struct gm_event_queue *agenda, size_t place)
 {
     return agenda->things + place * agenda->thing_bytes;
 }
@@ -30,10 +30,10 @@ enum gm_status gm_event_queue_put(struct gm_event_queue *agenda, uint64_t at_ms,
     }
     agenda->order++;
     size_t at = agenda->count++;
-    for (; at > 0 && is_before(&date, thing_at(agenda, (at - 1) / 2)); at = (at - 1) / 2)
-        memcpy(thing_at(agenda, at), thing_at(agenda, (at - 1) / 2), agenda->thing_bytes);
-    memcpy(thing_at(agenda, at), thing, agenda->thing_bytes);
-    memcpy(thing_at(agenda, at), &date, sizeof date);
+    for (; at > 0 && is_before(&date, event_at(agenda, (at - 1) / 2)); at = (at - 1) / 2)
+        memcpy(event_at(agenda, at), event_at(agenda, (at - 1) / 2), agenda->thing_bytes);
+    memcpy(event_at(agenda, at), thing, agenda->thing_bytes);
+    memcpy(event_at(agenda, at), &date, sizeof date);
     return GM_OK;
 }
 
@@ -41,19 +41,19 @@ bool gm_event_queue_next(struct gm_event_queue *agenda, void *out)
 {
     if (agenda->count == 0)
         return false;
-    memcpy(out, thing_at(agenda, 0), agenda->thing_bytes);
-    const uint8_t *last = thing_at(agenda, --agenda->count);
+    memcpy(out, event_at(agenda, 0), agenda->thing_bytes);
+    const uint8_t *last = event_at(agenda, --agenda->count);
     size_t at = 0;
     for (size_t child = 1; child < agenda->count; child = 2 * at + 1) {
         if (child + 1 < agenda->count &&
-            is_before(thing_at(agenda, child + 1), thing_at(agenda, child)))
+            is_before(event_at(agenda, child + 1), event_at(agenda, child)))
             child++;
-        if (!is_before(thing_at(agenda, child), last))
+        if (!is_before(event_at(agenda, child), last))
             break;
-        memcpy(thing_at(agenda, at), thing_at(agenda, child), agenda->thing_bytes);
+        memcpy(event_at(agenda, at), event_at(agenda, child), agenda->thing_bytes);
         at = child;
     }
-    memmove(thing_at(agenda, at), last, agenda->thing_bytes);
+    memmove(event_at(agenda, at), last, agenda->thing_bytes);
     return true;
 }
 

@@ -71,12 +71,13 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
 
 /* Returns where a simulated dispute finds its difference: the first committed value of the step's
    first gradient task, or of its first task if the step does not train. */
-static struct gm_query_place place_of(const struct gm_market_sim *sim, const struct gm_sim_job *job,
-                                      uint32_t step)
+static struct gm_query_place difference_place(const struct gm_market_sim *sim,
+                                              const struct gm_sim_job *job, uint32_t step)
 {
     const struct gm_recipe recipe = gm_simulate_step_recipe(sim, job, step);
-    struct gm_query_place place = {
-        .task = gm_segment_trains(&recipe, step) ? gm_segment_first_gradient(&recipe, step) : 0};
+    struct gm_query_place place = {.task = gm_segment_step_trains(&recipe, step)
+                                               ? gm_segment_first_gradient(&recipe, step)
+                                               : 0};
     const struct gm_node *nodes =
         gm_graph_program(&recipe, &job->inner_programs, gm_segment_task(&recipe, step, place.task))
             ->nodes;
@@ -94,9 +95,9 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
     struct gm_bytes bytes = check->sides[0].query;
     struct gm_query query;
     struct gm_step_commit commit;
-    GM_TRY(gm_query_take(&bytes, &query, err));
+    GM_TRY(gm_query_decode_next(&bytes, &query, err));
     bytes = check->sides[0].commit;
-    GM_TRY(gm_step_commit_take(&job->inner, query.step, &bytes, &commit, err));
+    GM_TRY(gm_step_commit_decode_next(&job->inner, query.step, &bytes, &commit, err));
     const uint64_t lie = gm_fake_taint(&commit.trace);
     struct gm_evidence_cost cost = {.limited = false};
     if (query.kind == GM_QUERY_AUDIT)
@@ -106,7 +107,7 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
         out->outcome = GM_BROKER_OUTCOME_FAILED;
     else if (check->side_count == 2)
         out->difference = (struct gm_evidence_difference){
-            .valid = {true, true}, .found = true, .place = place_of(sim, job, query.step)};
+            .valid = {true, true}, .found = true, .place = difference_place(sim, job, query.step)};
     else if (lie != 0 && query.kind != GM_QUERY_ANSWERS &&
              (query.kind != GM_QUERY_AUDIT ||
               (lie != GM_FAKE_TOKEN_LIE && gm_simulate_random_chance(sim, sim->catch_ppm))))

@@ -101,7 +101,7 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
 }
 
 /* Read as a float32, the returned word lies between 128 and 256. */
-uint32_t gm_fake_word(const struct gm_hash *root)
+uint32_t gm_fake_result_first_word(const struct gm_hash *root)
 {
     return 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);
 }
@@ -115,7 +115,8 @@ float gm_fake_loss(const struct gm_recipe *recipe, const struct gm_hash *origin,
         const struct gm_hash seed = fake_evaluation_seed(origin, step, i);
         struct gm_hash roots[GM_OUTPUT_GRADIENTS];
         gm_fake_roots(&seed, taint, roots, GM_OUTPUT_GRADIENTS);
-        parts[i] = (struct gm_evaluation_part){{gm_fake_word(&roots[0]), gm_fake_word(&roots[1])}};
+        parts[i] = (struct gm_evaluation_part){
+            {gm_fake_result_first_word(&roots[0]), gm_fake_result_first_word(&roots[1])}};
     }
     return gm_bits_f32(gm_evaluation_loss_bits(parts, count));
 }

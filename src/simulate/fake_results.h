@@ -35,7 +35,7 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
 
 /* These return the first 32-bit word of a fake result, and the validation loss computed from such
    words. */
-uint32_t gm_fake_word(const struct gm_hash *root);
+uint32_t gm_fake_result_first_word(const struct gm_hash *root);
 float gm_fake_loss(const struct gm_recipe *recipe, const struct gm_hash *origin, uint32_t step,
                    uint64_t taint);
 /* Returns the fake root of a worker's answer to an audit challenge. The root encodes `found`, the

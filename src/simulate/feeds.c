@@ -14,8 +14,8 @@ enum {
     SHORTENED
 }; /* These indexes start at 2, to differ from those of the seeds of states and evaluations. */
 
-static struct gm_hash name_of(const struct gm_sim_job *job, uint32_t step, uint32_t what,
-                              uint64_t taint)
+static struct gm_hash fake_blob_hash(const struct gm_sim_job *job, uint32_t step, uint32_t what,
+                                     uint64_t taint)
 {
     const struct gm_hash seed = gm_fake_output(&job->name, step, what);
     struct gm_hash name;
@@ -41,16 +41,16 @@ struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const stru
         return (struct gm_feed){.shard_count = 0};
     if (feed.shard_count > 0 && step > 0) {
         feed.update_count = step - 1;
-        feed.rows = name_of(job, step, ROWS, taint);
+        feed.rows = fake_blob_hash(job, step, ROWS, taint);
         if (sim->losses_vary)
-            shards_draw(&job->recipe, name_of(job, step, ROWS, 0), &feed);
+            shards_draw(&job->recipe, fake_blob_hash(job, step, ROWS, 0), &feed);
         if (step + 1 == job->recipe.step_count)
             feed.rollout_count = 0;
     } else {
         feed.shard_count = 0;
     }
     if (feed.rollout_count > 0)
-        feed.prompts = name_of(job, step, PROMPTS, 0);
+        feed.prompts = fake_blob_hash(job, step, PROMPTS, 0);
     return feed;
 }
 
@@ -61,25 +61,25 @@ struct gm_recipe gm_simulate_step_recipe(const struct gm_market_sim *sim,
     return gm_feed_recipe(&job->inner, &feed);
 }
 
-struct gm_hash gm_simulate_answers_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint)
+struct gm_hash gm_simulate_answers_hash(const struct gm_sim_job *job, uint32_t step, uint64_t taint)
 {
-    return name_of(job, step, ANSWERS, taint);
+    return fake_blob_hash(job, step, ANSWERS, taint);
 }
 
-struct gm_hash gm_simulate_forged_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint,
-                                       enum gm_misconduct misconduct)
+struct gm_hash gm_simulate_forged_answers_hash(const struct gm_sim_job *job, uint32_t step,
+                                               uint64_t taint, enum gm_misconduct misconduct)
 {
-    return name_of(job, step,
-                   misconduct == GM_LENGTHENS_ANSWERS  ? LENGTHENED
-                   : misconduct == GM_SHORTENS_ANSWERS ? SHORTENED
-                                                       : ANSWERS,
-                   taint);
+    return fake_blob_hash(job, step,
+                          misconduct == GM_LENGTHENS_ANSWERS  ? LENGTHENED
+                          : misconduct == GM_SHORTENS_ANSWERS ? SHORTENED
+                                                              : ANSWERS,
+                          taint);
 }
 
-static bool is_named(const struct gm_sim_job *job, uint32_t step, const struct gm_hash *answers,
-                     uint32_t what)
+static bool answers_are_of_kind(const struct gm_sim_job *job, uint32_t step,
+                                const struct gm_hash *answers, uint32_t what)
 {
-    const struct gm_hash name = name_of(job, step, what, gm_fake_taint(answers));
+    const struct gm_hash name = fake_blob_hash(job, step, what, gm_fake_taint(answers));
     return gm_hash_equal(&name, answers);
 }
 
@@ -92,9 +92,9 @@ void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_s
     const struct gm_recipe *recipe = &job->recipe;
     if (gm_lengths_bytes(recipe, feed) == 0)
         return;
-    const bool shortened = is_named(job, step, answers, SHORTENED),
-               longest = !sim->losses_vary || is_named(job, step, answers, LENGTHENED);
-    const struct gm_hash drawn = name_of(job, step, ANSWERS, 0);
+    const bool shortened = answers_are_of_kind(job, step, answers, SHORTENED),
+               longest = !sim->losses_vary || answers_are_of_kind(job, step, answers, LENGTHENED);
+    const struct gm_hash drawn = fake_blob_hash(job, step, ANSWERS, 0);
     const uint32_t count = feed->rollout_count * gm_feed_task_rows(recipe);
     const uint32_t tokens =
         shortened ? 1 : 1 + drawn.bytes[0] % (recipe->tokens_per_sample / 64 + 1);
@@ -103,8 +103,9 @@ void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_s
             shortened ? 0 : drawn.bytes[1 + task % 8] % recipe->tokens_per_sample;
         out[GM_LENGTHS_HEAD_BYTES + task] = longest ? 0 : gm_lengths_class_for(recipe, positions);
     }
-    gm_lengths_decoding_set(out, longest ? (struct gm_decoding_counts){UINT32_MAX, 0, 0}
-                                         : (struct gm_decoding_counts){tokens, count * tokens, 0});
+    gm_lengths_decoding_counts_set(
+        out, longest ? (struct gm_decoding_counts){UINT32_MAX, 0, 0}
+                     : (struct gm_decoding_counts){tokens, count * tokens, 0});
     feed->lengths = out;
 }
 

@@ -26,7 +26,7 @@ static void leads_assign(const struct gm_market_sim *sim, struct gm_machine *dev
         devices[i].lead = slots[i].lead;
 }
 
-static bool is_free_for(const struct gm_machine *device, const struct gm_machine *lead)
+static bool can_be_borrowed_by(const struct gm_machine *device, const struct gm_machine *lead)
 {
     return device->lead == lead->slot && device->borrower == NULL && !device->lost;
 }
@@ -46,11 +46,11 @@ uint64_t gm_simulate_group_borrow(struct gm_market_sim *sim, struct gm_machine *
     leads_assign(sim, devices);
     for (uint32_t i = 0; (lead->loaded == job || frozen_bytes == 0) && i < sim->options.slot_count;
          i++)
-        wanted += is_free_for(&devices[i], lead);
-    wanted = gm_group_trim(job->inner.shard_count, wanted);
+        wanted += can_be_borrowed_by(&devices[i], lead);
+    wanted = gm_group_devices_needed(job->inner.shard_count, wanted);
     lead->loaded = job;
     for (struct gm_machine *device = devices; segment->device_count < wanted; device++) {
-        if (!is_free_for(device, lead))
+        if (!can_be_borrowed_by(device, lead))
             continue;
         loads |= device->loaded != job;
         device->loaded = job;
@@ -69,7 +69,7 @@ double gm_simulate_group_saved_ms(const struct gm_sim_segment *segment,
         .shard_count = shard_count,
         .shard_ms = times->shard_ms,
         .copy_ms = gm_speed_copy_ms(gm_task_outputs_bytes(segment->job->inner_programs.gradient))};
-    return shard_count * times->shard_ms * (1 - 1 / gm_group_gain(&step, segment->device_count));
+    return shard_count * times->shard_ms * (1 - 1 / gm_group_speedup(&step, segment->device_count));
 }
 
 void gm_simulate_group_recall(struct gm_market_sim *sim, struct gm_machine *device)
@@ -106,7 +106,7 @@ enum gm_status gm_simulate_group_step_end(struct gm_market_sim *sim, struct gm_m
             continue;
         sim->member_losses++;
         device->lost = lead->lost_member = true;
-        GM_TRY(gm_simulate_workers_tell(sim, i, GM_WORKER_ANSWER_FAILED, NULL));
+        GM_TRY(gm_simulate_workers_notify(sim, i, GM_WORKER_ANSWER_FAILED, NULL));
     }
     *repeats = lead->lost_member;
     sim->group_steps += shared && !*repeats;

@@ -88,8 +88,8 @@ const struct gm_broker_lease *gm_simulate_lease_find(const struct gm_sim_broker 
     return gm_broker_lease_find(at->broker, &id);
 }
 
-void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
-                          struct gm_sim_job *job)
+void gm_simulate_machine_job_set(struct gm_market_sim *sim, struct gm_machine *machine,
+                                 struct gm_sim_job *job)
 {
     if (machine->job != NULL && !machine->trusted) {
         const uint64_t ended_ms = sim->out->jobs[machine->job - sim->jobs].ended_ms;
@@ -102,7 +102,8 @@ void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
         machine->job_since_ms = sim->now_ms;
 }
 
-void gm_simulate_job_result(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
+void gm_simulate_task_time_record(const struct gm_machine *machine,
+                                  const struct gm_simulate_worker *hand)
 {
     const struct gm_broker_lease *found = gm_simulate_lease_find(machine->at, hand->lease);
     const double compute_ms = machine->trusted ? 0 : hand->conduct.compute_ms;
@@ -150,7 +151,7 @@ static double job_flops(const struct gm_simulate_job *job)
            (recipe->local.count > 0 ? recipe->local.count : 1) * recipe->step_count;
 }
 
-static void state_judge(const struct gm_broker_job *job, struct gm_simulated_job *out)
+static void job_progress_record(const struct gm_broker_job *job, struct gm_simulated_job *out)
 {
     if (job == NULL || job->kept_count == 0)
         return;
@@ -164,12 +165,12 @@ static void state_judge(const struct gm_broker_job *job, struct gm_simulated_job
     }
 }
 
-static double share(double part, double whole)
+static double ratio_or_zero(double part, double whole)
 {
     return whole > 0 ? part / whole : 0;
 }
 
-void gm_simulate_jobs_sum(struct gm_market_sim *sim)
+void gm_simulate_jobs_summarize(struct gm_market_sim *sim)
 {
     double all_useful_ms = 0, all_ms = 0;
     for (size_t i = 0; i < sim->job_count; i++) {
@@ -178,13 +179,13 @@ void gm_simulate_jobs_sum(struct gm_market_sim *sim)
         double useful_ms = 0;
         for (uint32_t step = 0; step < steps_before(&job->recipe, out->step); step++)
             useful_ms += (double)job->step_ms[step];
-        state_judge(gm_simulate_broker_job(sim, i), out);
+        job_progress_record(gm_simulate_broker_job(sim, i), out);
         out->alone_s =
             (gm_diloco_is_outer(&job->recipe) ? rounds_flops(job) : job_flops(job->given)) /
             (double)sim->options.flops_per_s;
-        out->computing_share = share(useful_ms, (double)job->workers_ms);
+        out->computing_share = ratio_or_zero(useful_ms, (double)job->workers_ms);
         all_useful_ms += useful_ms;
         all_ms += (double)job->workers_ms;
     }
-    sim->out->computing_share = share(all_useful_ms, all_ms);
+    sim->out->computing_share = ratio_or_zero(all_useful_ms, all_ms);
 }

@@ -11,14 +11,14 @@ double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_prog
                             traced ? gm_speed_traced_bytes(program) : 0);
 }
 
-double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program)
+double gm_machine_outer_step_ms(const struct gm_machine *machine, const struct gm_program *program)
 {
     return gm_machine_task_ms(machine, program, gm_cost_trusted_flops(program), false);
 }
 
 /* Reserves a device or link for `length_ms`, from `from_ms` at the earliest. Returns the time at
    which it is free again. */
-static uint64_t line_use(struct gm_line *line, uint64_t from_ms, uint64_t length_ms)
+static uint64_t resource_reserve(struct gm_line *line, uint64_t from_ms, uint64_t length_ms)
 {
     line->last_ms = (line->free_ms >= from_ms ? line->last_ms : 0) + length_ms;
     line->free_ms = (line->free_ms > from_ms ? line->free_ms : from_ms) + length_ms;
@@ -27,14 +27,14 @@ static uint64_t line_use(struct gm_line *line, uint64_t from_ms, uint64_t length
 }
 
 /* Marks a device or link as busy from now to `until_ms`, without counting any time twice. */
-static void line_hold(struct gm_line *line, uint64_t now_ms, uint64_t until_ms)
+static void resource_busy_until(struct gm_line *line, uint64_t now_ms, uint64_t until_ms)
 {
     const uint64_t from_ms = line->free_ms > now_ms ? line->free_ms : now_ms;
     if (until_ms > from_ms)
-        (void)line_use(line, from_ms, until_ms - from_ms);
+        (void)resource_reserve(line, from_ms, until_ms - from_ms);
 }
 
-void gm_line_cut(struct gm_line *line, uint64_t now_ms)
+void gm_line_reservations_cancel(struct gm_line *line, uint64_t now_ms)
 {
     if (line->free_ms <= now_ms)
         return;
@@ -50,8 +50,8 @@ uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machin
     const uint64_t whole_ms = (uint64_t)(compute_ms + machine->device_rest_ms);
     machine->device_rest_ms += compute_ms - (double)whole_ms;
     /* Drop the time reserved by a task that was stopped. */
-    gm_line_cut(&machine->device, sim->now_ms);
-    return line_use(&machine->device, sim->now_ms + after_ms, whole_ms) - sim->now_ms;
+    gm_line_reservations_cancel(&machine->device, sim->now_ms);
+    return resource_reserve(&machine->device, sim->now_ms + after_ms, whole_ms) - sim->now_ms;
 }
 
 /* Simulates a transfer over one direction of both the worker's link and the broker's. Returns the
@@ -64,14 +64,15 @@ static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
     machine = gm_machine_host(sim, machine);
     const bool up = shared == &sim->line_in;
     struct gm_line *own = up ? &machine->up : &machine->down;
-    (void)line_use(own, sim->now_ms,
-                   bytes * 1000 / (up ? machine->up_bytes_per_s : machine->down_bytes_per_s));
+    (void)resource_reserve(own, sim->now_ms,
+                           bytes * 1000 /
+                               (up ? machine->up_bytes_per_s : machine->down_bytes_per_s));
     const uint64_t shared_ms =
-        line_use(shared, sim->now_ms, bytes * 1000 / sim->options.broker_bytes_per_s);
+        resource_reserve(shared, sim->now_ms, bytes * 1000 / sim->options.broker_bytes_per_s);
     const uint64_t until_ms = own->free_ms > shared_ms ? own->free_ms : shared_ms;
-    line_hold(&machine->link, sim->now_ms, until_ms);
+    resource_busy_until(&machine->link, sim->now_ms, until_ms);
     if (!up)
-        line_hold(&sim->line_sending, sim->now_ms, shared_ms);
+        resource_busy_until(&sim->line_sending, sim->now_ms, shared_ms);
     return 1 + until_ms - sim->now_ms;
 }
 

@@ -25,7 +25,8 @@ uint64_t gm_simulate_random_jitter(struct gm_market_sim *sim, uint64_t bound_ms)
     return sim->options.faults.jitter_ms == 0 ? 0 : gm_simulate_random_draw(sim) % bound_ms;
 }
 
-bool gm_simulate_random_strikes(struct gm_market_sim *sim, uint64_t mean_ms, uint64_t passed_ms)
+bool gm_simulate_random_event_occurs(struct gm_market_sim *sim, uint64_t mean_ms,
+                                     uint64_t passed_ms)
 {
     return mean_ms != 0 && gm_simulate_random_draw(sim) % mean_ms < passed_ms;
 }
@@ -38,7 +39,7 @@ void gm_simulate_random_bytes(struct gm_market_sim *sim, uint8_t *out, size_t si
     }
 }
 
-uint64_t gm_simulate_random_about(struct gm_market_sim *sim, uint64_t middle)
+uint64_t gm_simulate_random_near(struct gm_market_sim *sim, uint64_t middle)
 {
     const uint64_t part = gm_simulate_random_draw(sim) % 1024;
     return part < 512 ? middle / 4 + middle * part * 3 / 2048 + 1

@@ -4,8 +4,9 @@
 
 /* Returns how many of the segment's updates bring the machine's weights up to date. A result above
    terms->update_count means that the full weights must be fetched. */
-static uint32_t updates_lacked(const struct gm_sim_round *held, const struct gm_sim_round *wanted,
-                               const struct gm_segment *terms)
+static uint32_t missing_update_count(const struct gm_sim_round *held,
+                                     const struct gm_sim_round *wanted,
+                                     const struct gm_segment *terms)
 {
     if (held->job != wanted->job)
         return UINT32_MAX;
@@ -32,7 +33,7 @@ uint64_t gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *ma
         .weights = gm_state_root(terms->state, terms->state_count),
         .update = terms->update_count > 0 ? terms->updates[0] : (struct gm_hash){{0}},
         .number = gm_diloco_run_at(&job->recipe.diloco, terms->first).task.step};
-    const uint32_t lacked = updates_lacked(&machine->round, &round, terms);
+    const uint32_t lacked = missing_update_count(&machine->round, &round, terms);
     const bool whole = lacked > terms->update_count;
     const uint64_t bytes = whole ? job->weights_bytes : lacked * job->update_bytes;
     double ms =

@@ -19,7 +19,7 @@ static struct gm_machine *machine_of(struct gm_market_sim *sim, uint32_t index)
     return &sim->machines[index / 2];
 }
 
-static struct gm_simulate_worker *hand_of(struct gm_market_sim *sim, uint32_t index)
+static struct gm_simulate_worker *worker_at(struct gm_market_sim *sim, uint32_t index)
 {
     return &machine_of(sim, index)->hands[index % 2];
 }
@@ -30,7 +30,7 @@ static struct gm_simulated_job *metrics_of(const struct gm_market_sim *sim,
     return &sim->out->jobs[segment->job - sim->jobs];
 }
 
-static uint32_t liar_of(const struct gm_machine *machine, uint32_t index)
+static uint32_t cheater_id(const struct gm_machine *machine, uint32_t index)
 {
     return machine->colludes ? 1 : index / 2 + 1;
 }
@@ -43,15 +43,16 @@ static bool misbehaves(struct gm_market_sim *sim, uint32_t index, uint32_t step,
     const struct gm_machine *machine = machine_of(sim, index);
     if (!machine->liar || machine->misconduct != how)
         return false;
-    const struct gm_hash seed = gm_fake_output(&hand_of(sim, index)->segment.job->name, step, 0);
-    const struct gm_hash draw = gm_fake_output(&seed, 0, liar_of(machine, index));
+    const struct gm_hash seed = gm_fake_output(&worker_at(sim, index)->segment.job->name, step, 0);
+    const struct gm_hash draw = gm_fake_output(&seed, 0, cheater_id(machine, index));
     return gm_load_u64(draw.bytes) % GM_PPM < machine->forged_ppm;
 }
 
-static enum gm_status outcome_put(struct gm_market_sim *sim, uint32_t index,
-                                  enum gm_simulate_event_kind kind, uint64_t after_ms)
+static enum gm_status segment_event_put(struct gm_market_sim *sim, uint32_t index,
+                                        enum gm_simulate_event_kind kind, uint64_t after_ms)
 {
-    return gm_simulate_outcome_put(sim, index, kind, hand_of(sim, index)->segment.number, after_ms);
+    return gm_simulate_worker_event_put(sim, index, kind, worker_at(sim, index)->segment.number,
+                                        after_ms);
 }
 
 void gm_simulate_segment_fini(struct gm_sim_segment *segment)
@@ -94,17 +95,19 @@ static double step_ms(const struct gm_market_sim *sim, const struct gm_sim_segme
                       uint32_t step)
 {
     const struct gm_recipe *recipe = &segment->job->inner;
-    const struct gm_sim_times *times = &segment->times[gm_segment_traces(&segment->terms, step)];
+    const struct gm_sim_times *times =
+        &segment->times[gm_segment_step_is_traced(&segment->terms, step)];
     const struct gm_feed feed = gm_simulate_feed_make(sim, segment->job, step, 0);
     const double evaluation_ms = gm_evaluation_task_count(recipe) * times->evaluate_ms;
     if (recipe->fed)
         return fed_step_ms(segment, times, &feed);
-    if (!gm_segment_trains(recipe, step))
+    if (!gm_segment_step_trains(recipe, step))
         return evaluation_ms;
     const int evaluations =
         (step == 0 && gm_graph_evaluates(recipe, 0)) + gm_graph_evaluates(recipe, step + 1);
     return times->step_ms - gm_simulate_group_saved_ms(segment, times, recipe->shard_count) +
-           evaluations * evaluation_ms + (gm_segment_packs(recipe, step) ? times->pack_ms : 0);
+           evaluations * evaluation_ms +
+           (gm_segment_step_ends_replica(recipe, step) ? times->pack_ms : 0);
 }
 
 static struct gm_sim_times times_find(const struct gm_machine *machine,
@@ -134,7 +137,7 @@ static bool can_fetch(const struct gm_machine *machine, const struct gm_hash *ro
     return true;
 }
 
-static bool is_live(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
+static bool lease_is_live(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
 {
     const struct gm_broker_lease *lease = gm_simulate_lease_find(machine->at, hand->lease);
     return lease != NULL && lease->state == GM_BROKER_LEASE_LIVE;
@@ -142,19 +145,21 @@ static bool is_live(const struct gm_machine *machine, const struct gm_simulate_w
 
 /* Returns whether the worker cannot fetch an input of its live lease. The broker must provide them
    all, unless the state is already on the device (`held`). */
-static bool starves(const struct gm_machine *machine, const struct gm_simulate_worker *hand,
-                    const struct gm_segment *terms, bool held)
+static bool inputs_are_missing(const struct gm_machine *machine,
+                               const struct gm_simulate_worker *hand,
+                               const struct gm_segment *terms, bool held)
 {
-    return is_live(machine, hand) && !held &&
+    return lease_is_live(machine, hand) && !held &&
            !(can_fetch(machine, terms->state, terms->state_count) &&
              can_fetch(machine, terms->updates, terms->update_count));
 }
 
 /* Returns whether the broker still records the step's data (feed) that it gave this worker. After a
    failover it may not. */
-static bool is_given(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
+static bool broker_knows_feed(const struct gm_machine *machine,
+                              const struct gm_simulate_worker *hand)
 {
-    return is_live(machine, hand) &&
+    return lease_is_live(machine, hand) &&
            gm_feed_equal(&gm_simulate_lease_find(machine->at, hand->lease)->segment->next.fed.feed,
                          &hand->segment.input.feed);
 }
@@ -173,7 +178,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
                                    const struct gm_worker_actions *actions, struct gm_error *err)
 {
     struct gm_machine *machine = machine_of(sim, index);
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     struct gm_segment terms;
     gm_simulate_segment_fini(segment);
     GM_TRY(gm_segment_decode(actions->task, &terms, err));
@@ -205,8 +210,8 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
         segment->times[traced] = times_find(machine, segment->job, traced);
     const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
     uint64_t ready_ms;
-    segment->starved =
-        starves(machine, hand_of(sim, index), &terms, gm_hash_equal(&start, &machine->state));
+    segment->starved = inputs_are_missing(machine, worker_at(sim, index), &terms,
+                                          gm_hash_equal(&start, &machine->state));
     sim->starved += segment->starved;
     segment->origin = segment->job->name;
     if (gm_diloco_is_inner(recipe)) {
@@ -218,57 +223,58 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
         metrics_of(sim, segment)->down_bytes += machine->trusted ? 0 : bytes;
         ready_ms = gm_machine_download(sim, machine, bytes);
     }
-    gm_simulate_job_join(sim, machine, segment->job);
+    gm_simulate_machine_job_set(sim, machine, segment->job);
     if (machine->busy_since_ms == 0)
         machine->busy_since_ms = sim->now_ms;
-    return outcome_put(sim, index, GM_SIMULATE_EVENT_OPENED, ready_ms + GM_MACHINE_OPEN_MS);
+    return segment_event_put(sim, index, GM_SIMULATE_EVENT_OPENED, ready_ms + GM_MACHINE_OPEN_MS);
 }
 
 /* Returns the number of steps between copies of the state to the host, for an auditable step. */
-static uint32_t copy_every(const struct gm_sim_segment *segment, uint32_t step)
+static uint32_t state_copy_interval_steps(const struct gm_sim_segment *segment, uint32_t step)
 {
     const double chance = gm_audit_chance(step - segment->first, segment->terms.audit_ppm);
     return gm_diloco_is_inner(&segment->job->inner) || segment->job->inner.fed ||
                    segment->terms.audit_ppm == 0
                ? 1
-               : gm_audit_copy_every(chance, segment->times[true].step_ms,
-                                     gm_speed_copy_ms(segment->job->state_bytes));
+               : gm_audit_state_copy_interval(chance, segment->times[true].step_ms,
+                                              gm_speed_copy_ms(segment->job->state_bytes));
 }
 
 static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index,
                                  const struct gm_step_input *input)
 {
     struct gm_machine *machine = machine_of(sim, index);
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     const struct gm_sim_job *job = segment->job;
     segment->input = *input;
     segment->starved = !has_input(machine, segment);
-    sim->starved += segment->starved && is_given(machine, hand_of(sim, index));
+    sim->starved += segment->starved && broker_knows_feed(machine, worker_at(sim, index));
     if (misbehaves(sim, index, segment->step, GM_STALLS))
         return GM_OK;
     uint64_t fetch_ms = gm_machine_download(sim, machine, job->data_bytes) - 1;
     if (segment->step == segment->first)
         fetch_ms += gm_machine_base_fetch(sim, machine, job, job->inner_programs.gradient);
-    const bool held =
-        segment->terms.audit_ppm != 0 || gm_segment_disputes(&segment->terms, segment->step);
-    const double hold_ms =
-        gm_speed_hold_ms(job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
+    const bool held = segment->terms.audit_ppm != 0 ||
+                      gm_segment_step_is_disputed(&segment->terms, segment->step);
+    const double hold_ms = gm_speed_state_copy_stall_ms(
+        job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
     fetch_ms += gm_simulate_group_borrow(sim, machine, segment);
     const double ms = step_ms(sim, segment, segment->step) +
-                      (held ? hold_ms / copy_every(segment, segment->step) : 0);
+                      (held ? hold_ms / state_copy_interval_steps(segment, segment->step) : 0);
     metrics_of(sim, segment)->device_s += ms / 1000;
-    return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
-                       gm_machine_compute(sim, machine, fetch_ms, ms));
+    return segment_event_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
+                             gm_machine_compute(sim, machine, fetch_ms, ms));
 }
 
-static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, const struct gm_recipe *recipe,
-                       uint32_t step)
+static uint64_t step_forgery_taint(struct gm_market_sim *sim, uint32_t index,
+                                   const struct gm_recipe *recipe, uint32_t step)
 {
-    const bool lies =
-        misbehaves(sim, index, step, GM_FORGES_STEPS) ||
-        (gm_segment_packs(recipe, step) && misbehaves(sim, index, step, GM_FORGES_UPDATES)) ||
-        (!gm_segment_trains(recipe, step) && misbehaves(sim, index, step, GM_FORGES_EVALUATIONS));
-    return lies ? liar_of(machine_of(sim, index), index) : 0;
+    const bool lies = misbehaves(sim, index, step, GM_FORGES_STEPS) ||
+                      (gm_segment_step_ends_replica(recipe, step) &&
+                       misbehaves(sim, index, step, GM_FORGES_UPDATES)) ||
+                      (!gm_segment_step_trains(recipe, step) &&
+                       misbehaves(sim, index, step, GM_FORGES_EVALUATIONS));
+    return lies ? cheater_id(machine_of(sim, index), index) : 0;
 }
 
 /* Makes fake attestations for the first step's gradients. Any bytes will do, since the broker only
@@ -290,15 +296,16 @@ static void state_advance(struct gm_sim_segment *segment, const struct gm_recipe
                           uint32_t step)
 {
     const struct gm_hash seed = gm_fake_state_seed(&segment->origin, step);
-    if (!gm_segment_trains(recipe, step))
+    if (!gm_segment_step_trains(recipe, step))
         return;
-    segment->root_count = gm_segment_packs(recipe, step) ? GM_REPLICA_OUTPUTS : recipe->state_count;
+    segment->root_count =
+        gm_segment_step_ends_replica(recipe, step) ? GM_REPLICA_OUTPUTS : recipe->state_count;
     gm_fake_roots(&seed, segment->taint, segment->state, segment->root_count);
 }
 
 /* Returns the bits of the fake validation loss of the state before `step`. */
-static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_sim_segment *segment,
-                              uint32_t step)
+static uint32_t validation_loss_bits(const struct gm_market_sim *sim,
+                                     const struct gm_sim_segment *segment, uint32_t step)
 {
     const float loss = sim->losses_vary ? gm_fake_loss(&segment->job->inner, &segment->origin, step,
                                                        step == 0 ? 0 : segment->taint)
@@ -318,7 +325,7 @@ static uint64_t step_flops(const struct gm_sim_segment *segment,
 static void step_end(struct gm_market_sim *sim, uint32_t index)
 {
     struct gm_machine *machine = machine_of(sim, index);
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     const struct gm_recipe own = gm_feed_recipe(&segment->job->inner, &segment->input.feed),
                            *recipe = &own;
     const uint32_t step = segment->step;
@@ -327,12 +334,12 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
                                                misbehaves(sim, index, step, GM_CLAIMS_DIVERGENCE)};
     if (segment->stepped.diverged)
         return;
-    const bool trains = gm_segment_trains(recipe, step);
-    const uint64_t forged = lie_of(sim, index, recipe, step);
+    const bool trains = gm_segment_step_trains(recipe, step);
+    const uint64_t forged = step_forgery_taint(sim, index, recipe, step);
     const enum gm_misconduct misconduct = machine->misconduct;
     const uint64_t tokens = own.feed.rollout_count > 0 && misconduct >= GM_FORGES_TOKENS &&
                                     misbehaves(sim, index, step, misconduct)
-                                ? liar_of(machine, index)
+                                ? cheater_id(machine, index)
                                 : 0;
     const uint64_t lie = tokens != 0 ? GM_FAKE_TOKEN_LIE : forged;
     const uint64_t taint = gm_u64_max(segment->taint, gm_fake_taint(&own.feed.rows)) + forged;
@@ -342,8 +349,8 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
     struct gm_step_commit commit = {
         .state = gm_state_root(segment->state, segment->root_count),
         .loss = trains ? LOSS_ONE : 0,
-        .validation = {step == 0 ? validation_of(sim, segment, 0) : GM_STEP_NO_LOSS,
-                       validation_of(sim, segment, step + 1)},
+        .validation = {step == 0 ? validation_loss_bits(sim, segment, 0) : GM_STEP_NO_LOSS,
+                       validation_loss_bits(sim, segment, step + 1)},
         .task_count = gm_segment_task_count(recipe, step),
         .attestations = segment->attestations};
     if (!trains)
@@ -351,11 +358,12 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
     if (recipe->fed)
         gm_simulate_rollouts_commit(
             sim, segment, step,
-            tokens != 0 ? gm_simulate_forged_name(segment->job, step, taint + tokens, misconduct)
-                        : gm_simulate_answers_name(segment->job, step, taint),
+            tokens != 0
+                ? gm_simulate_forged_answers_hash(segment->job, step, taint + tokens, misconduct)
+                : gm_simulate_answers_hash(segment->job, step, taint),
             &commit);
     /* The trace's taint marks a forgery in this step alone, and tells an audit what it can find. */
-    if (gm_segment_traces(&segment->terms, step))
+    if (gm_segment_step_is_traced(&segment->terms, step))
         gm_fake_roots(&commit.state, lie, &commit.trace, 1);
     gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
     if (step == segment->first && trains && !recipe->fed)
@@ -385,19 +393,19 @@ static struct gm_worker_answer evidence_of(const struct gm_sim_segment *segment,
 static enum gm_status evidence_keep(struct gm_market_sim *sim, uint32_t index,
                                     struct gm_worker_answer blob, double ms)
 {
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     gm_buf_append(&segment->evidence, &blob, sizeof blob);
     GM_TRY(segment->evidence.status);
     segment->made = blob;
     metrics_of(sim, segment)->device_s += ms / 1000;
     metrics_of(sim, segment)->evidence_bytes += blob.size_bytes;
-    return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
-                       gm_machine_compute(sim, machine_of(sim, index), 0, ms));
+    return segment_event_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
+                             gm_machine_compute(sim, machine_of(sim, index), 0, ms));
 }
 
 static enum gm_status answers_begin(struct gm_market_sim *sim, uint32_t index, uint32_t step)
 {
-    const struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    const struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     const struct gm_recipe recipe = gm_simulate_step_recipe(sim, segment->job, step);
     struct gm_worker_answer blob = {.size_bytes = gm_feed_answers_bytes(&recipe)};
     GM_TRY(segment->answers.status);
@@ -412,7 +420,7 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
                                      const struct gm_query *query, struct gm_error *err)
 {
     struct gm_machine *machine = machine_of(sim, index);
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     struct gm_sim_job *job = segment->job;
     struct gm_evidence_cost cost;
     struct gm_worker_answer blob;
@@ -428,10 +436,10 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     const double again_ms = saved_ms > 0 ? segment->times[true].shard_ms : 0;
     double ms =
         2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
-        (query->step % copy_every(segment, query->step)) * whole_ms +
-        (gm_query_gradient_alone(query, &recipe, &alone) ? task_ms(machine, job, alone, true)
-         : gm_segment_trains(&recipe, query->step)       ? whole_ms + again_ms
-                                                         : 0);
+        (query->step % state_copy_interval_steps(segment, query->step)) * whole_ms +
+        (gm_query_is_single_gradient(query, &recipe, &alone) ? task_ms(machine, job, alone, true)
+         : gm_segment_step_trains(&recipe, query->step)      ? whole_ms + again_ms
+                                                             : 0);
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
             gm_segment_task(&recipe, query->step, query->challenges[i].task);
@@ -449,12 +457,13 @@ static enum gm_status piece_send(struct gm_market_sim *sim, uint32_t index,
                                  enum gm_simulate_event_kind kind, uint64_t *left_bytes)
 {
     const uint64_t bytes = *left_bytes < PIECE_BYTES ? *left_bytes : PIECE_BYTES;
-    if (misbehaves(sim, index, hand_of(sim, index)->segment.first,
+    if (misbehaves(sim, index, worker_at(sim, index)->segment.first,
                    kind == GM_SIMULATE_EVENT_STATE_PIECE ? GM_WITHHOLDS_RESULTS
                                                          : GM_WITHHOLDS_EVIDENCE))
         return GM_OK;
     *left_bytes -= bytes;
-    return outcome_put(sim, index, kind, gm_machine_upload(sim, machine_of(sim, index), bytes));
+    return segment_event_put(sim, index, kind,
+                             gm_machine_upload(sim, machine_of(sim, index), bytes));
 }
 
 static uint64_t result_bytes(const struct gm_sim_job *job)
@@ -466,7 +475,7 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
                                    const struct gm_worker_actions *actions)
 {
     struct gm_machine *machine = machine_of(sim, index);
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     const bool first = segment->upload_number == 0;
     segment->upload_number = actions->number;
     segment->sends_state = actions->segment.state;
@@ -475,15 +484,15 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
         return piece_send(sim, index, GM_SIMULATE_EVENT_STATE_PIECE, &segment->state_left_bytes);
     gm_simulate_work_end(sim, machine);
     if (!segment->sends_state) /* After a replay, the device is free for any job. */
-        gm_simulate_job_join(sim, machine, NULL);
-    return outcome_put(sim, index, GM_SIMULATE_EVENT_STATE_COPIED,
-                       1 + (uint64_t)gm_speed_copy_ms(segment->state_left_bytes));
+        gm_simulate_machine_job_set(sim, machine, NULL);
+    return segment_event_put(sim, index, GM_SIMULATE_EVENT_STATE_COPIED,
+                             1 + (uint64_t)gm_speed_copy_ms(segment->state_left_bytes));
 }
 
-static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
+static enum gm_status state_upload_finish(struct gm_market_sim *sim, uint32_t index)
 {
     const struct gm_machine *machine = machine_of(sim, index);
-    const struct gm_simulate_worker *hand = hand_of(sim, index);
+    const struct gm_simulate_worker *hand = worker_at(sim, index);
     const struct gm_sim_segment *segment = &hand->segment;
     struct gm_sim_job *job = segment->job;
     if (!segment->sends_state)
@@ -492,7 +501,7 @@ static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
                                            ? job->inner_programs.diloco[GM_DILOCO_PACK]
                                            : job->inner_programs.update;
     for (uint32_t i = 0; i < segment->root_count; i++)
-        GM_TRY(gm_simulate_output_take(machine, hand, program, segment->state, i));
+        GM_TRY(gm_simulate_output_upload(machine, hand, program, segment->state, i));
     metrics_of(sim, segment)->up_bytes += machine->trusted ? 0 : result_bytes(job);
     for (uint32_t step = segment->first; step < segment->step; step++)
         job->step_ms[step] = machine->trusted ? 0 : (float)step_ms(sim, segment, step);
@@ -506,7 +515,7 @@ enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index
                                        const struct gm_worker_actions *actions,
                                        struct gm_error *err)
 {
-    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &worker_at(sim, index)->segment;
     if (!actions->segment.active) {
         if (segment->job != NULL && segment->upload_number == 0)
             gm_simulate_work_end(sim, machine_of(sim, index));
@@ -532,7 +541,7 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
                                            const struct gm_simulate_event *moment,
                                            struct gm_worker_event *event)
 {
-    struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
+    struct gm_simulate_worker *hand = worker_at(sim, moment->hand);
     struct gm_sim_segment *segment = &hand->segment;
     bool repeats;
     event->kind = GM_WORKER_TICK;
@@ -569,8 +578,8 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
         if (segment->evidence_left_bytes > 0)
             return piece_send(sim, moment->hand, moment->kind, &segment->evidence_left_bytes);
         event->kind = GM_WORKER_EVIDENCE_SENT;
-        event->status = gm_simulate_blob_take(machine_of(sim, moment->hand), hand,
-                                              &segment->sent.root, segment->sent.size_bytes);
+        event->status = gm_simulate_blob_upload(machine_of(sim, moment->hand), hand,
+                                                &segment->sent.root, segment->sent.size_bytes);
         return GM_OK;
     case GM_SIMULATE_EVENT_STATE_COPIED:
         event->kind = GM_WORKER_UPLOAD_FREE;
@@ -579,7 +588,7 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
     default:
         if (segment->state_left_bytes > 0)
             return piece_send(sim, moment->hand, moment->kind, &segment->state_left_bytes);
-        event->status = state_arrive(sim, moment->hand);
+        event->status = state_upload_finish(sim, moment->hand);
         event->kind = event->status == GM_OK ? GM_WORKER_UPLOAD_DONE : GM_WORKER_UPLOAD_FAILED;
         event->number = segment->upload_number;
         return GM_OK;

@@ -20,7 +20,7 @@ static void key_make(struct gm_market_sim *sim, struct gm_key *key)
 
 static uint64_t rate_draw(struct gm_market_sim *sim, uint64_t mean)
 {
-    return sim->options.identical ? mean : gm_simulate_random_about(sim, mean);
+    return sim->options.identical ? mean : gm_simulate_random_near(sim, mean);
 }
 
 static void machine_make(struct gm_market_sim *sim, struct gm_machine *machine, size_t key)
@@ -125,10 +125,10 @@ enum gm_status gm_simulate_begin(struct gm_market_sim *sim, struct gm_error *err
 
 /* ---- handling events ---- */
 
-static enum gm_status broker_trouble(struct gm_sim_broker *at, struct gm_error *err)
+static enum gm_status broker_faults_inject(struct gm_sim_broker *at, struct gm_error *err)
 {
     struct gm_market_sim *sim = at->sim;
-    if (gm_simulate_random_strikes(sim, sim->options.trouble_ms, SECOND_MS)) {
+    if (gm_simulate_random_event_occurs(sim, sim->options.trouble_ms, SECOND_MS)) {
         if (gm_simulate_random_chance(sim, 500000))
             return gm_simulate_broker_start(at, err);
         at->full_until_ms = sim->now_ms + FULL_MS;
@@ -149,20 +149,20 @@ static bool is_banned(const struct gm_machine *machine)
     return standing.banned;
 }
 
-static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error *err)
+static enum gm_status worker_churn_simulate(struct gm_market_sim *sim, struct gm_error *err)
 {
     const uint64_t away_ms =
         sim->options.away_ms != 0 ? sim->options.away_ms : sim->options.stay_ms / AWAY_PART + 1;
     for (size_t i = sim->options.house_count; i < sim->machine_count && sim->options.stay_ms != 0;
          i++) {
         const bool here = sim->machines[i].hands[0].worker != NULL;
-        if (here && gm_simulate_random_strikes(sim, sim->options.stay_ms, SECOND_MS)) {
-            GM_TRY(gm_simulate_broker_leave(sim, i, err));
+        if (here && gm_simulate_random_event_occurs(sim, sim->options.stay_ms, SECOND_MS)) {
+            GM_TRY(gm_simulate_connections_close(sim, i, err));
             gm_simulate_workers_stop(sim, i);
             sim->out->left++;
             if (sim->options.tell != NULL)
                 sim->options.tell(sim->now_ms, i + 1, "dropped out");
-        } else if (!here && gm_simulate_random_strikes(sim, away_ms, SECOND_MS) &&
+        } else if (!here && gm_simulate_random_event_occurs(sim, away_ms, SECOND_MS) &&
                    !is_banned(&sim->machines[i])) {
             GM_TRY(gm_simulate_workers_start(sim, i, err));
         }
@@ -170,14 +170,15 @@ static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error 
     return GM_OK;
 }
 
-static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
-                                  struct gm_error *err)
+static enum gm_status second_tick_handle(struct gm_market_sim *sim,
+                                         const struct gm_simulate_event *moment,
+                                         struct gm_error *err)
 {
     GM_TRY(gm_simulate_event_put(sim, SECOND_MS, moment));
     for (struct gm_sim_broker *at = sim->brokers; at < sim->brokers + sim->broker_count; at++) {
         if (sim->now_ms < at->wakes_ms)
             continue;
-        GM_TRY(broker_trouble(at, err));
+        GM_TRY(broker_faults_inject(at, err));
         struct gm_broker_event tick = {.kind = GM_BROKER_TICK,
                                        .cut_off = at->cut_ms != 0 && sim->now_ms >= at->cut_ms &&
                                                   sim->now_ms < at->online_ms};
@@ -185,11 +186,11 @@ static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_sim
         if (at->config.partition_count != 0)
             GM_TRY(gm_simulate_broker_exchange(at, err));
     }
-    return workers_change(sim, err);
+    return worker_churn_simulate(sim, err);
 }
 
-static enum gm_status moment_take(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
-                                  struct gm_error *err)
+static enum gm_status event_dispatch(struct gm_market_sim *sim,
+                                     const struct gm_simulate_event *moment, struct gm_error *err)
 {
     if (moment->kind == GM_SIMULATE_EVENT_TO_BROKER && sim->now_ms < moment->at->online_ms)
         return GM_OK;
@@ -201,9 +202,9 @@ static enum gm_status moment_take(struct gm_market_sim *sim, const struct gm_sim
     case GM_SIMULATE_EVENT_CHECKED:
         return gm_simulate_broker_check_end(moment, err);
     case GM_SIMULATE_EVENT_SECOND:
-        return second_pass(sim, moment, err);
+        return second_tick_handle(sim, moment, err);
     default:
-        return gm_simulate_workers_moment(sim, moment, err);
+        return gm_simulate_worker_event_handle(sim, moment, err);
     }
 }
 
@@ -213,7 +214,7 @@ enum gm_status gm_simulate_advance(struct gm_market_sim *sim, enum gm_simulate_e
     struct gm_simulate_event moment;
     if (!gm_simulate_event_next(sim, &moment))
         return gm_error_set(err, GM_INTERNAL, "the simulation has not begun");
-    const enum gm_status status = moment_take(sim, &moment, err);
+    const enum gm_status status = event_dispatch(sim, &moment, err);
     gm_mem_free(moment.bytes);
     *kind = moment.kind;
     return status;
@@ -221,7 +222,7 @@ enum gm_status gm_simulate_advance(struct gm_market_sim *sim, enum gm_simulate_e
 
 /* ---- a whole run ---- */
 
-static enum gm_status watch(struct gm_market_sim *sim, struct gm_error *err)
+static enum gm_status watch_hook_call(struct gm_market_sim *sim, struct gm_error *err)
 {
     return sim->options.watch == NULL ? GM_OK
                                       : sim->options.watch(sim->options.watch_ctx, sim, err);
@@ -233,8 +234,9 @@ static void job_explain(struct gm_market_sim *sim, const struct gm_broker_job *j
     char text[GM_WIRE_TEXT_MAX];
     gm_buf_init(out, EXPLANATION_BYTES_MAX);
     if (job->state == GM_JOB_RUNNING) {
-        (void)gm_broker_story(sim->brokers->broker, gm_simulate_broker_now(sim->brokers),
-                              (struct gm_bytes){job->id.bytes, GM_ID_BYTES}, out);
+        (void)gm_broker_explanation_write(sim->brokers->broker,
+                                          gm_simulate_broker_now(sim->brokers),
+                                          (struct gm_bytes){job->id.bytes, GM_ID_BYTES}, out);
         return;
     }
     gm_broker_choice_text(job, text);
@@ -273,11 +275,11 @@ static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
         GM_TRY(gm_simulate_broker_start(&sim->brokers[i], err));
     for (size_t i = 0; i < sim->job_count; i++)
         GM_TRY(gm_simulate_submit(sim, i, err));
-    GM_TRY(watch(sim, err));
+    GM_TRY(watch_hook_call(sim, err));
     GM_TRY(gm_simulate_begin(sim, err));
     while (sim->now_ms < sim->options.limit_ms) {
         GM_TRY(gm_simulate_advance(sim, &kind, err));
-        GM_TRY(watch(sim, err));
+        GM_TRY(watch_hook_call(sim, err));
         if (sim->now_ms < looked_ms + SECOND_MS)
             continue;
         looked_ms = sim->now_ms;
@@ -296,8 +298,8 @@ static void broker_load_sum(struct gm_market_sim *sim)
 {
     const double passed_ms = (double)sim->now_ms;
     uint64_t checked_ms = sim->checking_ms;
-    gm_line_cut(&sim->line_sending, sim->now_ms);
-    gm_line_cut(&sim->line_in, sim->now_ms);
+    gm_line_reservations_cancel(&sim->line_sending, sim->now_ms);
+    gm_line_reservations_cancel(&sim->line_in, sim->now_ms);
     for (size_t i = 0; i < sim->broker_count; i++) {
         for (size_t j = 0; j < GM_SIM_CHECKERS; j++)
             checked_ms -=
@@ -309,7 +311,7 @@ static void broker_load_sum(struct gm_market_sim *sim)
         (double)checked_ms / passed_ms / (GM_SIM_CHECKERS * (double)sim->broker_count);
 }
 
-static void sum_up(struct gm_market_sim *sim)
+static void results_summarize(struct gm_market_sim *sim)
 {
     struct gm_simulated *out = sim->out;
     const double passed_ms = (double)sim->now_ms;
@@ -318,9 +320,9 @@ static void sum_up(struct gm_market_sim *sim)
     broker_load_sum(sim);
     for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
         struct gm_machine *machine = &sim->machines[i];
-        gm_line_cut(&machine->device, sim->now_ms);
-        gm_line_cut(&machine->link, sim->now_ms);
-        gm_simulate_job_join(sim, machine, NULL);
+        gm_line_reservations_cancel(&machine->device, sim->now_ms);
+        gm_line_reservations_cancel(&machine->link, sim->now_ms);
+        gm_simulate_machine_job_set(sim, machine, NULL);
         out->computing += (double)machine->device.used_ms / passed_ms / sim->options.worker_count;
         out->transferring += (double)machine->link.used_ms / passed_ms / sim->options.worker_count;
         if (machine->busy_since_ms != 0)
@@ -330,7 +332,7 @@ static void sum_up(struct gm_market_sim *sim)
         out->banned_honest += is_banned(machine) && !machine->liar;
     }
     out->at_work = (double)sim->busy_ms / passed_ms / sim->options.worker_count;
-    gm_simulate_jobs_sum(sim);
+    gm_simulate_jobs_summarize(sim);
     for (size_t i = 0; i < sim->job_count; i++) {
         const struct gm_broker_job *job = gm_simulate_broker_job(sim, i);
         if (job != NULL && out->jobs[i].ended_ms == 0)
@@ -347,9 +349,9 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
     if (status == GM_OK)
         status = run(&sim, err);
     if (status == GM_OK || status == GM_CANCELLED)
-        sum_up(&sim);
+        results_summarize(&sim);
     if (status == GM_OK)
-        status = sim.starved == 0 ? gm_simulate_broker_books_check(sim.brokers, err)
+        status = sim.starved == 0 ? gm_simulate_broker_ledger_check(sim.brokers, err)
                                   : gm_error_set(err, GM_INTERNAL,
                                                  "a segment names a blob that it cannot fetch");
     gm_simulate_fini(&sim);

@@ -76,7 +76,7 @@ struct gm_simulate_files {
     enum gm_status (*read)(void *ctx, const struct gm_hash *root, uint64_t offset_bytes, void *out,
                            size_t size_bytes);
 };
-struct gm_simulate_files gm_simulate_files_of(struct gm_blob_store *store);
+struct gm_simulate_files gm_simulate_files_from_store(struct gm_blob_store *store);
 
 /* A job as a buyer submits it. Its model weights need not be present in `files`. */
 struct gm_simulate_job {

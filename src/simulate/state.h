@@ -272,7 +272,8 @@ struct gm_market_sim {
     int64_t unix_shift_ms; /* the offset of the brokers' wall clock */
     uint64_t tick_ms;      /* the tick interval of a worker that is not waiting for a reply */
     uint32_t catch_ppm;    /* the probability that an audit detects a forged result */
-    bool losses_vary; /* If set, losses (gm_fake_word) and feeds vary; otherwise each loss is 1. */
+    bool losses_vary; /* If set, losses (gm_fake_result_first_word) and feeds vary; otherwise each
+                         loss is 1. */
     /* If set, audits find mostly zeros in segments started from a forged state. */
     bool forges_zeros;
     struct gm_event_queue agenda;
@@ -323,10 +324,11 @@ bool gm_simulate_random_fault(struct gm_market_sim *sim, uint32_t ppm);
 /* Returns a random delay below `bound_ms` if jitter is enabled, and otherwise 0. */
 uint64_t gm_simulate_random_jitter(struct gm_market_sim *sim, uint64_t bound_ms);
 /* Draws whether an event with mean interval `mean_ms` (0 for never) occurs within `passed_ms`. */
-bool gm_simulate_random_strikes(struct gm_market_sim *sim, uint64_t mean_ms, uint64_t passed_ms);
+bool gm_simulate_random_event_occurs(struct gm_market_sim *sim, uint64_t mean_ms,
+                                     uint64_t passed_ms);
 void gm_simulate_random_bytes(struct gm_market_sim *sim, uint8_t *out, size_t size_bytes);
 /* Returns a random value between a quarter of `middle` and four times `middle`. */
-uint64_t gm_simulate_random_about(struct gm_market_sim *sim, uint64_t middle);
+uint64_t gm_simulate_random_near(struct gm_market_sim *sim, uint64_t middle);
 /* Schedules an event `after_ms` from now. It takes ownership of moment->bytes, even on failure. */
 enum gm_status gm_simulate_event_put(struct gm_market_sim *sim, uint64_t after_ms,
                                      const struct gm_simulate_event *moment) GM_MUST_USE;
@@ -346,18 +348,18 @@ struct gm_sim_job *gm_simulate_job_named(const struct gm_market_sim *sim,
 const struct gm_broker_lease *gm_simulate_lease_find(const struct gm_sim_broker *at,
                                                      const uint8_t lease[static GM_ID_BYTES]);
 /* Charges the machine's time to `job` from now on, or to no job if that is NULL. */
-void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
-                          struct gm_sim_job *job);
+void gm_simulate_machine_job_set(struct gm_market_sim *sim, struct gm_machine *machine,
+                                 struct gm_sim_job *job);
 /* Records the compute time of a worker's task, once its result has reached the broker. */
-void gm_simulate_job_result(const struct gm_machine *machine,
-                            const struct gm_simulate_worker *hand);
-void gm_simulate_jobs_sum(struct gm_market_sim *sim);
+void gm_simulate_task_time_record(const struct gm_machine *machine,
+                                  const struct gm_simulate_worker *hand);
+void gm_simulate_jobs_summarize(struct gm_market_sim *sim);
 
 /* ---- the time that things take on a machine (machine.c) ---- */
 double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_program *program,
                           uint64_t flops, bool traced);
 /* Returns the time that a trusted worker needs for DiLoCo's outer optimizer step. */
-double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program);
+double gm_machine_outer_step_ms(const struct gm_machine *machine, const struct gm_program *program);
 enum { GM_MACHINE_OPEN_MS = 1000 }; /* time to read and plan a segment's recipe and programs */
 /* These reserve the device or link, and return the milliseconds until the work is done. */
 uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
@@ -371,7 +373,7 @@ uint64_t gm_machine_download_bulk(struct gm_market_sim *sim, struct gm_machine *
 uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *machine,
                                const struct gm_sim_job *job, const struct gm_program *program);
 /* Cancels the busy time that is reserved after `now_ms`, so that it does not count as used. */
-void gm_line_cut(struct gm_line *line, uint64_t now_ms);
+void gm_line_reservations_cancel(struct gm_line *line, uint64_t now_ms);
 
 /* ---- a broker's blobs (blobs.c) ---- */
 struct gm_broker_blobs gm_simulate_blobs(struct gm_sim_broker *at);
@@ -380,14 +382,14 @@ enum gm_status gm_simulate_blob_add(struct gm_blob_table *blobs,
                                     const struct gm_hash *root) GM_MUST_USE;
 void gm_simulate_blobs_sweep(struct gm_sim_broker *at);
 /* Simulates a blob upload under the worker's lease, with the real broker's permission check. */
-enum gm_status gm_simulate_blob_take(const struct gm_machine *machine,
-                                     const struct gm_simulate_worker *hand,
-                                     const struct gm_hash *root, uint64_t size_bytes) GM_MUST_USE;
-/* Simulates the upload of one of the program's outputs, like gm_simulate_blob_take. */
-enum gm_status gm_simulate_output_take(const struct gm_machine *machine,
+enum gm_status gm_simulate_blob_upload(const struct gm_machine *machine,
                                        const struct gm_simulate_worker *hand,
-                                       const struct gm_program *program,
-                                       const struct gm_hash *roots, uint32_t output) GM_MUST_USE;
+                                       const struct gm_hash *root, uint64_t size_bytes) GM_MUST_USE;
+/* Simulates the upload of one of the program's outputs, like gm_simulate_blob_upload. */
+enum gm_status gm_simulate_output_upload(const struct gm_machine *machine,
+                                         const struct gm_simulate_worker *hand,
+                                         const struct gm_program *program,
+                                         const struct gm_hash *roots, uint32_t output) GM_MUST_USE;
 
 /* ---- a broker (broker.c) ---- */
 /* The request handle of buyers and the operator, who get their replies at once. */
@@ -405,15 +407,15 @@ enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_brok
 enum gm_status gm_simulate_broker_receive(const struct gm_simulate_event *moment,
                                           struct gm_error *err) GM_MUST_USE;
 /* Closes the machine's connections, and tells the broker that its requests are abandoned. */
-enum gm_status gm_simulate_broker_leave(struct gm_market_sim *sim, size_t machine,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_connections_close(struct gm_market_sim *sim, size_t machine,
+                                             struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *moment,
                                             struct gm_error *err) GM_MUST_USE;
 /* Delivers the other partitions' notices and messages to this broker. */
 enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at,
                                            struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_simulate_broker_books_check(const struct gm_sim_broker *at,
-                                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_broker_ledger_check(const struct gm_sim_broker *at,
+                                               struct gm_error *err) GM_MUST_USE;
 struct gm_broker_time gm_simulate_broker_now(const struct gm_sim_broker *at);
 
 /* ---- buyers and the operator (clients.c) ---- */
@@ -447,11 +449,11 @@ struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const stru
 /* Returns the recipe that defines the tasks of this step of a segment, for any kind of job. */
 struct gm_recipe gm_simulate_step_recipe(const struct gm_market_sim *sim,
                                          const struct gm_sim_job *job, uint32_t step);
-struct gm_hash gm_simulate_answers_name(const struct gm_sim_job *job, uint32_t step,
+struct gm_hash gm_simulate_answers_hash(const struct gm_sim_job *job, uint32_t step,
                                         uint64_t taint);
 /* Returns the fake hash of generated answers whose tokens a cheater forged by `misconduct`. */
-struct gm_hash gm_simulate_forged_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint,
-                                       enum gm_misconduct misconduct);
+struct gm_hash gm_simulate_forged_answers_hash(const struct gm_sim_job *job, uint32_t step,
+                                               uint64_t taint, enum gm_misconduct misconduct);
 /* Writes fake lengths of the generated `answers`, and points `feed` to them if it uses lengths. */
 void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
                               uint32_t step, const struct gm_hash *answers, struct gm_feed *feed,
@@ -473,19 +475,19 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t machi
                                          struct gm_error *err) GM_MUST_USE;
 void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t machine);
 /* Sends an event to both workers of a running machine. A failure event means a lost device. */
-enum gm_status gm_simulate_workers_tell(struct gm_market_sim *sim, size_t machine,
-                                        enum gm_worker_event_kind kind,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_workers_notify(struct gm_market_sim *sim, size_t machine,
+                                          enum gm_worker_event_kind kind,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Makes the machine's pending requests fail, as they do when its connection closes. */
 enum gm_status gm_simulate_workers_disconnect(struct gm_market_sim *sim,
                                               size_t machine) GM_MUST_USE;
-enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
-                                          const struct gm_simulate_event *moment,
-                                          struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_worker_event_handle(struct gm_market_sim *sim,
+                                               const struct gm_simulate_event *moment,
+                                               struct gm_error *err) GM_MUST_USE;
 /* Schedules an event for the worker `hand`. It is dropped if the worker restarts first. */
-enum gm_status gm_simulate_outcome_put(struct gm_market_sim *sim, uint32_t hand,
-                                       enum gm_simulate_event_kind kind, uint64_t number,
-                                       uint64_t after_ms) GM_MUST_USE;
+enum gm_status gm_simulate_worker_event_put(struct gm_market_sim *sim, uint32_t hand,
+                                            enum gm_simulate_event_kind kind, uint64_t number,
+                                            uint64_t after_ms) GM_MUST_USE;
 /* Sends a worker's message to the broker, and discards the reply. */
 enum gm_status gm_simulate_message_post(struct gm_market_sim *sim, uint32_t hand,
                                         const struct gm_message *message) GM_MUST_USE;

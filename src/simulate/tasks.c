@@ -11,8 +11,8 @@ enum { ANSWER_MS = 200, COPY_MS = 200 };
 
 /* Returns the bytes that a task must download apart from the base model. All shards of a step use
    the same weights, which are fetched only once. */
-static uint64_t inputs_fetch(struct gm_machine *machine, const struct gm_simulate_worker *hand,
-                             uint32_t step)
+static uint64_t input_download_bytes(struct gm_machine *machine,
+                                     const struct gm_simulate_worker *hand, uint32_t step)
 {
     const struct gm_program *program = hand->program;
     const bool has_weights = machine->weights_job == hand->job && machine->weights_step == step;
@@ -90,7 +90,7 @@ static bool is_outer_step(const struct gm_simulate_worker *hand)
 
 /* Returns whether this task reports a divergence. In the step at which the job is set to diverge,
    only the first shard's gradient task does. */
-static bool diverges(const struct gm_sim_job *job, const struct gm_task *task)
+static bool task_diverges(const struct gm_sim_job *job, const struct gm_task *task)
 {
     if (job == NULL || task->step + 1 != job->diverges || gm_diloco_is_outer(&job->recipe) ||
         !gm_hash_equal(&task->program, &job->recipe.gradient_program))
@@ -103,17 +103,17 @@ static bool diverges(const struct gm_sim_job *job, const struct gm_task *task)
     return false;
 }
 
-static void conduct_choose(struct gm_market_sim *sim, uint32_t index, const struct gm_task *task,
-                           bool by_cpu)
+static void task_behavior_choose(struct gm_market_sim *sim, uint32_t index,
+                                 const struct gm_task *task, bool by_cpu)
 {
     const struct gm_machine *machine = &sim->machines[index / 2];
     struct gm_simulate_worker *hand = &sim->machines[index / 2].hands[index % 2];
     hand->conduct = (struct gm_sim_conduct){
         .taint = machine->liar ? index + 1 : 0,
-        .diverges = diverges(hand->job, task),
+        .diverges = task_diverges(hand->job, task),
         .caught = machine->liar && gm_simulate_random_chance(sim, sim->catch_ppm),
         .compute_ms = is_outer_step(hand)
-                          ? gm_machine_outer_ms(machine, hand->program)
+                          ? gm_machine_outer_step_ms(machine, hand->program)
                           : gm_machine_task_ms(machine, hand->program, hand->done.flops,
                                                hand->done.has_trace)};
     if (sim->hooks.task != NULL)
@@ -161,7 +161,7 @@ static enum gm_status task_compute(struct gm_market_sim *sim, uint32_t index,
         .flops = hand->job != NULL ? flops_of(hand->job->given, hand->program, task)
                                    : gm_program_flops(hand->program),
         .has_trace = gm_profile_is_exact(task->profile)};
-    conduct_choose(sim, index, task, actions->by_processor);
+    task_behavior_choose(sim, index, task, actions->by_processor);
     return result_make(hand, index, task, &name);
 }
 
@@ -178,12 +178,13 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     GM_TRY(status);
     if (machine->busy_since_ms == 0)
         machine->busy_since_ms = sim->now_ms;
-    gm_simulate_job_join(sim, machine, hand->job);
-    const uint64_t inputs_ms = gm_machine_download(sim, machine, inputs_fetch(machine, hand, step));
+    gm_simulate_machine_job_set(sim, machine, hand->job);
+    const uint64_t inputs_ms =
+        gm_machine_download(sim, machine, input_download_bytes(machine, hand, step));
     const uint64_t base_ms =
         hand->job != NULL ? gm_machine_base_fetch(sim, machine, hand->job, hand->program) : 0;
     const uint64_t fetch_ms = base_ms > inputs_ms ? base_ms : inputs_ms;
-    return gm_simulate_outcome_put(
+    return gm_simulate_worker_event_put(
         sim, index, GM_SIMULATE_EVENT_TASK_DONE, actions->number,
         gm_machine_compute(sim, machine, fetch_ms, hand->conduct.compute_ms));
 }
@@ -224,7 +225,8 @@ static enum gm_status answer_begin(struct gm_market_sim *sim, uint32_t index, ui
         return gm_simulate_message_post(sim, index, &release);
     return evasion == GM_EVADES_BY_SILENCE
                ? GM_OK
-               : gm_simulate_outcome_put(sim, index, GM_SIMULATE_EVENT_ANSWERED, number, after_ms);
+               : gm_simulate_worker_event_put(sim, index, GM_SIMULATE_EVENT_ANSWERED, number,
+                                              after_ms);
 }
 
 /* Makes the fake answer to an audit challenge. Its size is the one that the broker expects. */
@@ -267,18 +269,18 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
     const uint64_t pause_ms = gm_simulate_random_jitter(sim, COPY_MS);
     hand->late = actions->late;
     if (!hand->copied && (actions->from_ram || gm_simulate_random_jitter(sim, 4) != 1))
-        return gm_simulate_outcome_put(sim, index, GM_SIMULATE_EVENT_UPLOAD_FREE, actions->number,
-                                       1 + pause_ms);
+        return gm_simulate_worker_event_put(sim, index, GM_SIMULATE_EVENT_UPLOAD_FREE,
+                                            actions->number, 1 + pause_ms);
     const uint64_t bytes =
         hand->answer.size_bytes + gm_program_outputs_bytes(program, 0, program->output_count);
     uint64_t after_ms = pause_ms + store_ms(hand) + gm_machine_upload(sim, machine, bytes);
     if (hand->late.count > 0 && sim->options.faults.jitter_ms != 0) {
-        GM_TRY(gm_simulate_outcome_put(sim, index, GM_SIMULATE_EVENT_EARLY, actions->number,
-                                       after_ms));
+        GM_TRY(gm_simulate_worker_event_put(sim, index, GM_SIMULATE_EVENT_EARLY, actions->number,
+                                            after_ms));
         after_ms += gm_simulate_random_jitter(sim, 6 * sim->options.faults.jitter_ms);
     }
-    return gm_simulate_outcome_put(sim, index, GM_SIMULATE_EVENT_UPLOADED, actions->number,
-                                   after_ms);
+    return gm_simulate_worker_event_put(sim, index, GM_SIMULATE_EVENT_UPLOADED, actions->number,
+                                        after_ms);
 }
 
 static enum gm_status outputs_upload(const struct gm_machine *machine,
@@ -286,12 +288,12 @@ static enum gm_status outputs_upload(const struct gm_machine *machine,
 {
     for (uint32_t i = 0; hand->chain == NULL && i < hand->program->output_count; i++) {
         if (late_too || i < hand->late.first || i - hand->late.first >= hand->late.count)
-            GM_TRY(gm_simulate_output_take(machine, hand, hand->program, hand->roots, i));
+            GM_TRY(gm_simulate_output_upload(machine, hand, hand->program, hand->roots, i));
     }
     return GM_OK;
 }
 
-static enum gm_status early_tell(struct gm_market_sim *sim, uint32_t index)
+static enum gm_status early_outputs_announce(struct gm_market_sim *sim, uint32_t index)
 {
     const struct gm_machine *machine = &sim->machines[index / 2];
     struct gm_message message = {.type = GM_MESSAGE_EARLY};
@@ -305,10 +307,10 @@ static enum gm_status upload_end(const struct gm_machine *machine,
                                  const struct gm_simulate_worker *hand)
 {
     GM_TRY(outputs_upload(machine, hand, true));
-    gm_simulate_job_result(machine, hand);
-    return hand->answer.size_bytes == 0
-               ? GM_OK
-               : gm_simulate_blob_take(machine, hand, &hand->answer.root, hand->answer.size_bytes);
+    gm_simulate_task_time_record(machine, hand);
+    return hand->answer.size_bytes == 0 ? GM_OK
+                                        : gm_simulate_blob_upload(machine, hand, &hand->answer.root,
+                                                                  hand->answer.size_bytes);
 }
 
 /* ---- actions and their outcomes ---- */
@@ -347,7 +349,7 @@ enum gm_status gm_simulate_task_outcome(struct gm_market_sim *sim,
         return GM_OK;
     case GM_SIMULATE_EVENT_EARLY:
         event->kind = GM_WORKER_TICK;
-        return early_tell(sim, moment->hand);
+        return early_outputs_announce(sim, moment->hand);
     default:
         event->status = upload_end(machine, hand);
         event->kind = event->status == GM_OK ? GM_WORKER_UPLOAD_DONE : GM_WORKER_UPLOAD_FAILED;

@@ -12,17 +12,17 @@ enum {
     STAY_MS = 1000, /* the minimum time that a worker stays at one broker partition */
 };
 
-static struct gm_simulate_worker *hand_of(struct gm_market_sim *sim, uint32_t index)
+static struct gm_simulate_worker *worker_at(struct gm_market_sim *sim, uint32_t index)
 {
     return &sim->machines[index / 2].hands[index % 2];
 }
 
-enum gm_status gm_simulate_outcome_put(struct gm_market_sim *sim, uint32_t hand,
-                                       enum gm_simulate_event_kind kind, uint64_t number,
-                                       uint64_t after_ms)
+enum gm_status gm_simulate_worker_event_put(struct gm_market_sim *sim, uint32_t hand,
+                                            enum gm_simulate_event_kind kind, uint64_t number,
+                                            uint64_t after_ms)
 {
     const struct gm_simulate_event moment = {
-        .kind = kind, .hand = hand, .life = hand_of(sim, hand)->life, .number = number};
+        .kind = kind, .hand = hand, .life = worker_at(sim, hand)->life, .number = number};
     return gm_simulate_event_put(sim, after_ms, &moment);
 }
 
@@ -32,13 +32,13 @@ enum gm_status gm_simulate_outcome_put(struct gm_market_sim *sim, uint32_t hand,
 static enum gm_status tick_put(struct gm_market_sim *sim, uint32_t hand, uint64_t after_ms,
                                uint64_t number)
 {
-    hand_of(sim, hand)->ticks = true;
-    return gm_simulate_outcome_put(sim, hand, GM_SIMULATE_EVENT_TICK, number, after_ms);
+    worker_at(sim, hand)->ticks = true;
+    return gm_simulate_worker_event_put(sim, hand, GM_SIMULATE_EVENT_TICK, number, after_ms);
 }
 
 /* Returns the private dataset that this machine holds for federated learning, if any. The first
    untrusted worker gets the first dataset, and so on through all jobs. */
-static struct gm_bytes sites_of(const struct gm_market_sim *sim, size_t machine)
+static struct gm_bytes private_dataset_of(const struct gm_market_sim *sim, size_t machine)
 {
     size_t number = machine / sim->options.slot_count - sim->options.house_count;
     for (size_t i = 0; i < sim->job_count && !sim->machines[machine].trusted; i++) {
@@ -82,7 +82,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
                                                 .offer = offer_of(sim, index),
                                                 .group = sim->options.groups,
                                                 .wait_ms = GM_WORKER_LEASE_WAIT_MS,
-                                                .sites = sites_of(sim, index),
+                                                .sites = private_dataset_of(sim, index),
                                                 .second = i != 0};
         struct gm_simulate_worker *hand = &machine->hands[i];
         hand->life++;
@@ -123,11 +123,11 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
     }
     gm_simulate_work_end(sim, machine);
     memory_drop(sim, machine);
-    gm_simulate_job_join(sim, machine, NULL);
-    gm_line_cut(&machine->device, sim->now_ms);
-    gm_line_cut(&machine->up, sim->now_ms);
-    gm_line_cut(&machine->down, sim->now_ms);
-    gm_line_cut(&machine->link, sim->now_ms);
+    gm_simulate_machine_job_set(sim, machine, NULL);
+    gm_line_reservations_cancel(&machine->device, sim->now_ms);
+    gm_line_reservations_cancel(&machine->up, sim->now_ms);
+    gm_line_reservations_cancel(&machine->down, sim->now_ms);
+    gm_line_reservations_cancel(&machine->link, sim->now_ms);
 }
 
 /* ---- the network ---- */
@@ -161,10 +161,10 @@ enum gm_status gm_simulate_message_post(struct gm_market_sim *sim, uint32_t hand
     return request_post(sim, message, (struct gm_simulate_event){.hand = hand, .life = 0});
 }
 
-static struct gm_simulate_event timeout_of(struct gm_market_sim *sim, uint32_t index,
-                                           enum gm_channel channel)
+static struct gm_simulate_event timeout_event_make(struct gm_market_sim *sim, uint32_t index,
+                                                   enum gm_channel channel)
 {
-    const struct gm_simulate_worker *hand = hand_of(sim, index);
+    const struct gm_simulate_worker *hand = worker_at(sim, index);
     return (struct gm_simulate_event){.kind = GM_SIMULATE_EVENT_UNANSWERED,
                                       .hand = index,
                                       .life = hand->life,
@@ -172,15 +172,15 @@ static struct gm_simulate_event timeout_of(struct gm_market_sim *sim, uint32_t i
                                       .channel = channel};
 }
 
-static enum gm_status question_send(struct gm_market_sim *sim, uint32_t index,
-                                    const struct gm_message *message, uint64_t number,
-                                    enum gm_channel channel, uint64_t wait_ms)
+static enum gm_status request_send_with_timeout(struct gm_market_sim *sim, uint32_t index,
+                                                const struct gm_message *message, uint64_t number,
+                                                enum gm_channel channel, uint64_t wait_ms)
 {
-    struct gm_simulate_worker *hand = hand_of(sim, index);
+    struct gm_simulate_worker *hand = worker_at(sim, index);
     hand->asked[channel] = channel == GM_CHANNEL_ASK ? number : ++sim->beats;
     if (message->type == GM_MESSAGE_LEASE_ASK)
         hand->asked_ms = sim->now_ms;
-    const struct gm_simulate_event timeout = timeout_of(sim, index, channel);
+    const struct gm_simulate_event timeout = timeout_event_make(sim, index, channel);
     GM_TRY(gm_simulate_event_put(sim, wait_ms, &timeout));
     return request_post(sim, message, timeout);
 }
@@ -189,7 +189,7 @@ enum gm_status gm_simulate_workers_disconnect(struct gm_market_sim *sim, size_t 
 {
     for (uint32_t i = 0; i < 2 * GM_CHANNEL_COUNT; i++) {
         const struct gm_simulate_event timeout =
-            timeout_of(sim, (uint32_t)machine * 2 + i % 2, (enum gm_channel)(i / 2));
+            timeout_event_make(sim, (uint32_t)machine * 2 + i % 2, (enum gm_channel)(i / 2));
         if (timeout.number != 0)
             GM_TRY(gm_simulate_event_put(sim, 1 + gm_simulate_random_draw(sim) % WAY_MS, &timeout));
     }
@@ -198,43 +198,43 @@ enum gm_status gm_simulate_workers_disconnect(struct gm_market_sim *sim, size_t 
 
 /* Moves all devices of one worker key to another broker partition together, but only once none of
    them has a lease or awaits a verdict. */
-static enum gm_status key_move(struct gm_market_sim *sim, size_t machine, uint32_t partition,
-                               struct gm_error *err)
+static enum gm_status worker_partition_move(struct gm_market_sim *sim, size_t machine,
+                                            uint32_t partition, struct gm_error *err)
 {
     const size_t first = machine - sim->machines[machine].slot,
                  end = first + sim->options.slot_count;
     bool stays = sim->now_ms < sim->machines[machine].moved_ms + STAY_MS;
     for (size_t i = 2 * first; i < 2 * end; i++) {
-        const struct gm_worker *worker = hand_of(sim, (uint32_t)i)->worker;
+        const struct gm_worker *worker = worker_at(sim, (uint32_t)i)->worker;
         stays = stays || (worker != NULL && gm_worker_is_engaged(worker));
     }
     for (size_t i = first; i < end && !stays; i++) {
-        GM_TRY(gm_simulate_broker_leave(sim, i, err));
+        GM_TRY(gm_simulate_connections_close(sim, i, err));
         GM_TRY(gm_simulate_workers_disconnect(sim, i));
         sim->machines[i].at = &sim->brokers[partition - 1];
         sim->machines[i].moved_ms = sim->now_ms;
         sim->moves++;
-        GM_TRY(gm_simulate_workers_tell(sim, i, GM_WORKER_MOVED, err));
+        GM_TRY(gm_simulate_workers_notify(sim, i, GM_WORKER_MOVED, err));
     }
     return GM_OK;
 }
 
 /* ---- carrying out the workers' decisions ---- */
 
-static enum gm_status questions_send(struct gm_market_sim *sim, uint32_t index,
-                                     const struct gm_worker_actions *actions)
+static enum gm_status worker_requests_send(struct gm_market_sim *sim, uint32_t index,
+                                           const struct gm_worker_actions *actions)
 {
     struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
     memcpy(beat.heartbeat.lease, actions->lease, GM_ID_BYTES);
     if (actions->ask != NULL)
-        GM_TRY(question_send(sim, index, actions->ask, actions->number, GM_CHANNEL_ASK,
-                             actions->ask_wait_ms));
+        GM_TRY(request_send_with_timeout(sim, index, actions->ask, actions->number, GM_CHANNEL_ASK,
+                                         actions->ask_wait_ms));
     if (actions->heartbeat)
-        GM_TRY(
-            question_send(sim, index, &beat, 0, GM_CHANNEL_HEARTBEAT, GM_WORKER_HEARTBEAT_WAIT_MS));
+        GM_TRY(request_send_with_timeout(sim, index, &beat, 0, GM_CHANNEL_HEARTBEAT,
+                                         GM_WORKER_HEARTBEAT_WAIT_MS));
     if (actions->segment.tell != NULL)
-        GM_TRY(question_send(sim, index, actions->segment.tell, 0, GM_CHANNEL_EVIDENCE,
-                             GM_WORKER_EVIDENCE_WAIT_MS));
+        GM_TRY(request_send_with_timeout(sim, index, actions->segment.tell, 0, GM_CHANNEL_EVIDENCE,
+                                         GM_WORKER_EVIDENCE_WAIT_MS));
     return GM_OK;
 }
 
@@ -255,11 +255,12 @@ static enum gm_status device_check(const struct gm_machine *machine, uint32_t in
 
 /* Records the closing of a device, and checks that a closed device computes nothing and uploads
    only what was saved from it. */
-static enum gm_status closing_take(struct gm_market_sim *sim, uint32_t index,
-                                   const struct gm_worker_actions *actions, struct gm_error *err)
+static enum gm_status device_close_apply(struct gm_market_sim *sim, uint32_t index,
+                                         const struct gm_worker_actions *actions,
+                                         struct gm_error *err)
 {
     struct gm_machine *machine = &sim->machines[index / 2];
-    const struct gm_simulate_worker *hand = hand_of(sim, index);
+    const struct gm_simulate_worker *hand = worker_at(sim, index);
     const bool lacks = actions->segment.active
                            ? hand->segment.upload_number == 0 && actions->segment.state &&
                                  !machine->has_saved_state
@@ -280,12 +281,12 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
                                    const struct gm_worker_actions *actions, struct gm_error *err)
 {
     struct gm_machine *machine = &sim->machines[index / 2];
-    struct gm_simulate_worker *hand = hand_of(sim, index);
+    struct gm_simulate_worker *hand = worker_at(sim, index);
     memcpy(hand->lease, actions->lease, GM_ID_BYTES);
     if (actions->text != NULL && sim->options.tell != NULL)
         sim->options.tell(sim->now_ms, index / 2 + 1, actions->text);
-    GM_TRY(questions_send(sim, index, actions));
-    GM_TRY(closing_take(sim, index, actions, err));
+    GM_TRY(worker_requests_send(sim, index, actions));
+    GM_TRY(device_close_apply(sim, index, actions, err));
     if (actions->run || (actions->upload && !hand->copied && !actions->segment.active))
         GM_TRY(device_check(machine, index, err));
     if (actions->run)
@@ -293,8 +294,8 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
     GM_TRY(gm_simulate_segment_act(sim, index, actions, err));
     GM_TRY(gm_simulate_task_act(sim, index, actions, err));
     if (actions->reopen)
-        GM_TRY(gm_simulate_outcome_put(sim, index, GM_SIMULATE_EVENT_REOPENED, actions->number,
-                                       1 + gm_simulate_random_draw(sim) % REOPEN_MS));
+        GM_TRY(gm_simulate_worker_event_put(sim, index, GM_SIMULATE_EVENT_REOPENED, actions->number,
+                                            1 + gm_simulate_random_draw(sim) % REOPEN_MS));
     if (actions->pass != NULL) {
         machine->turn = *actions->pass;
         machine->free = true;
@@ -302,13 +303,14 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
     sim->honest_ends += actions->end && !machine->liar;
     if (actions->end)
         gm_simulate_workers_stop(sim, index / 2);
-    return actions->partition != 0 ? key_move(sim, index / 2, actions->partition, err) : GM_OK;
+    return actions->partition != 0 ? worker_partition_move(sim, index / 2, actions->partition, err)
+                                   : GM_OK;
 }
 
-static enum gm_status hand_step(struct gm_market_sim *sim, uint32_t index,
-                                struct gm_worker_event *event, struct gm_error *err)
+static enum gm_status worker_step_run(struct gm_market_sim *sim, uint32_t index,
+                                      struct gm_worker_event *event, struct gm_error *err)
 {
-    struct gm_simulate_worker *hand = hand_of(sim, index);
+    struct gm_simulate_worker *hand = worker_at(sim, index);
     struct gm_worker_actions actions;
     event->now_ns = sim->now_ms * 1000000;
     event->unix_s = (sim->start_unix_ms + sim->now_ms) / 1000;
@@ -328,7 +330,8 @@ static enum gm_status hand_step(struct gm_market_sim *sim, uint32_t index,
 }
 
 /* Hands a free device to whichever of its two workers is waiting for it. */
-static enum gm_status turn_give(struct gm_market_sim *sim, size_t index, struct gm_error *err)
+static enum gm_status device_hand_over(struct gm_market_sim *sim, size_t index,
+                                       struct gm_error *err)
 {
     struct gm_machine *machine = &sim->machines[index];
     for (uint32_t i = 0; i < 2 && machine->free; i++) {
@@ -337,14 +340,15 @@ static enum gm_status turn_give(struct gm_market_sim *sim, size_t index, struct 
             !gm_worker_takes_turn(machine->hands[i].worker, &machine->turn))
             continue;
         machine->free = false;
-        GM_TRY(hand_step(sim, (uint32_t)index * 2 + i, &event, err));
+        GM_TRY(worker_step_run(sim, (uint32_t)index * 2 + i, &event, err));
     }
     return GM_OK;
 }
 
 /* Returns whether to deliver the event. Only the first reply or timeout for a request counts, and
    later ones are dropped. */
-static bool answer_take(struct gm_simulate_worker *hand, const struct gm_simulate_event *moment)
+static bool reply_accept_once(struct gm_simulate_worker *hand,
+                              const struct gm_simulate_event *moment)
 {
     uint64_t *asked = &hand->asked[moment->channel];
     if (moment->kind != GM_SIMULATE_EVENT_TO_WORKER && moment->kind != GM_SIMULATE_EVENT_UNANSWERED)
@@ -355,20 +359,20 @@ static bool answer_take(struct gm_simulate_worker *hand, const struct gm_simulat
     return true;
 }
 
-enum gm_status gm_simulate_workers_tell(struct gm_market_sim *sim, size_t machine,
-                                        enum gm_worker_event_kind kind, struct gm_error *err)
+enum gm_status gm_simulate_workers_notify(struct gm_market_sim *sim, size_t machine,
+                                          enum gm_worker_event_kind kind, struct gm_error *err)
 {
     for (uint32_t i = 0; i < 2 && sim->machines[machine].hands[i].worker != NULL; i++)
-        GM_TRY(hand_step(
+        GM_TRY(worker_step_run(
             sim, (uint32_t)machine * 2 + i,
             &(struct gm_worker_event){.kind = kind, .status = GM_UNAVAILABLE, .text = "simulated"},
             err));
-    return turn_give(sim, machine, err);
+    return device_hand_over(sim, machine, err);
 }
 
 static void lease_note(struct gm_market_sim *sim, const struct gm_simulate_event *moment)
 {
-    struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
+    struct gm_simulate_worker *hand = worker_at(sim, moment->hand);
     hand->job = moment->job;
     if (sim->machines[moment->hand / 2].trusted)
         return;
@@ -385,7 +389,7 @@ static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simu
     static const enum gm_worker_event_kind replies[] = {GM_WORKER_REPLY, GM_WORKER_HEARTBEAT_REPLY,
                                                         GM_WORKER_EVIDENCE_REPLY};
     struct gm_machine *machine = &sim->machines[moment->hand / 2];
-    struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
+    struct gm_simulate_worker *hand = worker_at(sim, moment->hand);
     switch (moment->kind) {
     case GM_SIMULATE_EVENT_TO_WORKER:
         GM_TRY(
@@ -422,11 +426,11 @@ static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simu
     }
 }
 
-enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
-                                          const struct gm_simulate_event *moment,
-                                          struct gm_error *err)
+enum gm_status gm_simulate_worker_event_handle(struct gm_market_sim *sim,
+                                               const struct gm_simulate_event *moment,
+                                               struct gm_error *err)
 {
-    struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
+    struct gm_simulate_worker *hand = worker_at(sim, moment->hand);
     struct gm_worker_event event = {
         .number = moment->channel == GM_CHANNEL_EVIDENCE ? hand->segment.number : moment->number,
         .text = "simulated"};
@@ -436,9 +440,9 @@ enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
         return GM_OK;
     if (sim->now_ms < sim->machines[moment->hand / 2].wakes_ms)
         return gm_simulate_event_postpone(sim, *moment, sim->machines[moment->hand / 2].wakes_ms);
-    if (!answer_take(hand, moment))
+    if (!reply_accept_once(hand, moment))
         return GM_OK;
     GM_TRY(event_make(sim, moment, &message, &offer, &event, err));
-    GM_TRY(hand_step(sim, moment->hand, &event, err));
-    return turn_give(sim, moment->hand / 2, err);
+    GM_TRY(worker_step_run(sim, moment->hand, &event, err));
+    return device_hand_over(sim, moment->hand / 2, err);
 }

@@ -22,7 +22,7 @@ enum { CURVE_POINTS_MAX = 500 };
 
 static const char accuracy_field[] = "rewards/accuracies";
 
-static double number_of(json_t *job, const char *name)
+static double job_number_field(json_t *job, const char *name)
 {
     return gradmill_record_number(&(gradmill_record){.object = job}, name);
 }
@@ -92,7 +92,7 @@ static bool seed_draws_samples(const struct gm_composed *composed)
 
    Saved sweeps contain the strict fingerprint. The `loose` one omits DPO's beta, the order of the
    samples, and settings that only select training samples. */
-static json_t *validation_name(const struct gm_composed *composed, bool loose)
+static json_t *validation_fingerprint(const struct gm_composed *composed, bool loose)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
     const struct gm_job *job = composed->job;
@@ -129,8 +129,8 @@ static const json_t *swept_value(const json_t *job, const char *field)
 void gm_sweep_validation_note(struct gm_call *call, json_t *job, const struct gm_composed *composed)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
-    (void)json_object_set_new(job, "validation", validation_name(composed, false));
-    (void)json_object_set_new(job, "samples", validation_name(composed, true));
+    (void)json_object_set_new(job, "validation", validation_fingerprint(composed, false));
+    (void)json_object_set_new(job, "samples", validation_fingerprint(composed, true));
     if (composed->job->objective == GM_OBJECTIVE_DPO)
         (void)json_object_set_new(job, "beta", json_real(composed->job->beta));
     if (swept_value(job, "train.seed") == NULL || counts.evaluated == 0)
@@ -223,7 +223,7 @@ struct entry {
     double score; /* Lower scores are better. */
 };
 
-static bool is_rewarded(json_t *job)
+static bool is_measured_by_reward(json_t *job)
 {
     return strcmp(gm_sweep_job_text(json_object_get(job, "curves"), "measure"), "reward") == 0;
 }
@@ -295,9 +295,9 @@ static double score_of(json_t *job, bool by_accuracy)
 {
     if (!is_done(job))
         return NAN;
-    return by_accuracy        ? -number_of(job, accuracy_field)
-           : is_rewarded(job) ? -number_of(job, "reward_validation")
-                              : number_of(job, "loss_validation");
+    return by_accuracy                  ? -job_number_field(job, accuracy_field)
+           : is_measured_by_reward(job) ? -job_number_field(job, "reward_validation")
+                                        : job_number_field(job, "loss_validation");
 }
 
 static int entry_compare(const void *first, const void *second)
@@ -339,7 +339,7 @@ static json_t *count_or_null(size_t count)
 
 /* Returns the jobs in ranked order. Equal scores share a rank. If there are several validation
    sets, a job that is alone in its set gets no rank. */
-static json_t *ranked_make(json_t *jobs, bool by_accuracy, size_t *set_count)
+static json_t *ranked_jobs_make(json_t *jobs, bool by_accuracy, size_t *set_count)
 {
     struct entry entries[GM_SWEEP_JOBS_MAX];
     json_t *ranked = json_array();
@@ -365,7 +365,7 @@ static json_t *ranked_make(json_t *jobs, bool by_accuracy, size_t *set_count)
 
 /* ---- the table ---- */
 
-static void figure_write(FILE *out, int width, int decimals, double value)
+static void table_number_write(FILE *out, int width, int decimals, double value)
 {
     if (isnan(value))
         (void)fprintf(out, "  %*s", width, "-");
@@ -377,20 +377,22 @@ static void figure_write(FILE *out, int width, int decimals, double value)
 
 static void row_write(FILE *out, json_t *job, int name_width, size_t set_count, bool by_accuracy)
 {
-    const bool rewarded = is_rewarded(job);
-    figure_write(out, 4, 0, number_of(job, "rank"));
+    const bool rewarded = is_measured_by_reward(job);
+    table_number_write(out, 4, 0, job_number_field(job, "rank"));
     (void)fprintf(out, "  %-*s  %-9s", name_width, gm_sweep_job_text(job, "name"),
                   gm_sweep_job_text(job, "state"));
-    figure_write(out, 6, 0, number_of(job, "step"));
-    figure_write(out, 10, 4, number_of(job, rewarded ? "reward_validation" : "loss_validation"));
-    figure_write(out, 8, 4,
-                 number_of(job, rewarded ? "best_reward_validation" : "best_loss_validation"));
+    table_number_write(out, 6, 0, job_number_field(job, "step"));
+    table_number_write(out, 10, 4,
+                       job_number_field(job, rewarded ? "reward_validation" : "loss_validation"));
+    table_number_write(
+        out, 8, 4,
+        job_number_field(job, rewarded ? "best_reward_validation" : "best_loss_validation"));
     if (by_accuracy)
-        figure_write(out, 8, 4, number_of(job, accuracy_field));
+        table_number_write(out, 8, 4, job_number_field(job, accuracy_field));
     if (set_count > 1)
-        figure_write(out, 3, 0, number_of(job, "validation_set"));
+        table_number_write(out, 3, 0, job_number_field(job, "validation_set"));
     else if (set_count == 0)
-        figure_write(out, 8, 4, rewarded ? NAN : number_of(job, "loss_last"));
+        table_number_write(out, 8, 4, rewarded ? NAN : job_number_field(job, "loss_last"));
     if (json_object_get(job, "cost") != NULL)
         (void)fprintf(out, "  %s",
                       GM_MONEY_ROUNDED((double)gm_sweep_job_nano(job, "cost"),
@@ -497,7 +499,7 @@ enum gm_status gm_sweep_compare(const char *folder, json_t *jobs, json_t **out,
 {
     size_t set_count;
     const bool by_accuracy = accuracies_add(folder, jobs);
-    json_t *ranked = ranked_make(jobs, by_accuracy, &set_count);
+    json_t *ranked = ranked_jobs_make(jobs, by_accuracy, &set_count);
     char *page = gm_path_join(folder, "sweep.html");
     const enum gm_status status =
         page != NULL && json_array_size(ranked) == json_array_size(jobs)

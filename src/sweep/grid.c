@@ -83,7 +83,7 @@ static const char *after_last(const char *text, char separator)
 
 /* Appends `text` to a folder name. Each run of disallowed characters becomes one dash, and the name
    never begins with a dot or dash. */
-static void words_append(char *name, size_t size, const char *text)
+static void sanitized_name_append(char *name, size_t size, const char *text)
 {
     for (bool first = true; *(text += strcspn(text, name_characters)) != '\0'; first = false) {
         const size_t length = strspn(text, name_characters);
@@ -105,9 +105,9 @@ static void name_make(json_t *values, char name[static NAME_CHARS + 1])
     json_object_foreach(values, field, value)
     {
         gm_text_append(name, size, "%s", name[0] != '\0' ? "_" : "");
-        words_append(name, size, after_last(field, '.'));
+        sanitized_name_append(name, size, after_last(field, '.'));
         gm_text_append(name, size, "%s", name[0] != '\0' ? "-" : "_");
-        words_append(name, size, after_last(json_string_value(value), '/'));
+        sanitized_name_append(name, size, after_last(json_string_value(value), '/'));
     }
 }
 
@@ -208,7 +208,7 @@ static enum gm_status name_set(struct gm_sweep_source *source, const char *name,
     return setting_add(source, setting, err);
 }
 
-static bool loads(const struct gm_job_source *source)
+static bool job_source_is_loadable(const struct gm_job_source *source)
 {
     struct gm_json *file;
     if (gm_job_source_load(source, &file, NULL) != GM_OK)
@@ -222,9 +222,9 @@ static bool loads(const struct gm_job_source *source)
 static enum gm_status value_set(struct gm_sweep_source *source, const char *field,
                                 const char *value, struct gm_error *err)
 {
-    const bool removes = strcmp(value, "null") == 0 && loads(&source->job);
+    const bool removes = strcmp(value, "null") == 0 && job_source_is_loadable(&source->job);
     GM_TRY(setting_add(source, json_sprintf("%s=%s", field, value), err));
-    if (removes && !loads(&source->job))
+    if (removes && !job_source_is_loadable(&source->job))
         source->job.setting_count--;
     return GM_OK;
 }

@@ -107,8 +107,8 @@ static enum gm_status fingerprint_make(struct sweep *sweep, json_t **out, struct
     return GM_OK;
 }
 
-static enum gm_status outline_note(void *ctx, const struct gm_composed *composed,
-                                   struct gm_error *err)
+static enum gm_status step_count_record(void *ctx, const struct gm_composed *composed,
+                                        struct gm_error *err)
 {
     const struct sweep *sweep = ctx;
     json_t *facts =
@@ -118,7 +118,7 @@ static enum gm_status outline_note(void *ctx, const struct gm_composed *composed
 
 /* Validates a job and counts its steps, so that a bad value is rejected before anything is trained.
    A resumed sweep has done so already. */
-static enum gm_status job_outline(struct sweep *sweep, struct gm_error *err)
+static enum gm_status job_validate(struct sweep *sweep, struct gm_error *err)
 {
     if (json_object_get(sweep->job, "budget") != NULL)
         return gm_error_set(
@@ -127,7 +127,7 @@ static enum gm_status job_outline(struct sweep *sweep, struct gm_error *err)
             "--out another folder");
     if (json_object_get(sweep->job, "steps") != NULL)
         return GM_OK;
-    return gm_outline_use(sweep->call, &sweep->source.job, outline_note, sweep, err);
+    return gm_outline_use(sweep->call, &sweep->source.job, step_count_record, sweep, err);
 }
 
 static enum gm_status job_folder_make(struct sweep *sweep, struct gm_error *err)
@@ -137,7 +137,7 @@ static enum gm_status job_folder_make(struct sweep *sweep, struct gm_error *err)
 
 /* ---- a job ---- */
 
-static void progress_tell(const struct sweep *sweep, size_t ended, uint64_t step)
+static void progress_report(const struct sweep *sweep, size_t ended, uint64_t step)
 {
     uint64_t step_count = 0;
     for (size_t i = 0; i < json_array_size(sweep->records); i++) {
@@ -155,10 +155,10 @@ static void step_note(void *ctx, uint32_t step)
         sweep->start_ms = gm_u64_max(sweep->start_ms, now_ms() - sweep->begin_ms);
     sweep->begin_ms = 0;
     (void)json_object_set_new(sweep->job, "step", json_integer(step));
-    progress_tell(sweep, sweep->index, step);
+    progress_report(sweep, sweep->index, step);
 }
 
-static void composed_note(void *ctx, const struct gm_composed *composed)
+static void validation_record(void *ctx, const struct gm_composed *composed)
 {
     const struct sweep *sweep = ctx;
     gm_sweep_validation_note(sweep->call, sweep->job, composed);
@@ -196,16 +196,16 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
     const struct gm_train_part part = {.source = sweep->source.job,
                                        .out = sweep->job_folder,
                                        .deadline = &sweep->deadline,
-                                       .composed = composed_note,
+                                       .composed = validation_record,
                                        .stepped = step_note,
                                        .ctx = sweep};
-    const bool was_done = has_state(sweep, "done") && gm_finished_is_in(sweep->job_folder);
+    const bool was_done = has_state(sweep, "done") && gm_finished_run_exists(sweep->job_folder);
     if (!was_done)
         GM_TRY(state_set(sweep, "running", NULL, err));
     sweep->begin_ms = now_ms();
     why.status = gm_train_part_run(&call, &part, &why);
     if (why.status != GM_OK && why.status != GM_DIVERGED &&
-        (was_done || !gm_sweep_failure_is_own(why.status, &why))) {
+        (was_done || !gm_sweep_failure_is_job_specific(why.status, &why))) {
         *err = why;
         return why.status;
     }
@@ -224,9 +224,9 @@ static enum gm_status job_train(struct sweep *sweep, struct gm_error *err)
 /* Returns whether the job can be skipped. A diverged job would only diverge again. A finished one
    is rerun to compare it with its inputs, but that reads the whole base model, so under a time
    limit only one job is checked for each set of inputs. */
-static bool job_stands(struct sweep *sweep)
+static bool job_can_be_skipped(struct sweep *sweep)
 {
-    if (!has_state(sweep, "done") || !gm_finished_is_in(sweep->job_folder))
+    if (!has_state(sweep, "done") || !gm_finished_run_exists(sweep->job_folder))
         return has_state(sweep, "diverged");
     const bool is_checked = json_object_get(sweep->checked, sweep->inputs) != NULL;
     (void)json_object_set_new(sweep->checked, sweep->inputs, json_true());
@@ -238,9 +238,10 @@ static enum gm_status job_run(struct sweep *sweep, struct gm_error *err)
     json_t *fingerprint = NULL;
     enum gm_status status = GM_OK;
     GM_TRY(fingerprint_make(sweep, &fingerprint, err));
-    if (!json_equal(fingerprint, json_object_get(sweep->job, "fingerprint")) || !job_stands(sweep))
+    if (!json_equal(fingerprint, json_object_get(sweep->job, "fingerprint")) ||
+        !job_can_be_skipped(sweep))
         status = atomic_load(sweep->call->cancelled) ||
-                         gm_deadline_stops(&sweep->deadline, sweep->start_ms)
+                         gm_deadline_must_stop(&sweep->deadline, sweep->start_ms)
                      ? gm_error_set(err, GM_CANCELLED,
                                     "stopped before this job; the same command continues")
                      : job_train(sweep, err);
@@ -248,7 +249,7 @@ static enum gm_status job_run(struct sweep *sweep, struct gm_error *err)
         (void)json_object_set(sweep->job, "fingerprint", fingerprint);
     json_decref(fingerprint);
     GM_TRY(status);
-    progress_tell(sweep, sweep->index + 1, 0);
+    progress_report(sweep, sweep->index + 1, 0);
     return gm_sweep_record_write(sweep->folder, sweep->records, err);
 }
 
@@ -262,7 +263,7 @@ static enum gm_status job_plan(struct sweep *sweep, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status plan_tell(struct sweep *sweep, struct gm_error *err)
+static enum gm_status dry_run_report(struct sweep *sweep, struct gm_error *err)
 {
     char text[GM_SWEEP_JOBS_MAX * 160] = "", size[GM_TEXT_SIZE_CHARS];
     GM_TRY(jobs_visit(sweep, job_plan, err));
@@ -285,14 +286,14 @@ static enum gm_status plan_tell(struct sweep *sweep, struct gm_error *err)
 static enum gm_status jobs_run(struct sweep *sweep, json_t **result, struct gm_error *err)
 {
     GM_TRY(gm_sweep_record_read(sweep->folder, sweep->records, err));
-    GM_TRY(jobs_visit(sweep, job_outline, err));
+    GM_TRY(jobs_visit(sweep, job_validate, err));
     GM_TRY(jobs_visit(sweep, job_folder_make, err));
     GM_TRY(jobs_visit(sweep, job_run, err));
     GM_TRY(gm_sweep_compare(sweep->folder, sweep->records, result, err));
     return gm_sweep_outcome(sweep->records, err);
 }
 
-static enum gm_status folder_run(struct sweep *sweep, struct gm_error *err)
+static enum gm_status locked_folder_run(struct sweep *sweep, struct gm_error *err)
 {
     struct gm_dir_lock lock;
     json_t *result = NULL;
@@ -315,7 +316,7 @@ static enum gm_status sweep_do(struct sweep *sweep, struct gm_error *err)
     const struct gm_args *args = &sweep->call->args;
     GM_TRY(gm_sweep_grid_read(args, &sweep->records, err));
     if (gm_args_has(args, "--dry-run"))
-        return plan_tell(sweep, err);
+        return dry_run_report(sweep, err);
     if (sweep->folder[0] == '\0')
         return gm_error_set(err, GM_USAGE, "--sweep needs --out, a folder for the jobs' results");
     if (gm_args_has(args, "--overwrite") || gm_args_has(args, "--profile-out"))
@@ -326,10 +327,11 @@ static enum gm_status sweep_do(struct sweep *sweep, struct gm_error *err)
                                 : "--profile-out cannot be combined with --sweep, since every job "
                                   "would write that file");
     GM_TRY(gm_deadline_start(&sweep->deadline, sweep->call, err));
-    return gm_deadline_end(&sweep->deadline, folder_run(sweep, err), err);
+    return gm_deadline_end(&sweep->deadline, locked_folder_run(sweep, err), err);
 }
 
-enum gm_status gm_sweep_here(struct gm_call *call, const char *job_path, struct gm_error *err)
+enum gm_status gm_sweep_run_locally(struct gm_call *call, const char *job_path,
+                                    struct gm_error *err)
 {
     struct sweep *sweep = gm_mem_new(1, sizeof *sweep);
     if (sweep == NULL)

@@ -7,7 +7,7 @@
 
 /* Runs a sweep locally. `call` has the options of gradmill_train, and the result and status are the
    same as gm_sweep_run's. */
-enum gm_status gm_sweep_here(struct gm_call *call, const char *job_path,
-                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_sweep_run_locally(struct gm_call *call, const char *job_path,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -50,7 +50,7 @@ enum gm_status gm_sweep_job_state_set(struct gm_call *call, json_t *job, const c
     return GM_OK;
 }
 
-bool gm_sweep_failure_is_own(enum gm_status status, const struct gm_error *why)
+bool gm_sweep_failure_is_job_specific(enum gm_status status, const struct gm_error *why)
 {
     const bool own = status == GM_INVALID || status == GM_UNSUPPORTED || status == GM_LIMIT ||
                      status == GM_NOT_FOUND || status == GM_REFUSED || status == GM_NO_MEMORY ||
@@ -111,22 +111,23 @@ static bool has_folder(const char *folder, json_t *job)
     return gm_path_exists(path);
 }
 
-static bool have_same(json_t *first, json_t *second, const char *name)
+static bool fields_are_equal(json_t *first, json_t *second, const char *name)
 {
     return json_equal(json_object_get(first, name), json_object_get(second, name)) != 0;
 }
 
-static enum gm_status jobs_take(const char *folder, json_t *recorded, json_t *jobs,
-                                struct gm_error *err)
+static enum gm_status recorded_jobs_restore(const char *folder, json_t *recorded, json_t *jobs,
+                                            struct gm_error *err)
 {
     for (size_t i = 0; i < json_array_size(recorded); i++) {
         json_t *old = json_array_get(recorded, i);
         size_t at = 0;
         if (!has_folder(folder, old))
             continue;
-        while (at < json_array_size(jobs) && !have_same(old, json_array_get(jobs, at), "name"))
+        while (at < json_array_size(jobs) &&
+               !fields_are_equal(old, json_array_get(jobs, at), "name"))
             at++;
-        const bool listed = have_same(old, json_array_get(jobs, at), "values");
+        const bool listed = fields_are_equal(old, json_array_get(jobs, at), "values");
         if (!listed && is_local(old) && json_object_get(old, "state") == NULL)
             continue; /* A local job that never started does not conflict with the new grid. */
         if (!listed)
@@ -139,8 +140,8 @@ static enum gm_status jobs_take(const char *folder, json_t *recorded, json_t *jo
     return GM_OK;
 }
 
-static enum gm_status file_take(const char *folder, const char *path, json_t *jobs,
-                                struct gm_error *err)
+static enum gm_status record_file_load(const char *folder, const char *path, json_t *jobs,
+                                       struct gm_error *err)
 {
     json_error_t why;
     json_t *recorded = NULL;
@@ -159,7 +160,7 @@ static enum gm_status file_take(const char *folder, const char *path, json_t *jo
         status = gm_error_set(err, GM_INVALID, "%s is not the record of a sweep%s%s", path,
                               record == NULL ? ": " : "", record == NULL ? why.text : "");
     else
-        status = jobs_take(folder, recorded, jobs, err);
+        status = recorded_jobs_restore(folder, recorded, jobs, err);
     json_decref(record);
     return status;
 }
@@ -168,7 +169,7 @@ enum gm_status gm_sweep_record_read(const char *folder, json_t *jobs, struct gm_
 {
     char *path = gm_path_join(folder, record_name);
     const enum gm_status status = path != NULL
-                                      ? file_take(folder, path, jobs, err)
+                                      ? record_file_load(folder, path, jobs, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(path);
     return status;

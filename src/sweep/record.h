@@ -22,7 +22,7 @@ enum gm_status gm_sweep_job_state_set(struct gm_call *call, json_t *job, const c
                                       const struct gm_error *why, struct gm_error *err) GM_MUST_USE;
 /* Returns whether a failure is specific to one job. Any other failure would hit the next job too,
    so it stops the sweep. */
-bool gm_sweep_failure_is_own(enum gm_status status, const struct gm_error *why);
+bool gm_sweep_failure_is_job_specific(enum gm_status status, const struct gm_error *why);
 /* Returns the event "sweep_progress". */
 json_t *gm_sweep_progress_json(json_t *jobs, size_t ended, uint64_t step, uint64_t step_count,
                                const char *waiting);

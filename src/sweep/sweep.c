@@ -76,7 +76,7 @@ static size_t phase_count(const struct sweep *sweep, unsigned phase)
 
 static bool has_weights(const struct job *job)
 {
-    char *path = gm_result_files_weights(job->folder);
+    char *path = gm_result_weights_path(job->folder);
     const bool found = path != NULL && gm_path_exists(path);
     gm_mem_free(path);
     return found;
@@ -84,7 +84,7 @@ static bool has_weights(const struct job *job)
 
 /* ---- reporting to the user ---- */
 
-static void once_tell(void *ctx, const char *line)
+static void message_log_once(void *ctx, const char *line)
 {
     struct sweep *sweep = ctx;
     (void)pthread_mutex_lock(&sweep->told_mutex);
@@ -95,15 +95,15 @@ static void once_tell(void *ctx, const char *line)
         sweep->tell(sweep->tell_ctx, line);
 }
 
-static void repeats_hide(struct sweep *sweep, bool hidden)
+static void repeated_messages_hide(struct sweep *sweep, bool hidden)
 {
-    sweep->buyer->market.tell = hidden ? once_tell : sweep->tell;
+    sweep->buyer->market.tell = hidden ? message_log_once : sweep->tell;
     sweep->buyer->market.tell_ctx = hidden ? sweep : sweep->tell_ctx;
 }
 
 /* Reports the sweep's progress. The jobs queue behind each other, so a reason for waiting is shown
    only if none of them is being computed. */
-static void progress_tell(const struct sweep *sweep)
+static void progress_report(const struct sweep *sweep)
 {
     uint64_t step = 0, step_count = 0;
     const char *waiting = NULL;
@@ -137,11 +137,12 @@ static enum gm_status state_set(struct job *job, const char *state, const struct
 
 /* Handles a job's `status`. A failure specific to this job only drops it from this run; any other
    is returned, and stops the sweep. */
-static enum gm_status failure_take(struct job *job, enum gm_status status, struct gm_error *err)
+static enum gm_status job_failure_handle(struct job *job, enum gm_status status,
+                                         struct gm_error *err)
 {
     if (status == GM_OK)
         return GM_OK;
-    if (!gm_sweep_failure_is_own(status, err))
+    if (!gm_sweep_failure_is_job_specific(status, err))
         return gm_error_at(err, status, "%s", name_of(job));
     struct gm_error why = *err;
     why.status = status;
@@ -158,10 +159,10 @@ static enum gm_status job_compose(struct job *job, bool outline, gm_market_job_f
     struct sweep *sweep = job->sweep;
     struct gm_sweep_source source;
     enum gm_status status = gm_sweep_source_make(&sweep->source, job->record, &source, err);
-    repeats_hide(sweep, true);
+    repeated_messages_hide(sweep, true);
     if (status == GM_OK)
         status = gm_market_compose(&sweep->buyer->market, &source.job, outline, use, job, err);
-    repeats_hide(sweep, false);
+    repeated_messages_hide(sweep, false);
     json_decref(source.texts);
     return status;
 }
@@ -201,8 +202,9 @@ static enum gm_status job_feed(struct job *job, const struct gm_composed *compos
     struct gm_buyer *buyer = job->sweep->buyer;
     struct gm_market_sent sent = {.needs_credits = false};
     struct gm_job_view view;
-    repeats_hide(job->sweep, false);
-    const enum gm_status status = gm_buyer_feed(buyer, composed, job->folder, budget, &sent, err);
+    repeated_messages_hide(job->sweep, false);
+    const enum gm_status status =
+        gm_buyer_fed_job_run(buyer, composed, job->folder, budget, &sent, err);
     if (status == GM_OK || !gm_submission_is_of(job->folder, &composed->recipe_name, NULL) ||
         !gm_job_of_folder(job->folder, job->id) ||
         gm_job_view_get(&buyer->market, job->id, &view, NULL) != GM_OK)
@@ -223,8 +225,8 @@ static uint64_t priority_of(const struct job *job)
     return sweep->count - 1 - (size_t)(job - sweep->jobs);
 }
 
-static enum gm_status composed_send(void *ctx, const struct gm_composed *composed,
-                                    struct gm_error *err)
+static enum gm_status composed_job_submit(void *ctx, const struct gm_composed *composed,
+                                          struct gm_error *err)
 {
     struct job *job = ctx;
     struct gm_buyer *buyer = job->sweep->buyer;
@@ -270,7 +272,7 @@ static enum gm_status job_submit(struct job *job, struct gm_error *err)
     gm_call_log(sweep->buyer->call, GM_LOG_INFO, "prepares %s (%td of %zu)", name_of(job),
                 job - sweep->jobs + 1, sweep->count);
     do
-        status = job_compose(job, false, composed_send, err);
+        status = job_compose(job, false, composed_job_submit, err);
     while (gm_market_redo_await(market, status, &retries, err));
     gm_client_pin(market->client, 0);
     if (!market->queues &&
@@ -283,7 +285,7 @@ static enum gm_status job_submit(struct job *job, struct gm_error *err)
     if (status == GM_OK && !gm_job_of_folder(job->folder, job->id))
         status = gm_error_set(err, GM_EXISTS, "%s has a model of another run", job->folder);
     if (status != GM_OK)
-        return failure_take(job, status, err);
+        return job_failure_handle(job, status, err);
     job->phase = JOB_RUNNING;
     (void)json_object_set_new(job->record, "job", gm_json_hex(job->id, GM_ID_BYTES));
     return json_object_get(job->record, "fingerprint") != NULL
@@ -417,7 +419,7 @@ static enum gm_status jobs_poll(struct sweep *sweep, unsigned phase, struct gm_e
 {
     for (struct job *job = sweep->jobs; job < sweep->jobs + sweep->count; job++) {
         if (job->phase == phase)
-            GM_TRY(failure_take(job, job_poll(job, err), err));
+            GM_TRY(job_failure_handle(job, job_poll(job, err), err));
     }
     return GM_OK;
 }
@@ -440,7 +442,7 @@ static enum gm_status jobs_run(struct sweep *sweep, struct gm_error *err)
         GM_TRY(jobs_poll(sweep, JOB_RUNNING, err));
         if (next == end && phase_count(sweep, JOB_RUNNING) == 0)
             GM_TRY(jobs_poll(sweep, JOB_ENDED, err));
-        progress_tell(sweep);
+        progress_report(sweep);
         if (next == end && phase_count(sweep, JOB_RUNNING) == 0)
             return GM_OK;
     }
@@ -471,7 +473,7 @@ static json_t *quote_make(struct sweep *sweep, uint64_t budget_nano)
                                gm_market_currency(&sweep->buyer->market));
 }
 
-static enum gm_status folder_run(struct sweep *sweep, struct gm_error *err)
+static enum gm_status locked_folder_run(struct sweep *sweep, struct gm_error *err)
 {
     struct gm_buyer *buyer = sweep->buyer;
     uint64_t left_nano;
@@ -482,7 +484,7 @@ static enum gm_status folder_run(struct sweep *sweep, struct gm_error *err)
     GM_TRY(jobs_quote(sweep, &left_nano, err));
     if (sweep->total.count > 0)
         gm_call_event(buyer->call, quote_make(sweep, left_nano));
-    GM_TRY(gm_sweep_total_divide(&sweep->total, left_nano, buyer->market.currency, err));
+    GM_TRY(gm_sweep_budget_divide(&sweep->total, left_nano, buyer->market.currency, err));
     GM_TRY(gm_sweep_record_write(sweep->folder, sweep->records, err));
     GM_TRY(jobs_run(sweep, err));
     GM_TRY(gm_sweep_compare(sweep->folder, sweep->records, &result, err));
@@ -507,7 +509,7 @@ static enum gm_status sweep_do(struct sweep *sweep, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "--sweep needs --out, a folder for the jobs' results");
     GM_TRY(gm_dir_make(sweep->folder, 0777, err));
     GM_TRY(gm_dir_lock_take(&lock, sweep->folder, err));
-    const enum gm_status status = folder_run(sweep, err);
+    const enum gm_status status = locked_folder_run(sweep, err);
     gm_dir_lock_release(&lock);
     return status;
 }

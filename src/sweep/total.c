@@ -29,7 +29,7 @@ void gm_sweep_total_fini(struct gm_sweep_total *total)
 
 /* Identifies the job's base model by the hash of the job file's "model" section, since the weights'
    own hashes are not known when quoting. */
-static struct gm_hash model_name(const struct gm_composed *composed)
+static struct gm_hash base_model_hash(const struct gm_composed *composed)
 {
     char *text = json_dumps(json_object_get(composed->job->doc->root, "model"), JSON_SORT_KEYS);
     const struct gm_hash name = gm_blake3(text, text != NULL ? strlen(text) : 0);
@@ -64,7 +64,7 @@ enum gm_status gm_sweep_total_add(struct gm_sweep_total *total, struct gm_market
     GM_TRY(gm_market_quote_composed(market, composed, 0, &budget, &quoted, err));
     const struct gm_sweep_part part = {
         job, gm_market_quote_json(&quoted, &budget, gm_market_currency(market)),
-        quoted.quote.budget_nano, model_name(composed)};
+        quoted.quote.budget_nano, base_model_hash(composed)};
     if (part.quote == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     disk_add(total, composed, &quoted, &part.model);
@@ -105,7 +105,7 @@ static void money_write(FILE *out, const struct gm_sweep_total *total, uint64_t 
     char credits[GM_TEXT_CREDITS_CHARS];
     const uint64_t wanted_nano = budget_nano != 0 ? budget_nano : total->budget_nano;
     if (total->terms.price == 0) {
-        (void)fprintf(out, "cost     %s\n", gm_market_free_text(&total->terms));
+        (void)fprintf(out, "cost     %s\n", gm_market_no_price_text(&total->terms));
         return;
     }
     (void)fprintf(out,
@@ -207,8 +207,8 @@ static enum gm_status budget_check(const struct gm_sweep_total *total, uint64_t 
 }
 
 /* Each job gets its proportion of the remaining budget, so rounding never exceeds the total. */
-enum gm_status gm_sweep_total_divide(const struct gm_sweep_total *total, uint64_t budget_nano,
-                                     const char *currency, struct gm_error *err)
+enum gm_status gm_sweep_budget_divide(const struct gm_sweep_total *total, uint64_t budget_nano,
+                                      const char *currency, struct gm_error *err)
 {
     GM_TRY(budget_check(total, budget_nano, currency, err));
     for (size_t i = 0; i < total->count; i++) {

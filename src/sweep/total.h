@@ -34,7 +34,7 @@ json_t *gm_sweep_total_json(const struct gm_sweep_total *total, uint64_t budget_
                             const char *currency);
 /* Divides `budget_nano` among the quoted jobs, in proportion to the budgets that their quotes
    suggest, and sets each job's "budget". */
-enum gm_status gm_sweep_total_divide(const struct gm_sweep_total *total, uint64_t budget_nano,
-                                     const char *currency, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_sweep_budget_divide(const struct gm_sweep_total *total, uint64_t budget_nano,
+                                      const char *currency, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -24,7 +24,7 @@ static const struct gm_answer_marks {
 };
 
 /* LFM2's call markers are recognised only in answers that are parsed for comparison
-   (gm_tool_calls_read_compared). */
+   (gm_tool_calls_read_for_comparison). */
 static const struct gm_answer_marks lfm2_marks = {"<|tool_call_start|>", "<|tool_call_end|>", "",
                                                   GM_PART_CALL, true};
 
@@ -46,7 +46,7 @@ static void text_put(struct gm_answer_text *text, const void *data, size_t size_
 
 /* Returns how many leading bytes could be the start of a UTF-8 character. Unicode replaces such a
    truncated sequence with a single U+FFFD. */
-static size_t begun_size(struct gm_bytes rest)
+static size_t partial_utf8_size(struct gm_bytes rest)
 {
     uint32_t code;
     for (size_t size = gm_u64_min(rest.size_bytes, 3); size > 1; size--) {
@@ -60,19 +60,19 @@ static size_t begun_size(struct gm_bytes rest)
 
 /* Flushes the pending bytes as valid UTF-8. Unless `all` is set, an incomplete last character stays
    pending. As in transformers, one bad byte invalidates a whole run of byte-fallback tokens. */
-static void held_put(struct gm_answer_text *text, bool all)
+static void pending_bytes_flush(struct gm_answer_text *text, bool all)
 {
     static const char replacement[] = "\xef\xbf\xbd";
     struct gm_bytes rest = gm_buf_view(&text->held);
-    const bool spoiled = text->held_fallback && gm_utf8_prefix(rest) < rest.size_bytes;
+    const bool spoiled = text->held_fallback && gm_utf8_valid_prefix_bytes(rest) < rest.size_bytes;
     while (rest.size_bytes > 0) {
-        size_t size = spoiled ? 0 : gm_utf8_prefix(rest);
+        size_t size = spoiled ? 0 : gm_utf8_valid_prefix_bytes(rest);
         text_put(text, rest.data, size);
-        if (size == 0 && !all && begun_size(rest) == rest.size_bytes)
+        if (size == 0 && !all && partial_utf8_size(rest) == rest.size_bytes)
             break;
         if (size == 0) {
             text_put(text, replacement, strlen(replacement));
-            size = spoiled || text->speech->kind != GM_TOKEN_IO_WORDS ? 1 : begun_size(rest);
+            size = spoiled || text->speech->kind != GM_TOKEN_IO_WORDS ? 1 : partial_utf8_size(rest);
         }
         rest = (struct gm_bytes){rest.data + size, rest.size_bytes - size};
     }
@@ -83,7 +83,7 @@ static void held_put(struct gm_answer_text *text, bool all)
 
 /* ---- splitting into content, reasoning and tool calls ---- */
 
-static bool is_named(const struct gm_answer_text *text, uint32_t token, const char *name)
+static bool token_is_marker(const struct gm_answer_text *text, uint32_t token, const char *name)
 {
     const struct gm_model_files *voice = &text->speech->voice;
     return (text->parses ? gm_tokenizer_added : gm_tokenizer_special)(voice->tokenizer, token) &&
@@ -92,28 +92,30 @@ static bool is_named(const struct gm_answer_text *text, uint32_t token, const ch
 }
 
 /* Returns the markers of the part that is open after `token`, or NULL for plain content. */
-static const struct gm_answer_marks *marks_after(const struct gm_answer_text *text, uint32_t token)
+static const struct gm_answer_marks *open_markers_after(const struct gm_answer_text *text,
+                                                        uint32_t token)
 {
     if (text->kind != GM_ANSWER_CHAT)
         return NULL;
     if (text->open != NULL)
-        return is_named(text, token, text->open->close) ? NULL : text->open;
+        return token_is_marker(text, token, text->open->close) ? NULL : text->open;
     for (size_t i = 0; i < sizeof all_marks / sizeof *all_marks; i++) {
-        if (is_named(text, token, all_marks[i].open))
+        if (token_is_marker(text, token, all_marks[i].open))
             return &all_marks[i];
     }
-    return text->compared && is_named(text, token, lfm2_marks.open) ? &lfm2_marks : NULL;
+    return text->compared && token_is_marker(text, token, lfm2_marks.open) ? &lfm2_marks : NULL;
 }
 
 /* Ends the open part. A tool call that cannot be parsed becomes content, so no output is lost. */
 static void part_end(struct gm_answer_text *text)
 {
     struct gm_buf *call = &text->parts[GM_PART_CALL];
-    held_put(text, true);
+    pending_bytes_flush(text, true);
     if (text->open == NULL || text->open->part != GM_PART_CALL)
         return;
-    const bool read = text->compared ? gm_tool_calls_read_compared(gm_buf_view(call), text->calls)
-                                     : gm_tool_calls_read(gm_buf_view(call), NULL, text->calls);
+    const bool read = text->compared
+                          ? gm_tool_calls_read_for_comparison(gm_buf_view(call), text->calls)
+                          : gm_tool_calls_read(gm_buf_view(call), NULL, text->calls);
     if (!read || (text->open->stays && !text->parses))
         gm_buf_append(&text->parts[GM_PART_CONTENT], call->data, call->size_bytes);
     call->size_bytes = 0;
@@ -144,7 +146,7 @@ void gm_answer_text_init(struct gm_answer_text *text, const struct gm_token_io *
     text->strip = gm_tokenizer_strip(speech->voice.tokenizer);
     text->trims = text->kind == GM_ANSWER_CHAT && text->parses;
     for (size_t i = prompt_count - gm_u64_min(prompt_count, OPENING_TOKENS); i < prompt_count; i++)
-        part_begin(text, marks_after(text, prompt[i]));
+        part_begin(text, open_markers_after(text, prompt[i]));
 }
 
 void gm_answer_text_fini(struct gm_answer_text *text)
@@ -158,15 +160,15 @@ void gm_answer_text_fini(struct gm_answer_text *text)
 void gm_answer_text_add(struct gm_answer_text *text, uint32_t token)
 {
     const struct gm_tokenizer *tokenizer = text->speech->voice.tokenizer;
-    const struct gm_answer_marks *marks = marks_after(text, token);
+    const struct gm_answer_marks *marks = open_markers_after(text, token);
     if (marks != text->open) {
         part_end(text);
         part_begin(text, marks);
         return;
     }
     if (text->speech->kind != GM_TOKEN_IO_WORDS) {
-        gm_token_io_text(text->speech, &token, 1, &text->held);
-        held_put(text, false);
+        gm_token_io_decode(text->speech, &token, 1, &text->held);
+        pending_bytes_flush(text, false);
         return;
     }
     const struct gm_bytes bytes = gm_tokenizer_text(tokenizer, token);
@@ -175,11 +177,11 @@ void gm_answer_text_add(struct gm_answer_text *text, uint32_t token)
     if (bytes.size_bytes == 0 || (gm_tokenizer_special(tokenizer, token) && !quotes))
         return;
     if (fallback != text->held_fallback)
-        held_put(text, true);
+        pending_bytes_flush(text, true);
     text->held_fallback = fallback;
     gm_buf_append(&text->held, bytes.data, bytes.size_bytes);
     if (!fallback)
-        held_put(text, false);
+        pending_bytes_flush(text, false);
 }
 
 static bool is_space(uint8_t byte)

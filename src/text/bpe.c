@@ -18,7 +18,7 @@ struct gm_candidate {
 
 /* ---- merges ---- */
 
-static struct gm_merge *merge_place(const struct gm_bpe *bpe, uint64_t pair)
+static struct gm_merge *merge_slot_find(const struct gm_bpe *bpe, uint64_t pair)
 {
     for (size_t at = (size_t)(pair * 0x9e3779b97f4a7c15u >> 20);; at++) {
         struct gm_merge *place = &bpe->merges[at & (bpe->merge_places - 1)];
@@ -41,7 +41,7 @@ enum gm_status gm_bpe_merges_init(struct gm_bpe *bpe, size_t merge_count)
 
 void gm_bpe_merge_set(struct gm_bpe *bpe, struct gm_merge merge)
 {
-    *merge_place(bpe, merge.pair) = merge;
+    *merge_slot_find(bpe, merge.pair) = merge;
 }
 
 void gm_bpe_fini(struct gm_bpe *bpe)
@@ -51,7 +51,7 @@ void gm_bpe_fini(struct gm_bpe *bpe)
     bpe->merges = NULL;
 }
 
-void gm_bpe_room_fini(struct gm_bpe_room *room)
+void gm_bpe_scratch_fini(struct gm_bpe_room *room)
 {
     gm_mem_free(room->symbols);
     gm_mem_free(room->heap);
@@ -96,7 +96,7 @@ static const struct gm_merge *merge_at(const struct gm_bpe *bpe, const struct gm
     if (symbols[at].after == END)
         return NULL;
     const struct gm_merge *merge =
-        merge_place(bpe, (uint64_t)symbols[at].id << 32 | symbols[symbols[at].after].id);
+        merge_slot_find(bpe, (uint64_t)symbols[at].id << 32 | symbols[symbols[at].after].id);
     return merge->pair == UINT64_MAX ? NULL : merge;
 }
 
@@ -111,7 +111,7 @@ static void candidate_add(const struct gm_bpe *bpe, struct gm_bpe_room *room, ui
 
 /* Grows the scratch memory for a word. Each merge removes a symbol and adds at most two candidates,
    so the heap needs three entries per symbol. */
-static enum gm_status room_make(struct gm_bpe_room *room, size_t size_bytes)
+static enum gm_status scratch_reserve(struct gm_bpe_room *room, size_t size_bytes)
 {
     if (size_bytes >= END / 3)
         return GM_LIMIT;
@@ -189,8 +189,8 @@ static void id_put(struct gm_buf *ids, uint32_t id)
         gm_store_u32(place, id);
 }
 
-enum gm_status gm_bpe_word(const struct gm_bpe *bpe, struct gm_bpe_room *room, struct gm_bytes word,
-                           struct gm_buf *ids)
+enum gm_status gm_bpe_word_encode(const struct gm_bpe *bpe, struct gm_bpe_room *room,
+                                  struct gm_bytes word, struct gm_buf *ids)
 {
     if (bpe->whole_first || word.size_bytes == 1) {
         uint32_t id = gm_vocab_find(&bpe->vocab, word);
@@ -199,7 +199,7 @@ enum gm_status gm_bpe_word(const struct gm_bpe *bpe, struct gm_bpe_room *room, s
             return ids->status;
         }
     }
-    GM_TRY(room_make(room, word.size_bytes));
+    GM_TRY(scratch_reserve(room, word.size_bytes));
     uint32_t count = symbols_read(bpe, room->symbols, word);
     room->heap_count = 0;
     for (uint32_t i = 0; i < count; i++)

@@ -33,10 +33,10 @@ struct gm_bpe_room {
     struct gm_candidate *heap;
     size_t symbol_capacity, heap_count;
 };
-void gm_bpe_room_fini(struct gm_bpe_room *room);
+void gm_bpe_scratch_fini(struct gm_bpe_room *room);
 
 /* Appends the word's ids, 4 bytes each, little-endian. */
-enum gm_status gm_bpe_word(const struct gm_bpe *bpe, struct gm_bpe_room *room, struct gm_bytes word,
-                           struct gm_buf *ids) GM_MUST_USE;
+enum gm_status gm_bpe_word_encode(const struct gm_bpe *bpe, struct gm_bpe_room *room,
+                                  struct gm_bytes word, struct gm_buf *ids) GM_MUST_USE;
 
 #endif

@@ -67,7 +67,7 @@ static const struct {
 #include "text/chat_templates.def"
 };
 
-const struct gm_chat_format *gm_chat_find(struct gm_bytes template)
+const struct gm_chat_format *gm_chat_format_find(struct gm_bytes template)
 {
     const struct gm_hash hash = gm_blake3(template.data, template.size_bytes);
     char hex[GM_HASH_HEX_SIZE];
@@ -93,7 +93,7 @@ bool gm_role_find(const char *name, enum gm_role *out)
 
 /* ---- writing ---- */
 
-static void say(struct gm_text_sample *out, const char *text, bool learned)
+static void literal_append(struct gm_text_sample *out, const char *text, bool learned)
 {
     if (text != NULL)
         gm_text_sample_add(out, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, learned);
@@ -116,9 +116,9 @@ struct gm_bytes gm_chat_trim(struct gm_bytes text)
                      : (struct gm_bytes){text.data, 0};
 }
 
-static enum gm_status order_check(const struct gm_chat_format *format,
-                                  const struct gm_chat_message *messages, size_t count,
-                                  struct gm_error *err)
+static enum gm_status role_order_check(const struct gm_chat_format *format,
+                                       const struct gm_chat_message *messages, size_t count,
+                                       struct gm_error *err)
 {
     const bool own = format->messages[GM_ROLE_SYSTEM].before != NULL;
     size_t first = 0;
@@ -164,7 +164,7 @@ static size_t mark_find(struct gm_bytes text, const char *mark, bool last)
 static const char think[] = "<think>", thought[] = "</think>";
 
 /* Removes the <think> block, if any, from the front of an answer, and returns its contents. */
-static struct gm_bytes thoughts_take(struct gm_bytes *text)
+static struct gm_bytes reasoning_extract(struct gm_bytes *text)
 {
     const size_t last = mark_find(*text, thought, true);
     struct gm_bytes thoughts = {text->data, 0};
@@ -189,18 +189,18 @@ static void message_write(const struct gm_chat_format *format,
     const struct around *around = &format->messages[message->role];
     const bool thinks = format->thinks && message->role == GM_ROLE_ASSISTANT;
     struct gm_bytes text = format->trims ? gm_chat_trim(message->text) : message->text;
-    say(out, around->before, false);
+    literal_append(out, around->before, false);
     if (message->role == GM_ROLE_SYSTEM)
-        say(out, format->system_before, false);
-    const struct gm_bytes thoughts = thinks ? thoughts_take(&text) : (struct gm_bytes){NULL, 0};
+        literal_append(out, format->system_before, false);
+    const struct gm_bytes thoughts = thinks ? reasoning_extract(&text) : (struct gm_bytes){NULL, 0};
     if (thinks && last) {
-        say(out, "<think>\n", message->learned);
+        literal_append(out, "<think>\n", message->learned);
         gm_text_sample_add(out, thoughts, message->learned);
-        say(out, "\n</think>\n\n", message->learned);
+        literal_append(out, "\n</think>\n\n", message->learned);
         text = lines_trim(text, false);
     }
     gm_text_sample_add(out, text, message->learned);
-    say(out, around->after, message->learned);
+    literal_append(out, around->after, message->learned);
 }
 
 enum gm_status gm_chat_write(const struct gm_chat_format *format,
@@ -209,24 +209,24 @@ enum gm_status gm_chat_write(const struct gm_chat_format *format,
 {
     const bool has_system = count > 0 && messages[0].role == GM_ROLE_SYSTEM;
     size_t first = 0;
-    GM_TRY(order_check(format, messages, count, err));
-    say(out, format->begin, false);
+    GM_TRY(role_order_check(format, messages, count, err));
+    literal_append(out, format->begin, false);
     if (!has_system && format->system_text != NULL) {
         const struct gm_bytes text = {(const uint8_t *)format->system_text,
                                       strlen(format->system_text)};
         message_write(format, &(struct gm_chat_message){.text = text}, false, out);
     }
     if (has_system && format->joint != NULL && count > 1) {
-        say(out, format->messages[GM_ROLE_USER].before, false);
+        literal_append(out, format->messages[GM_ROLE_USER].before, false);
         gm_text_sample_add(out, messages[0].text, false);
-        say(out, format->joint, false);
+        literal_append(out, format->joint, false);
         gm_text_sample_add(out, messages[1].text, false);
-        say(out, format->messages[GM_ROLE_USER].after, false);
+        literal_append(out, format->messages[GM_ROLE_USER].after, false);
         first = 2;
     }
     for (size_t i = first; i < count; i++)
         message_write(format, &messages[i], i + 1 == count, out);
     if (asks)
-        say(out, format->messages[GM_ROLE_ASSISTANT].before, false);
+        literal_append(out, format->messages[GM_ROLE_ASSISTANT].before, false);
     return GM_OK;
 }

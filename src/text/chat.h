@@ -9,7 +9,7 @@
 struct gm_chat_format;
 
 /* Returns the built-in format for this Jinja source, or NULL if the template is not a known one. */
-const struct gm_chat_format *gm_chat_find(struct gm_bytes template);
+const struct gm_chat_format *gm_chat_format_find(struct gm_bytes template);
 
 /* Returns the text without leading and trailing white space. */
 struct gm_bytes gm_chat_trim(struct gm_bytes text);

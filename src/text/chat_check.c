@@ -12,7 +12,8 @@ enum { KEY_SIZE = 96, PHRASE_MAX_BYTES = 64 };
 
 /* ---- which fields the template read ---- */
 
-static const char *read_key(char out[static KEY_SIZE], const json_t *object, const char *key)
+static const char *read_set_key_make(char out[static KEY_SIZE], const json_t *object,
+                                     const char *key)
 {
     (void)snprintf(out, KEY_SIZE, "%p %.60s", (const void *)object, key != NULL ? key : "");
     return out;
@@ -31,16 +32,16 @@ void gm_chat_check_on_read(void *ctx, const json_t *object, const char *key)
                                                     : json_object_size(object) > 2 &&
                                                           json_object_get(object, "role") != NULL;
     if ((matters || (is_call && object != check->variables)) &&
-        json_object_set_new_nocheck(check->reads, read_key(name, object, matters ? key : NULL),
-                                    json_true()) != 0)
+        json_object_set_new_nocheck(
+            check->reads, read_set_key_make(name, object, matters ? key : NULL), json_true()) != 0)
         check->out_of_memory = true;
 }
 
 static bool was_read(const struct gm_chat_check *check, const json_t *object, const char *key)
 {
     char name[KEY_SIZE];
-    return json_object_get(check->reads, read_key(name, object, key)) != NULL ||
-           json_object_get(check->reads, read_key(name, object, NULL)) != NULL;
+    return json_object_get(check->reads, read_set_key_make(name, object, key)) != NULL ||
+           json_object_get(check->reads, read_set_key_make(name, object, NULL)) != NULL;
 }
 
 /* Returns whether the template read only some of the tool calls; some templates write only the
@@ -69,7 +70,7 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
             gm_json_is_filled(json_object_get(message, "reasoning_content")) &&
             !was_read(check, message, "reasoning_content") &&
             !was_read(check, message, "thinking") && !was_read(check, message, "reasoning"))
-            GM_TRY(gm_json_count(unread, "messages[].reasoning_content", err));
+            GM_TRY(gm_json_counter_increment(unread, "messages[].reasoning_content", err));
         json_object_foreach(message, key, value)
         {
             char name[KEY_SIZE];
@@ -79,7 +80,7 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
             if (read || was_read(check, message, key))
                 continue;
             (void)snprintf(name, sizeof name, "messages[].%.60s", key);
-            GM_TRY(gm_json_count(unread, name, err));
+            GM_TRY(gm_json_counter_increment(unread, name, err));
         }
     }
     return GM_OK;
@@ -116,7 +117,7 @@ static bool is_letter(uint8_t byte)
 
 /* Returns whether `text` appears in the rendering. Templates trim, escape and split texts, but
    leave a phrase of plain words alone, so it is enough to find the longest or the last phrase. */
-static bool is_written(struct written *written, struct gm_bytes text)
+static bool appears_in_rendering(struct written *written, struct gm_bytes text)
 {
     struct gm_bytes longest = {0}, last = {0};
     for (size_t at = 0; at < text.size_bytes; at++) {
@@ -156,7 +157,7 @@ static size_t word_size(struct gm_bytes text)
 
 /* Returns whether every word of `text` appears in order in the rendering, ignoring the "think" of
    reasoning tags. Templates that split an answer at such tags may keep only some of its parts. */
-static bool is_written_whole(struct written written, struct gm_bytes text)
+static bool all_words_are_rendered(struct written written, struct gm_bytes text)
 {
     for (size_t at = 0; at < text.size_bytes; at++) {
         const uint8_t *word = text.data + at;
@@ -202,13 +203,13 @@ static bool names_are_written(struct written written, const json_t *list)
     {
         const json_t *function = json_object_get(each, "function");
         const json_t *name = json_object_get(function != NULL ? function : each, "name");
-        if (!is_written(&written, gm_json_bytes(name)))
+        if (!appears_in_rendering(&written, gm_json_bytes(name)))
             return false;
     }
     return true;
 }
 
-static enum gm_status lost(const char *what, struct gm_error *err)
+static enum gm_status omission_error(const char *what, struct gm_error *err)
 {
     return gm_error_set(err, GM_UNSUPPORTED, "the chat template leaves out %s" ADVICE, what);
 }
@@ -223,28 +224,28 @@ static enum gm_status message_check(const struct gm_chat_check *check, const jso
     struct written aside = *written;
     if (calls != NULL &&
         !(was_read(check, message, "tool_calls") && names_are_written(*written, calls)))
-        return lost("its \"tool_calls\"", err);
+        return omission_error("its \"tool_calls\"", err);
     if (skips_calls(check, calls))
-        return lost("one of its \"tool_calls\"", err);
-    if (!is_written(&aside, field)) {
+        return omission_error("one of its \"tool_calls\"", err);
+    if (!appears_in_rendering(&aside, field)) {
         if (!is_history || !check->writes_reasoning)
-            return lost("its reasoning (\"reasoning_content\" or \"thinking\")", err);
+            return omission_error("its reasoning (\"reasoning_content\" or \"thinking\")", err);
         losses->reasoning = true;
     }
     for (size_t i = 0; i == 0 || i < json_array_size(content); i++) {
         struct gm_bytes text = gm_json_bytes(
             json_is_array(content) ? json_object_get(json_array_get(content, i), "text") : content);
         const bool answers = gm_json_has_role(message, "assistant");
-        losses->answer |= answers && !is_history && !is_written_whole(*written, text);
+        losses->answer |= answers && !is_history && !all_words_are_rendered(*written, text);
         aside = *written;
-        if (answers && !is_written(&aside, reasoning_take(&text))) {
+        if (answers && !appears_in_rendering(&aside, reasoning_take(&text))) {
             if (!is_history)
-                return lost("its reasoning between <think> and </think>", err);
+                return omission_error("its reasoning between <think> and </think>", err);
             losses->reasoning = true;
         }
-        if (!is_written(written, text))
-            return lost(calls != NULL ? "its \"content\" beside \"tool_calls\"" : "this message",
-                        err);
+        if (!appears_in_rendering(written, text))
+            return omission_error(
+                calls != NULL ? "its \"content\" beside \"tool_calls\"" : "this message", err);
     }
     return GM_OK;
 }
@@ -261,7 +262,7 @@ enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_b
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (tools != NULL &&
         !(was_read(check, check->variables, "tools") && names_are_written(written, tools)))
-        return lost("the field \"tools\"", err);
+        return omission_error("the field \"tools\"", err);
     json_array_foreach(check->messages, i, message)
     {
         last_user = gm_json_has_role(message, "user") ? i : last_user;

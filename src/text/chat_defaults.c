@@ -10,7 +10,7 @@
 static const char last_line[] =
     "{#- The model was trained with the defaults above. Its original template: #}\n";
 
-static void put(struct gm_buf *out, const char *text)
+static void text_append(struct gm_buf *out, const char *text)
 {
     gm_buf_append(out, text, strlen(text));
 }
@@ -20,17 +20,17 @@ static void put(struct gm_buf *out, const char *text)
 /* Appends a Jinja string literal, using only escapes that all chat template interpreters know. */
 static void string_put(struct gm_buf *out, struct gm_bytes text)
 {
-    put(out, "'");
+    text_append(out, "'");
     for (size_t i = 0; i < text.size_bytes; i++) {
         const uint8_t byte = text.data[i];
         if (byte == '\n' || byte == '\r') {
-            put(out, byte == '\n' ? "\\n" : "\\r");
+            text_append(out, byte == '\n' ? "\\n" : "\\r");
             continue;
         }
         gm_buf_append(out, "\\", byte == '\'' || byte == '\\');
         gm_buf_append(out, &byte, 1);
     }
-    put(out, "'");
+    text_append(out, "'");
 }
 
 static void value_put(struct gm_buf *out, json_t *value)
@@ -42,26 +42,26 @@ static void value_put(struct gm_buf *out, json_t *value)
     if (json_is_string(value)) {
         string_put(out, gm_json_bytes(value));
     } else if (json_is_array(value)) {
-        put(out, "[");
+        text_append(out, "[");
         json_array_foreach(value, i, item)
         {
-            put(out, i > 0 ? ", " : "");
+            text_append(out, i > 0 ? ", " : "");
             value_put(out, item);
         }
-        put(out, "]");
+        text_append(out, "]");
     } else if (json_is_object(value)) {
-        put(out, "{ "); /* The spaces keep two braces from looking like a tag. */
+        text_append(out, "{ "); /* The spaces keep two braces from looking like a tag. */
         json_object_foreach(value, key, item)
         {
-            put(out, i++ > 0 ? ", " : "");
+            text_append(out, i++ > 0 ? ", " : "");
             string_put(out, (struct gm_bytes){(const uint8_t *)key, strlen(key)});
-            put(out, ": ");
+            text_append(out, ": ");
             value_put(out, item);
         }
-        put(out, " }");
+        text_append(out, " }");
     } else {
         (void)json_dumpb(value, word, sizeof word - 1, JSON_ENCODE_ANY);
-        put(out, json_is_null(value) ? "none" : word);
+        text_append(out, json_is_null(value) ? "none" : word);
     }
 }
 
@@ -88,19 +88,20 @@ static void variable_put(struct gm_buf *out, const char *name, json_t *value)
     const char *const words[] = {
         "{%- if ", name, " is not defined or ", name, " is none %}\n    {%- set ", name, " = "};
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        put(out, words[i]);
+        text_append(out, words[i]);
     value_put(out, value);
-    put(out, " %}\n{%- endif %}\n");
+    text_append(out, " %}\n{%- endif %}\n");
 }
 
 static void system_put(struct gm_buf *out, json_t *text, bool parts)
 {
-    put(out, "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
-             "    {%- set messages = [{ 'role': 'system', 'content': ");
-    put(out, parts ? "[{ 'type': 'text', 'text': " : "");
+    text_append(out,
+                "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
+                "    {%- set messages = [{ 'role': 'system', 'content': ");
+    text_append(out, parts ? "[{ 'type': 'text', 'text': " : "");
     value_put(out, text);
-    put(out, parts ? " }]" : "");
-    put(out, " }] + messages %}\n{%- endif %}\n");
+    text_append(out, parts ? " }]" : "");
+    text_append(out, " }] + messages %}\n{%- endif %}\n");
 }
 
 /* Appends the lines that set all defaults. Jinja's trim_blocks drops their last line feed, so the
@@ -116,7 +117,7 @@ static void preamble_put(struct gm_buf *out, const json_t *defaults, bool parts)
     }
     if (json_is_string(system))
         system_put(out, system, parts);
-    put(out, last_line);
+    text_append(out, last_line);
 }
 
 bool gm_chat_defaults_exist(const json_t *defaults)
@@ -152,7 +153,7 @@ struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *def
 static void branch_put(struct gm_buf *out, const char *tag, struct gm_bytes source)
 {
     const bool fed = source.size_bytes > 0 && source.data[source.size_bytes - 1] == '\n';
-    put(out, tag);
+    text_append(out, tag);
     gm_buf_append(out, source.data, source.size_bytes - fed);
 }
 
@@ -173,7 +174,7 @@ enum gm_status gm_chat_defaults_wrap(const struct gm_model_files *model, struct 
     } else {
         branch_put(out, "{% if tools %}\n", gm_json_bytes(tool_use));
         branch_put(out, "{% else %}\n", original);
-        put(out, "{% endif %}");
+        text_append(out, "{% endif %}");
     }
     if (out->status != GM_OK)
         return gm_error_set(err, out->status, "not enough memory for the chat template");

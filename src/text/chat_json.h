@@ -57,7 +57,8 @@ static inline bool gm_json_has_role(const json_t *message, const char *role)
 }
 
 /* Adds one to the count under `key`. */
-static inline enum gm_status gm_json_count(json_t *counts, const char *key, struct gm_error *err)
+static inline enum gm_status gm_json_counter_increment(json_t *counts, const char *key,
+                                                       struct gm_error *err)
 {
     json_t *count = json_object_get(counts, key);
     const int failed = count != NULL ? json_integer_set(count, json_integer_value(count) + 1)

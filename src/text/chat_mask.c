@@ -37,12 +37,12 @@ struct search {
 
 /* ---- comparing texts ---- */
 
-static struct gm_bytes from(struct gm_bytes text, size_t at)
+static struct gm_bytes bytes_from(struct gm_bytes text, size_t at)
 {
     return at == 0 ? text : (struct gm_bytes){text.data + at, text.size_bytes - at};
 }
 
-static size_t common_start(struct gm_bytes a, struct gm_bytes b)
+static size_t common_prefix_size(struct gm_bytes a, struct gm_bytes b)
 {
     size_t size = 0;
     while (size < a.size_bytes && size < b.size_bytes && a.data[size] == b.data[size])
@@ -50,7 +50,7 @@ static size_t common_start(struct gm_bytes a, struct gm_bytes b)
     return size;
 }
 
-static size_t common_end(const uint8_t *a, size_t a_size, const uint8_t *b, size_t b_size)
+static size_t common_suffix_size(const uint8_t *a, size_t a_size, const uint8_t *b, size_t b_size)
 {
     size_t size = 0;
     while (size < a_size && size < b_size && a[a_size - 1 - size] == b[b_size - 1 - size])
@@ -87,26 +87,27 @@ static bool prefix_match(struct gm_bytes prefix, struct gm_bytes whole, struct g
 {
     size_t at = 0, next;
     *out = (struct match){.end = prefix.size_bytes, .anchored = true};
-    if (common_start(prefix, whole) == prefix.size_bytes)
+    if (common_prefix_size(prefix, whole) == prefix.size_bytes)
         return true;
     for (; (next = mark_next(prefix, at, mark)) != 0; at = next) {
         if ((out->mark_end = mark_next(whole, out->mark_end, mark)) == 0)
             return false;
     }
-    const struct gm_bytes tail = from(prefix, at);
-    size_t same = common_start(tail, from(whole, out->mark_end));
+    const struct gm_bytes tail = bytes_from(prefix, at);
+    size_t same = common_prefix_size(tail, bytes_from(whole, out->mark_end));
     /* Back up to a word boundary, so that "<|user|>" and "<|endoftext|>" do not match in "<|". */
     while (same > 0 && same < tail.size_bytes && !is_one_of(tail.data[same - 1], " \n>]"))
         same--;
     out->end = out->mark_end + same;
     out->rest_bytes = tail.size_bytes - same;
-    out->anchored = common_end(prefix.data, at, whole.data, out->mark_end) > mark.size_bytes;
+    out->anchored =
+        common_suffix_size(prefix.data, at, whole.data, out->mark_end) > mark.size_bytes;
     return true;
 }
 
 /* ---- finding turns ---- */
 
-static enum gm_status ambiguous(struct gm_error *err)
+static enum gm_status ambiguous_turn_error(struct gm_error *err)
 {
     return gm_error_set(err, GM_UNSUPPORTED,
                         "the chat template writes it differently once more messages follow");
@@ -143,7 +144,7 @@ static enum gm_status begin_find(struct search *search, size_t index, size_t *ou
     GM_TRY(prefix_render(search, index, true, &search->prompt, err));
     const struct gm_bytes prompt = gm_buf_view(&search->prompt);
     if (!prefix_match(prompt, search->whole, search->in->end_mark, &match))
-        return ambiguous(err);
+        return ambiguous_turn_error(err);
     *out = match.end;
     if (index + 1 == json_array_size(search->in->messages))
         *search->in->opening_lost = match.rest_bytes != 0;
@@ -151,8 +152,8 @@ static enum gm_status begin_find(struct search *search, size_t index, size_t *ou
         return GM_OK;
     const size_t rest = prompt.size_bytes - match.rest_bytes;
     GM_TRY(prefix_render(search, index, false, &search->prefix, err));
-    const bool in_prompt = common_start(prompt, gm_buf_view(&search->prefix)) < rest;
-    return in_prompt && is_one_of(prompt.data[rest], "<[\n") ? GM_OK : ambiguous(err);
+    const bool in_prompt = common_prefix_size(prompt, gm_buf_view(&search->prefix)) < rest;
+    return in_prompt && is_one_of(prompt.data[rest], "<[\n") ? GM_OK : ambiguous_turn_error(err);
 }
 
 static size_t blanks_skip(struct gm_bytes text, size_t at)
@@ -164,9 +165,11 @@ static size_t blanks_skip(struct gm_bytes text, size_t at)
 
 /* Some templates write the generation prompt even when they are not asked to. Returns the size of
    `text` without it; `prompt` is a text that ends with one. */
-static size_t size_unasked(struct gm_bytes text, struct gm_bytes prompt, struct gm_bytes mark)
+static size_t size_without_generation_prompt(struct gm_bytes text, struct gm_bytes prompt,
+                                             struct gm_bytes mark)
 {
-    const size_t same = common_end(text.data, text.size_bytes, prompt.data, prompt.size_bytes);
+    const size_t same =
+        common_suffix_size(text.data, text.size_bytes, prompt.data, prompt.size_bytes);
     size_t at = text.size_bytes - same, last = 0;
     while ((at = mark_next(text, at, mark)) != 0)
         last = at;
@@ -180,7 +183,8 @@ static bool last_mark_replace(const struct gm_chat_rendering *in, struct gm_buf 
     const struct gm_bytes last = in->last_mark;
     if (last.size_bytes == 0 || in->end_mark.size_bytes == 0 ||
         gm_bytes_equal(last, in->end_mark) ||
-        common_end(prefix->data, prefix->size_bytes, last.data, last.size_bytes) < last.size_bytes)
+        common_suffix_size(prefix->data, prefix->size_bytes, last.data, last.size_bytes) <
+            last.size_bytes)
         return false;
     prefix->size_bytes -= last.size_bytes;
     gm_buf_append(prefix, in->end_mark.data, in->end_mark.size_bytes);
@@ -196,22 +200,22 @@ static enum gm_status end_find(struct search *search, size_t index, size_t begin
     struct gm_buf *prefix = &search->prefix;
     struct match match;
     if (index + 1 == json_array_size(search->in->messages)) {
-        *out = size_unasked(search->whole, prompt, mark);
+        *out = size_without_generation_prompt(search->whole, prompt, mark);
         return GM_OK;
     }
     GM_TRY(prefix_render(search, index + 1, false, prefix, err));
-    prefix->size_bytes = size_unasked(gm_buf_view(prefix), prompt, mark);
+    prefix->size_bytes = size_without_generation_prompt(gm_buf_view(prefix), prompt, mark);
     const bool replaced = last_mark_replace(search->in, prefix);
     if (prefix->status != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (!prefix_match(gm_buf_view(prefix), search->whole, mark, &match))
-        return ambiguous(err);
+        return ambiguous_turn_error(err);
     *out = replaced ? blanks_skip(search->whole, match.end) : match.end;
     if (match.mark_end <= begin)
-        return match.rest_bytes == 0 ? GM_OK : ambiguous(err);
+        return match.rest_bytes == 0 ? GM_OK : ambiguous_turn_error(err);
     const bool next_mark = match.mark_end == mark_next(search->whole, begin, mark);
     const bool empty = match.mark_end == begin + mark.size_bytes;
-    return next_mark && (match.anchored || empty) ? GM_OK : ambiguous(err);
+    return next_mark && (match.anchored || empty) ? GM_OK : ambiguous_turn_error(err);
 }
 
 /* Finds the byte range of message `index`. `before` is where the previous turn ends. */
@@ -223,10 +227,10 @@ static enum gm_status turn_find(struct search *search, size_t index, size_t befo
     GM_TRY(begin_find(search, index, &begin, err));
     GM_TRY(end_find(search, index, begin, &end, err));
     if (end < begin || size - begin > search->same_bytes)
-        return ambiguous(err);
+        return ambiguous_turn_error(err);
     out->begin = whole_size - (size - begin);
     out->end = whole_size - (size - end);
-    return out->begin >= before ? GM_OK : ambiguous(err);
+    return out->begin >= before ? GM_OK : ambiguous_turn_error(err);
 }
 
 static void search_reset(struct search *search)
@@ -246,8 +250,8 @@ static enum gm_status search_shorten(struct search *search, size_t first, struct
     search->first = first;
     GM_TRY(prefix_render(search, json_array_size(in->messages), false, &search->shortened, err));
     search->whole = gm_buf_view(&search->shortened);
-    search->same_bytes = common_end(search->whole.data, search->whole.size_bytes, in->text.data,
-                                    in->text.size_bytes);
+    search->same_bytes = common_suffix_size(search->whole.data, search->whole.size_bytes,
+                                            in->text.data, in->text.size_bytes);
     return GM_OK;
 }
 
@@ -323,7 +327,7 @@ static void turn_add(struct gm_bytes text, struct turn turn, size_t *at, struct 
     *at = turn.end;
 }
 
-static struct turn block_of(const struct gm_buf *generations, size_t index)
+static struct turn generation_block_at(const struct gm_buf *generations, size_t index)
 {
     size_t ends[2];
     memcpy(ends, generations->data + index * sizeof ends, sizeof ends);
@@ -332,8 +336,9 @@ static struct turn block_of(const struct gm_buf *generations, size_t index)
 
 /* Decides whether a {% generation %} block counts in the loss. It does if the turns that it
    overlaps do, or, if it overlaps none, if the previous turn does. */
-static enum gm_status block_weigh(const struct turn *turns, size_t count, size_t *next,
-                                  struct turn *block, struct gm_error *err)
+static enum gm_status generation_block_classify(const struct turn *turns, size_t count,
+                                                size_t *next, struct turn *block,
+                                                struct gm_error *err)
 {
     for (; *next < count && turns[*next].begin < block->end; ++*next)
         continue;
@@ -371,11 +376,11 @@ static enum gm_status blocks_add(const struct gm_chat_rendering *in, struct turn
         GM_TRY(turns_find(in, true, turns, &count, err));
     }
     for (i = 0; i < blocks; i++) {
-        struct turn block = block_of(in->generations, i);
+        struct turn block = generation_block_at(in->generations, i);
         if (paired)
             block.learned = turns[i].learned;
         else if (mixed)
-            GM_TRY(block_weigh(turns, count, &next, &block, err));
+            GM_TRY(generation_block_classify(turns, count, &next, &block, err));
         turn_add(in->text, block, at, out);
     }
     return GM_OK;
@@ -393,7 +398,7 @@ enum gm_status gm_chat_mask(const struct gm_chat_rendering *rendering, struct gm
                                       : turns_find(rendering, false, turns, &count, err);
     for (size_t i = 0; i < count && status == GM_OK; i++)
         turn_add(rendering->text, turns[i], &at, out);
-    gm_text_sample_add(out, from(rendering->text, at), false);
+    gm_text_sample_add(out, bytes_from(rendering->text, at), false);
     gm_mem_free(turns);
     return status;
 }

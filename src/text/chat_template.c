@@ -95,8 +95,8 @@ enum probe { PROBE_PARTS = 1, PROBE_REASONING = 2, PROBE_FOLLOWED = 4 };
 
 /* Renders a test question and answer. *written is set if both appear as plain text, and not as a
    printed Python list. */
-static enum gm_status probe(struct gm_chat_template *template, int kind, bool *written,
-                            struct gm_error *err)
+static enum gm_status probe_render(struct gm_chat_template *template, int kind, bool *written,
+                                   struct gm_error *err)
 {
     const bool parts = (kind & PROBE_PARTS) != 0;
     const char *thought = (kind & PROBE_REASONING) != 0 ? reasoning : NULL;
@@ -130,14 +130,15 @@ static bool is_added_token(const struct gm_tokenizer *tokenizer, uint32_t id)
 
 /* Finds the end-of-turn marker: the first special token after the probe's answer, and the first
    word there. The two differ if the template was made for another tokenizer. */
-static enum gm_status mark_find(struct gm_chat_template *template, int kind, uint32_t *token,
-                                struct gm_buf *mark, struct gm_error *err)
+static enum gm_status end_of_turn_marker_find(struct gm_chat_template *template, int kind,
+                                              uint32_t *token, struct gm_buf *mark,
+                                              struct gm_error *err)
 {
     const struct gm_tokenizer *tokenizer = template->model->tokenizer;
     struct gm_buf ids;
     bool written;
     *token = GM_TOKEN_NONE;
-    GM_TRY(probe(template, kind, &written, err));
+    GM_TRY(probe_render(template, kind, &written, err));
     const struct gm_bytes closing = text_after(template, answer);
     if (closing.size_bytes == 0)
         return GM_OK;
@@ -167,13 +168,14 @@ static enum gm_status template_probe(struct gm_chat_template *template, struct g
     bool written;
     uint32_t token;
     GM_TRY(render_begin(template, NULL, err));
-    GM_TRY(probe(template, PROBE_PARTS, &template->takes_parts, err));
-    GM_TRY(probe(template, 0, &template->takes_strings, err));
+    GM_TRY(probe_render(template, PROBE_PARTS, &template->takes_parts, err));
+    GM_TRY(probe_render(template, 0, &template->takes_strings, err));
     const int kind = gm_chat_template_needs_parts(template) ? PROBE_PARTS : 0;
-    GM_TRY(probe(template, kind | PROBE_REASONING, &written, err));
+    GM_TRY(probe_render(template, kind | PROBE_REASONING, &written, err));
     template->writes_reasoning = written &&text_after(template, reasoning).data != NULL;
-    GM_TRY(mark_find(template, kind | PROBE_FOLLOWED, &token, &template->end_mark, err));
-    return mark_find(template, kind, &template->turn_end, &template->last_mark, err);
+    GM_TRY(
+        end_of_turn_marker_find(template, kind | PROBE_FOLLOWED, &token, &template->end_mark, err));
+    return end_of_turn_marker_find(template, kind, &template->turn_end, &template->last_mark, err);
 }
 
 enum gm_status gm_chat_template_open(const struct gm_model_files *model,
@@ -281,7 +283,7 @@ static enum gm_status contents_adapt(const struct gm_chat_template *template, js
    form of OpenAI's API. */
 enum call_form { CALLS_NULL_CONTENT = 1, CALLS_STRING_ARGUMENTS = 2, CALL_FORM_COUNT = 4 };
 
-static int call_adapt(json_t *call)
+static int call_arguments_stringify(json_t *call)
 {
     json_t *function = json_object_get(call, "function");
     const json_t *arguments = json_object_get(function, "arguments");
@@ -304,7 +306,7 @@ static json_t *calls_adapt(const json_t *messages, int form)
             failed |= json_object_set_new(message, "content", json_null());
         json_array_foreach(calls, k, call)
         {
-            failed |= (form & CALLS_STRING_ARGUMENTS) != 0 ? call_adapt(call) : 0;
+            failed |= (form & CALLS_STRING_ARGUMENTS) != 0 ? call_arguments_stringify(call) : 0;
         }
     }
     if (failed == 0)
@@ -313,7 +315,7 @@ static json_t *calls_adapt(const json_t *messages, int form)
     return NULL;
 }
 
-static bool some_have(const json_t *messages, const char *key)
+static bool any_message_has_field(const json_t *messages, const char *key)
 {
     const json_t *message;
     size_t i;
@@ -366,8 +368,9 @@ static enum gm_status built_in_write(const struct gm_chat_template *template,
     const json_t *list = conversation->messages;
     const size_t count = json_array_size(list);
     *done = template->model->chat != NULL && conversation->learned != NULL &&
-            json_object_size(conversation->variables) == 0 && !some_have(list, "tool_calls") &&
-            !some_have(list, "reasoning_content");
+            json_object_size(conversation->variables) == 0 &&
+            !any_message_has_field(list, "tool_calls") &&
+            !any_message_has_field(list, "reasoning_content");
     if (!*done)
         return GM_OK;
     struct gm_chat_message *messages = gm_mem_new(count, sizeof *messages);
@@ -389,9 +392,10 @@ static enum gm_status built_in_write(const struct gm_chat_template *template,
 }
 
 /* Renders all messages into template->text, and checks that nothing of them is lost. */
-static enum gm_status whole_render(struct gm_chat_template *template,
-                                   struct gm_conversation *conversation, struct gm_text_sample *out,
-                                   bool *done, struct gm_error *err)
+static enum gm_status conversation_render_checked(struct gm_chat_template *template,
+                                                  struct gm_conversation *conversation,
+                                                  struct gm_text_sample *out, bool *done,
+                                                  struct gm_error *err)
 {
     struct gm_chat_check check = {.messages = conversation->messages,
                                   .variables = template->variables,
@@ -430,7 +434,8 @@ static enum gm_status calls_retry(struct gm_chat_template *template,
     for (int form = 1; form < CALL_FORM_COUNT && status != GM_OK; form++) {
         json_t *adapted = conversation->messages = calls_adapt(given, form);
         const enum gm_status tried =
-            adapted == NULL ? GM_NO_MEMORY : whole_render(template, conversation, out, &done, NULL);
+            adapted == NULL ? GM_NO_MEMORY
+                            : conversation_render_checked(template, conversation, out, &done, NULL);
         conversation->messages = given;
         const bool taken = tried == GM_OK && json_array_clear(given) == 0 &&
                            json_array_extend(given, adapted) == 0;
@@ -450,9 +455,9 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
     gm_text_sample_clear(out);
     GM_TRY(render_begin(template, conversation->variables, err));
     GM_TRY(contents_adapt(template, conversation->messages, err));
-    enum gm_status status = whole_render(template, conversation, out, &done, err);
+    enum gm_status status = conversation_render_checked(template, conversation, out, &done, err);
     if ((status == GM_INVALID || status == GM_UNSUPPORTED) &&
-        some_have(conversation->messages, "tool_calls"))
+        any_message_has_field(conversation->messages, "tool_calls"))
         status = calls_retry(template, conversation, status, out, err);
     if (status != GM_OK || done)
         return status;

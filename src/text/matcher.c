@@ -14,7 +14,7 @@ struct span {
     uint32_t from, to, depth;
 };
 
-static uint8_t byte_of(const struct name *name, uint32_t depth)
+static uint8_t byte_from_end(const struct name *name, uint32_t depth)
 {
     return *(name->end - 1 - depth);
 }
@@ -23,8 +23,8 @@ static int names_compare(const void *left, const void *right)
 {
     const struct name *a = left, *b = right;
     for (uint32_t i = 0; i < a->size && i < b->size; i++) {
-        if (byte_of(a, i) != byte_of(b, i))
-            return byte_of(a, i) < byte_of(b, i) ? -1 : 1;
+        if (byte_from_end(a, i) != byte_from_end(b, i))
+            return byte_from_end(a, i) < byte_from_end(b, i) ? -1 : 1;
     }
     return a->size < b->size ? -1 : a->size > b->size;
 }
@@ -56,8 +56,8 @@ static void nodes_build(struct gm_matcher *matcher, const struct name *names, st
         const struct span span = spans[state];
         nodes[state].children = count;
         for (uint32_t from = span.from, to = from; from < span.to; from = to) {
-            const uint8_t byte = byte_of(&names[from], span.depth);
-            while (to < span.to && byte_of(&names[to], span.depth) == byte)
+            const uint8_t byte = byte_from_end(&names[from], span.depth);
+            while (to < span.to && byte_from_end(&names[to], span.depth) == byte)
                 to++;
             const uint32_t fallback = gm_matcher_step(matcher, nodes[state].fallback, byte);
             const bool whole = names[from].size == span.depth + 1;

@@ -88,7 +88,7 @@ static enum gm_status templates_find(const char *folder, const json_t *config, j
                          err);
 }
 
-static bool has_type(const json_t *model, const char *wanted)
+static bool has_model_type(const json_t *model, const char *wanted)
 {
     const char *type = json_string_value(json_object_get(model, "model_type"));
     return type != NULL && strcmp(type, wanted) == 0;
@@ -100,7 +100,7 @@ static enum gm_status processor_template_find(const char *folder, const json_t *
                                               json_t *templates, struct gm_error *err)
 {
     json_t *file;
-    if (json_object_size(templates) > 0 || !has_type(model, "mistral3"))
+    if (json_object_size(templates) > 0 || !has_model_type(model, "mistral3"))
         return GM_OK;
     GM_TRY(json_read(folder, "chat_template.json", &file, err));
     json_t *source = json_object_get(file, "chat_template");
@@ -128,8 +128,8 @@ static enum gm_status special_tokens_take(json_t *config, json_t *tokens, struct
 
 /* Sets the special token `key` to `id` if no file names it. transformers gets such defaults from
    the tokenizer's class. */
-static enum gm_status special_token_assume(struct gm_model_files *files, const json_t *config,
-                                           const char *key, uint32_t id, struct gm_error *err)
+static enum gm_status special_token_default_set(struct gm_model_files *files, const json_t *config,
+                                                const char *key, uint32_t id, struct gm_error *err)
 {
     if (id == GM_TOKEN_NONE || json_object_get(config, key) != NULL ||
         json_object_get(files->special_tokens, key) != NULL)
@@ -152,9 +152,9 @@ static enum gm_status special_tokens_find(const char *folder, json_t *config,
     const enum gm_status status = special_tokens_take(map, tokens, err);
     json_decref(map);
     GM_TRY(status);
-    GM_TRY(special_token_assume(files, config, "bos_token", gm_tokenizer_first(files->tokenizer),
-                                err));
-    return special_token_assume(files, config, "eos_token", files->end, err);
+    GM_TRY(special_token_default_set(files, config, "bos_token",
+                                     gm_tokenizer_bos_token(files->tokenizer), err));
+    return special_token_default_set(files, config, "eos_token", files->end, err);
 }
 
 static enum gm_status chat_find(const char *folder, const char *template_path, json_t *config,
@@ -168,7 +168,7 @@ static enum gm_status chat_find(const char *folder, const char *template_path, j
                                  : templates_find(folder, config, files->templates, err));
     const json_t *source = json_object_get(files->templates, "default");
     if (source != NULL)
-        files->chat = gm_chat_find(gm_json_bytes(source));
+        files->chat = gm_chat_format_find(gm_json_bytes(source));
     return GM_OK;
 }
 
@@ -198,8 +198,8 @@ static void stops_add(struct gm_model_files *voice, const json_t *config)
 
 /* Finds the EOS and stop tokens. The tokenizer's config names EOS as a string or an object, while
    older models give only its id. */
-static void end_find(struct gm_model_files *voice, const json_t *config, const json_t *model,
-                     const json_t *use)
+static void eos_token_find(struct gm_model_files *voice, const json_t *config, const json_t *model,
+                           const json_t *use)
 {
     const json_t *name = json_object_get(config, "eos_token");
     if (json_is_object(name))
@@ -220,7 +220,7 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
 static bool is_rebuilt_by_transformers(const json_t *config, const json_t *model)
 {
     const char *class = json_string_value(json_object_get(config, "tokenizer_class"));
-    return has_type(model, "llama") && !json_is_true(json_object_get(config, "legacy")) &&
+    return has_model_type(model, "llama") && !json_is_true(json_object_get(config, "legacy")) &&
            (class == NULL || strstr(class, "LlamaTokenizer") != NULL);
 }
 
@@ -233,7 +233,7 @@ static enum gm_status templates_of(const char *folder, json_t *templates, struct
     return status;
 }
 
-bool gm_model_files_config_fits(const char *adapter, const char *base)
+bool gm_model_files_adapter_config_fits(const char *adapter, const char *base)
 {
     json_t *own = json_object(), *of_base = json_object();
     const bool fits = templates_of(adapter, own, NULL) != GM_OK || json_object_size(own) > 0 ||
@@ -256,7 +256,7 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
                                         const char *template_path, struct gm_model_files *out,
                                         struct gm_error *err)
 {
-    const char *configured = adapter != NULL && gm_model_files_config_fits(adapter, folder)
+    const char *configured = adapter != NULL && gm_model_files_adapter_config_fits(adapter, folder)
                                  ? folder_choose(adapter, folder, "tokenizer_config.json")
                                  : folder;
     *out = (struct gm_model_files){0};
@@ -277,9 +277,9 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
         status = json_read(folder_choose(adapter, folder, "generation_config.json"),
                            "generation_config.json", &use, err);
     if (status == GM_OK) {
-        gm_tokenizer_fit(out->tokenizer,
-                         (uint32_t)json_integer_value(json_object_get(model, "vocab_size")));
-        end_find(out, config, model, use);
+        gm_tokenizer_vocab_fit(out->tokenizer,
+                               (uint32_t)json_integer_value(json_object_get(model, "vocab_size")));
+        eos_token_find(out, config, model, use);
         out->parses = json_is_object(json_object_get(config, "response_template")) ||
                       json_is_object(json_object_get(config, "response_schema"));
         out->spaced =

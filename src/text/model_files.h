@@ -38,7 +38,7 @@ void gm_model_files_close(struct gm_model_files *voice);
 /* Returns whether the adapter's tokenizer config should be used. It is not if the adapter lacks the
    base model's chat template: the adapter was then trained on the pretrained variant, whose EOS
    token does not suit that template. */
-bool gm_model_files_config_fits(const char *adapter, const char *base);
+bool gm_model_files_adapter_config_fits(const char *adapter, const char *base);
 /* Whether the adapter's folder has a chat_template.jinja that is not the template of its base. */
 enum gm_status gm_model_files_has_own_template(const char *adapter, const char *base, bool *out,
                                                struct gm_error *err) GM_MUST_USE;

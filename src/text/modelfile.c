@@ -35,13 +35,13 @@ static struct gm_bytes bytes_of(const char *text)
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-static void put(struct gm_buf *out, const char *text)
+static void text_append(struct gm_buf *out, const char *text)
 {
     gm_buf_append(out, text, strlen(text));
 }
 
 /* Splits `rest` at the first `mark`. Without one, `before` gets all of it. */
-static bool cut(struct gm_bytes *rest, const char *mark, struct gm_bytes *before)
+static bool split_at_mark(struct gm_bytes *rest, const char *mark, struct gm_bytes *before)
 {
     const uint8_t *at =
         rest->size_bytes > 0 ? gm_mem_find(rest->data, rest->size_bytes, mark, strlen(mark)) : NULL;
@@ -55,7 +55,7 @@ static bool cut(struct gm_bytes *rest, const char *mark, struct gm_bytes *before
 }
 
 /* Removes `prefix` if the text begins with it. */
-static bool skip(struct gm_bytes *text, struct gm_bytes prefix)
+static bool prefix_skip(struct gm_bytes *text, struct gm_bytes prefix)
 {
     if (text->size_bytes < prefix.size_bytes ||
         !gm_bytes_equal((struct gm_bytes){text->data, prefix.size_bytes}, prefix))
@@ -66,7 +66,8 @@ static bool skip(struct gm_bytes *text, struct gm_bytes prefix)
 
 /* ---- finding the layout ---- */
 
-static bool probe(struct gm_chat_template *template, bool system, int questions, struct gm_buf *out)
+static bool probe_render(struct gm_chat_template *template, bool system, int questions,
+                         struct gm_buf *out)
 {
     struct gm_conversation conversation = {.messages = json_array()};
     struct gm_bytes text;
@@ -98,18 +99,18 @@ static enum piece piece_before(int message, int questions)
 static bool pieces_take(struct layout *layout, struct gm_bytes text, int questions)
 {
     for (int i = 0; i < 2 * questions - 1; i++) {
-        if (!cut(&text, marks[i % 2], &layout->pieces[piece_before(i, questions)]))
+        if (!split_at_mark(&text, marks[i % 2], &layout->pieces[piece_before(i, questions)]))
             return false;
     }
     layout->pieces[AFTER_LAST] = text;
     return true;
 }
 
-static bool pieces_predict(const struct layout *layout, struct gm_bytes text, int questions)
+static bool layout_matches_text(const struct layout *layout, struct gm_bytes text, int questions)
 {
     for (int i = 0; i < 2 * questions - 1; i++) {
-        if (!skip(&text, layout->pieces[piece_before(i, questions)]) ||
-            !skip(&text, bytes_of(marks[i % 2])))
+        if (!prefix_skip(&text, layout->pieces[piece_before(i, questions)]) ||
+            !prefix_skip(&text, bytes_of(marks[i % 2])))
             return false;
     }
     return gm_bytes_equal(text, layout->pieces[AFTER_LAST]);
@@ -117,15 +118,15 @@ static bool pieces_predict(const struct layout *layout, struct gm_bytes text, in
 
 static bool layout_find(struct gm_chat_template *template, bool system, struct layout *layout)
 {
-    bool found = probe(template, system, 1, &layout->one) &&
-                 probe(template, system, 3, &layout->three) &&
+    bool found = probe_render(template, system, 1, &layout->one) &&
+                 probe_render(template, system, 3, &layout->three) &&
                  pieces_take(layout, gm_buf_view(&layout->one), 1) &&
                  pieces_take(layout, gm_buf_view(&layout->three), 3);
     for (int questions = 1; questions <= 4 && found; questions++) {
         struct gm_buf text;
         gm_buf_init(&text, SIZE_MAX);
-        found = probe(template, system, questions, &text) &&
-                pieces_predict(layout, gm_buf_view(&text), questions);
+        found = probe_render(template, system, questions, &text) &&
+                layout_matches_text(layout, gm_buf_view(&text), questions);
         gm_buf_fini(&text);
     }
     return found;
@@ -134,9 +135,9 @@ static bool layout_find(struct gm_chat_template *template, bool system, struct l
 /* Removes the BOS token from the layout, because Ollama adds it to every prompt itself. */
 static void first_token_remove(struct layout *layout, const struct gm_tokenizer *tokenizer)
 {
-    const uint32_t first = gm_tokenizer_first(tokenizer);
+    const uint32_t first = gm_tokenizer_bos_token(tokenizer);
     for (int i = BEFORE_ONLY; i <= BEFORE_FIRST && first != GM_TOKEN_NONE; i++)
-        (void)skip(&layout->pieces[i], gm_tokenizer_text(tokenizer, first));
+        (void)prefix_skip(&layout->pieces[i], gm_tokenizer_text(tokenizer, first));
 }
 
 /* ---- the Go template ---- */
@@ -146,7 +147,7 @@ static void first_token_remove(struct layout *layout, const struct gm_tokenizer 
 static void string_put(struct gm_buf *out, struct gm_bytes text)
 {
     uint32_t code;
-    put(out, "\"");
+    text_append(out, "\"");
     for (size_t at = 0, size; at < text.size_bytes; at += size) {
         char escape[16];
         size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
@@ -154,57 +155,58 @@ static void string_put(struct gm_buf *out, struct gm_bytes text)
             break;
         (void)snprintf(escape, sizeof escape, code > 0xffff ? "\\U%08x" : "\\u%04x", code);
         if (code == '\n' || code == '\\')
-            put(out, code == '\n' ? "\\n" : "\\\\");
+            text_append(out, code == '\n' ? "\\n" : "\\\\");
         else if (code == '"' || !gm_char_is_printable(code))
-            put(out, escape);
+            text_append(out, escape);
         else
             gm_buf_append(out, text.data + at, size);
     }
-    put(out, "\"");
+    text_append(out, "\"");
 }
 
 static void piece_put(struct gm_buf *out, struct gm_bytes rest)
 {
     for (bool system = true; system;) {
         struct gm_bytes text;
-        system = cut(&rest, system_mark, &text);
+        system = split_at_mark(&rest, system_mark, &text);
         if (text.size_bytes > 0) {
-            put(out, "{{ ");
+            text_append(out, "{{ ");
             string_put(out, text);
-            put(out, " }}");
+            text_append(out, " }}");
         }
-        put(out, system ? "{{ $.System }}" : "");
+        text_append(out, system ? "{{ $.System }}" : "");
     }
 }
 
-static void choice_put(struct gm_buf *out, struct gm_bytes if_last, struct gm_bytes otherwise)
+static void if_last_branch_put(struct gm_buf *out, struct gm_bytes if_last,
+                               struct gm_bytes otherwise)
 {
     if (gm_bytes_equal(if_last, otherwise)) {
         piece_put(out, otherwise);
         return;
     }
-    put(out, "{{ if $last }}");
+    text_append(out, "{{ if $last }}");
     piece_put(out, if_last);
-    put(out, "{{ else }}");
+    text_append(out, "{{ else }}");
     piece_put(out, otherwise);
-    put(out, "{{ end }}");
+    text_append(out, "{{ end }}");
 }
 
 static void layout_put(struct gm_buf *out, const struct gm_bytes pieces[static PIECE_COUNT])
 {
-    put(out, "{{- $first := true }}\n"
-             "{{- range $i, $_ := .Messages }}\n"
-             "  {{- $last := eq (len (slice $.Messages $i)) 1 }}\n"
-             "  {{- if eq .Role \"user\" }}\n"
-             "    {{- if $first }}");
-    choice_put(out, pieces[BEFORE_ONLY], pieces[BEFORE_FIRST]);
-    put(out, "\n    {{- else }}");
-    choice_put(out, pieces[BEFORE_LAST], pieces[BEFORE_LATER]);
-    put(out, "\n    {{- end }}{{ $first = false }}\n    {{- .Content }}");
-    choice_put(out, pieces[AFTER_LAST], pieces[BEFORE_ANSWER]);
-    put(out, "\n  {{- else if eq .Role \"assistant\" }}{{ .Content }}\n"
-             "  {{- end }}\n"
-             "{{- end }}");
+    text_append(out, "{{- $first := true }}\n"
+                     "{{- range $i, $_ := .Messages }}\n"
+                     "  {{- $last := eq (len (slice $.Messages $i)) 1 }}\n"
+                     "  {{- if eq .Role \"user\" }}\n"
+                     "    {{- if $first }}");
+    if_last_branch_put(out, pieces[BEFORE_ONLY], pieces[BEFORE_FIRST]);
+    text_append(out, "\n    {{- else }}");
+    if_last_branch_put(out, pieces[BEFORE_LAST], pieces[BEFORE_LATER]);
+    text_append(out, "\n    {{- end }}{{ $first = false }}\n    {{- .Content }}");
+    if_last_branch_put(out, pieces[AFTER_LAST], pieces[BEFORE_ANSWER]);
+    text_append(out, "\n  {{- else if eq .Role \"assistant\" }}{{ .Content }}\n"
+                     "  {{- end }}\n"
+                     "{{- end }}");
 }
 
 /* ---- the other instructions ---- */
@@ -228,10 +230,10 @@ static void instruction_put(struct gm_buf *out, const char *name, struct gm_byte
 {
     if (!is_quotable(text))
         return;
-    put(out, name);
-    put(out, " \"\"\"");
+    text_append(out, name);
+    text_append(out, " \"\"\"");
     gm_buf_append(out, text.data, text.size_bytes);
-    put(out, "\"\"\"\n");
+    text_append(out, "\"\"\"\n");
 }
 
 /* Writes the template's default system prompt, found by comparing the renderings without and with a
@@ -240,11 +242,11 @@ static void instruction_put(struct gm_buf *out, const char *name, struct gm_byte
 static void system_put(struct gm_buf *out, struct gm_bytes without, struct gm_bytes with)
 {
     struct gm_bytes before;
-    if (!cut(&with, system_mark, &before) || !skip(&without, before) ||
+    if (!split_at_mark(&with, system_mark, &before) || !prefix_skip(&without, before) ||
         without.size_bytes < with.size_bytes)
         return;
     const struct gm_bytes system = {without.data, without.size_bytes - with.size_bytes};
-    if (skip(&without, system) && gm_bytes_equal(without, with))
+    if (prefix_skip(&without, system) && gm_bytes_equal(without, with))
         instruction_put(out, "SYSTEM", system);
 }
 
@@ -261,27 +263,27 @@ static void stops_put(struct gm_buf *out, const struct gm_model_files *model, ui
 static void instructions_put(struct gm_buf *out, const struct layout *without,
                              const struct layout *with)
 {
-    put(out, "TEMPLATE \"\"\"");
+    text_append(out, "TEMPLATE \"\"\"");
     if (with != NULL) {
-        put(out, "{{- if .System }}\n");
+        text_append(out, "{{- if .System }}\n");
         layout_put(out, with->pieces);
-        put(out, "\n{{- else }}\n");
+        text_append(out, "\n{{- else }}\n");
     }
     layout_put(out, without->pieces);
-    put(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
+    text_append(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
     if (with != NULL)
         system_put(out, without->pieces[BEFORE_ONLY], with->pieces[BEFORE_ONLY]);
-    put(out, no_penalty);
+    text_append(out, no_penalty);
 }
 
 /* The template writes only the last message. With .Prompt, Ollama would prepend a chat's earlier
    turns, which no training sample had. */
 void gm_modelfile_plain_write(const struct gm_model_files *model, struct gm_buf *out)
 {
-    put(out, "TEMPLATE \"\"\"{{- range $i, $_ := .Messages }}\n"
-             "  {{- if eq (len (slice $.Messages $i)) 1 }}{{ .Content }}{{ end }}\n"
-             "{{- end }}\"\"\"\n");
-    put(out, no_penalty);
+    text_append(out, "TEMPLATE \"\"\"{{- range $i, $_ := .Messages }}\n"
+                     "  {{- if eq (len (slice $.Messages $i)) 1 }}{{ .Content }}{{ end }}\n"
+                     "{{- end }}\"\"\"\n");
+    text_append(out, no_penalty);
     stops_put(out, model, GM_TOKEN_NONE);
 }
 

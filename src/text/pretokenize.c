@@ -75,7 +75,7 @@ struct mark {
     enum gm_char_class class;
 };
 
-static struct mark look(const struct rule *rule, struct gm_bytes text, size_t at)
+static struct mark char_at(const struct rule *rule, struct gm_bytes text, size_t at)
 {
     struct mark found = {0, 0, GM_CHAR_OTHER};
     found.size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &found.code);
@@ -92,7 +92,7 @@ static size_t run_end(const struct rule *rule, struct gm_bytes text, size_t at,
                       enum gm_char_class class, size_t most)
 {
     for (; most > 0; most--) {
-        struct mark next = look(rule, text, at);
+        struct mark next = char_at(rule, text, at);
         if (next.size == 0 || next.class != class)
             break;
         at += next.size;
@@ -100,7 +100,7 @@ static size_t run_end(const struct rule *rule, struct gm_bytes text, size_t at,
     return at;
 }
 
-static size_t contraction(const struct rule *rule, struct gm_bytes text)
+static size_t contraction_size(const struct rule *rule, struct gm_bytes text)
 {
     static const char *const ends[] = {"s", "t", "re", "ve", "m", "ll", "d"};
     const uint8_t fold = rule->modern ? 0x20 : 0;
@@ -118,11 +118,11 @@ static size_t contraction(const struct rule *rule, struct gm_bytes text)
     return rule->modern && text.size_bytes >= 3 && memcmp(text.data, "'\xc5\xbf", 3) == 0 ? 3 : 0;
 }
 
-static size_t spaces(const struct rule *rule, struct gm_bytes text)
+static size_t whitespace_word_size(const struct rule *rule, struct gm_bytes text)
 {
     size_t at = 0, last = 0, line_end = 0;
     for (;;) {
-        struct mark next = look(rule, text, at);
+        struct mark next = char_at(rule, text, at);
         if (next.size == 0 || next.class != GM_CHAR_SPACE)
             break;
         last = at;
@@ -136,7 +136,7 @@ static size_t spaces(const struct rule *rule, struct gm_bytes text)
 }
 
 /* Returns whether `first` may be the optional character before a word of letters. */
-static bool may_lead(struct mark first)
+static bool may_precede_letters(struct mark first)
 {
     return first.class != GM_CHAR_LETTER && first.class != GM_CHAR_NUMBER && first.code != '\r' &&
            first.code != '\n';
@@ -145,12 +145,12 @@ static bool may_lead(struct mark first)
 /* Matches uppercase letters followed by at least one lowercase letter, and returns the end, or 0.
    *capitals_end is then the end of the uppercase letters. Combining marks and caseless letters
    count as both cases. */
-static size_t small_end(struct gm_bytes text, size_t at, size_t *capitals_end)
+static size_t lowercase_run_end(struct gm_bytes text, size_t at, size_t *capitals_end)
 {
     const struct rule *with_marks = &rules[GM_PRETOKENIZE_QWEN35];
     size_t end = 0;
     bool small = false;
-    for (struct mark next; (next = look(with_marks, text, at)).class == GM_CHAR_LETTER;) {
+    for (struct mark next; (next = char_at(with_marks, text, at)).class == GM_CHAR_LETTER;) {
         const enum gm_char_case kind = gm_char_case(next.code);
         if (small && kind == GM_CASE_UPPER)
             break;
@@ -164,26 +164,26 @@ static size_t small_end(struct gm_bytes text, size_t at, size_t *capitals_end)
 
 /* Returns the length of a word under a case-sensitive rule, or 0, trying the regex's alternatives
    in order. A combining mark may lead a word, or else be a word by itself. */
-static size_t cased_word(const struct rule *rule, struct gm_bytes text, struct mark first)
+static size_t cased_word_size(const struct rule *rule, struct gm_bytes text, struct mark first)
 {
-    const size_t from = may_lead(first) ? first.size : 0;
-    size_t capitals_end, end = small_end(text, from, &capitals_end);
+    const size_t from = may_precede_letters(first) ? first.size : 0;
+    size_t capitals_end, end = lowercase_run_end(text, from, &capitals_end);
     if (end == 0 && gm_char_class(first.code) == GM_CHAR_MARK)
         end = first.size;
     if (end == 0 && capitals_end > from)
         end = capitals_end;
     if (end == 0)
         return 0;
-    return end + contraction(rule, (struct gm_bytes){text.data + end, text.size_bytes - end});
+    return end + contraction_size(rule, (struct gm_bytes){text.data + end, text.size_bytes - end});
 }
 
 /* Returns the length of the leading run of letters, digits or other symbols, or 0. The first
    character decides which, or the second if the first may lead such a run. */
-static size_t word(const struct rule *rule, struct gm_bytes text, struct mark first)
+static size_t word_size(const struct rule *rule, struct gm_bytes text, struct mark first)
 {
     const bool space = first.code == ' ';
-    const bool leads = rule->modern ? may_lead(first) : space;
-    struct mark second = look(rule, text, first.size);
+    const bool leads = rule->modern ? may_precede_letters(first) : space;
+    struct mark second = char_at(rule, text, first.size);
     if (leads && second.size > 0 && second.class == GM_CHAR_LETTER)
         return run_end(rule, text, first.size, GM_CHAR_LETTER, SIZE_MAX);
     if (first.class == GM_CHAR_LETTER)
@@ -203,7 +203,7 @@ static size_t word(const struct rule *rule, struct gm_bytes text, struct mark fi
     return end;
 }
 
-size_t gm_pretokenize_next(enum gm_pretokenize cut, struct gm_bytes text)
+size_t gm_pretokenize_word_size(enum gm_pretokenize cut, struct gm_bytes text)
 {
     size_t at = 0;
     if (cut == GM_PRETOKENIZE_NONE)
@@ -217,9 +217,9 @@ size_t gm_pretokenize_next(enum gm_pretokenize cut, struct gm_bytes text)
         return at;
     }
     const struct rule *rule = &rules[cut];
-    const struct mark first = look(rule, text, 0);
-    size_t size = rule->cased ? cased_word(rule, text, first) : contraction(rule, text);
+    const struct mark first = char_at(rule, text, 0);
+    size_t size = rule->cased ? cased_word_size(rule, text, first) : contraction_size(rule, text);
     if (size == 0)
-        size = word(rule, text, first);
-    return size > 0 ? size : spaces(rule, text);
+        size = word_size(rule, text, first);
+    return size > 0 ? size : whitespace_word_size(rule, text);
 }

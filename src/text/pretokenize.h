@@ -24,6 +24,6 @@ bool gm_pretokenize_find(const char *regex, bool short_numbers, enum gm_pretoken
 
 /* Returns the length in bytes of the first word of `text`, which must be valid UTF-8 and not empty.
    The end of `text` is treated as the end of the input. */
-size_t gm_pretokenize_next(enum gm_pretokenize cut, struct gm_bytes text);
+size_t gm_pretokenize_word_size(enum gm_pretokenize cut, struct gm_bytes text);
 
 #endif

@@ -70,9 +70,9 @@ void gm_sample_tokens_add(struct gm_sample_tokens *lesson, uint32_t id, bool lea
 
 /* Computes each token's loss mask by walking the tokens' texts alongside `ends`, the offsets where
    the mask flips. */
-static enum gm_status tokens_mark(const struct gm_tokenizer *tokenizer, const size_t *ends,
-                                  size_t end_count, size_t size, size_t first,
-                                  struct gm_sample_tokens *out)
+static enum gm_status loss_mask_compute(const struct gm_tokenizer *tokenizer, const size_t *ends,
+                                        size_t end_count, size_t size, size_t first,
+                                        struct gm_sample_tokens *out)
 {
     size_t at = 0, next = 0;
     for (size_t i = first; i < out->ids.size_bytes; i += sizeof(uint32_t)) {
@@ -104,8 +104,8 @@ enum gm_status gm_text_sample_encode(const struct gm_text_sample *passage,
         memcpy(ends, passage->ends.data, passage->ends.size_bytes);
     enum gm_status status = gm_tokenizer_encode(tokenizer, text, true, &out->ids, err);
     if (status == GM_OK)
-        status = gm_tokenizer_places(tokenizer, text, ends, end_count, &size, err);
-    if (status == GM_OK && tokens_mark(tokenizer, ends, end_count, size, first, out) != GM_OK)
+        status = gm_tokenizer_offsets_map(tokenizer, text, ends, end_count, &size, err);
+    if (status == GM_OK && loss_mask_compute(tokenizer, ends, end_count, size, first, out) != GM_OK)
         status = gm_error_set(err, GM_UNSUPPORTED,
                               "has characters that the model's vocabulary does not know");
     gm_mem_free(ends);

@@ -25,22 +25,23 @@ void gm_token_io_close(struct gm_token_io *speech)
     gm_model_files_close(&speech->voice);
 }
 
-static enum gm_status words_read(const struct gm_model_files *voice, struct gm_bytes text,
-                                 struct gm_buf *ids, struct gm_error *err)
+static enum gm_status tokenizer_encode_with_bos(const struct gm_model_files *voice,
+                                                struct gm_bytes text, struct gm_buf *ids,
+                                                struct gm_error *err)
 {
-    const uint32_t first = gm_tokenizer_first(voice->tokenizer);
+    const uint32_t first = gm_tokenizer_bos_token(voice->tokenizer);
     uint8_t *at = first == GM_TOKEN_NONE ? NULL : gm_buf_extend(ids, sizeof first);
     if (at != NULL)
         gm_store_u32(at, first);
     return gm_tokenizer_encode(voice->tokenizer, text, true, ids, err);
 }
 
-enum gm_status gm_token_io_read(const struct gm_token_io *speech, const char *text,
-                                struct gm_buf *ids, struct gm_error *err)
+enum gm_status gm_token_io_encode(const struct gm_token_io *speech, const char *text,
+                                  struct gm_buf *ids, struct gm_error *err)
 {
     const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
     if (speech->kind == GM_TOKEN_IO_WORDS)
-        return words_read(&speech->voice, bytes, ids, err);
+        return tokenizer_encode_with_bos(&speech->voice, bytes, ids, err);
     if (speech->kind == GM_TOKEN_IO_NUMBERS)
         return gm_error_set(err, GM_USAGE,
                             "--prompt: the model's tokens are not bytes, and no tokenizer.json "
@@ -53,7 +54,7 @@ enum gm_status gm_token_io_read(const struct gm_token_io *speech, const char *te
     return ids->status == GM_OK ? GM_OK : gm_error_set(err, ids->status, "not enough memory");
 }
 
-bool gm_token_io_ends(const struct gm_token_io *speech, uint32_t token)
+bool gm_token_io_is_stop_token(const struct gm_token_io *speech, uint32_t token)
 {
     for (uint32_t i = 0; i < speech->voice.stop_count; i++) {
         if (speech->voice.stops[i] == token)
@@ -74,8 +75,8 @@ static struct gm_bytes token_text(const struct gm_token_io *speech, uint32_t tok
     return gm_tokenizer_text(speech->voice.tokenizer, token);
 }
 
-void gm_token_io_text(const struct gm_token_io *speech, const uint32_t *tokens, size_t count,
-                      struct gm_buf *out)
+void gm_token_io_decode(const struct gm_token_io *speech, const uint32_t *tokens, size_t count,
+                        struct gm_buf *out)
 {
     uint8_t room;
     for (size_t i = 0; i < count; i++) {

@@ -21,13 +21,13 @@ void gm_token_io_close(struct gm_token_io *speech);
 
 /* Appends the text's token ids, 4 little-endian bytes each. Returns GM_USAGE if the model takes
    only numeric ids. */
-enum gm_status gm_token_io_read(const struct gm_token_io *speech, const char *text,
-                                struct gm_buf *ids, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_token_io_encode(const struct gm_token_io *speech, const char *text,
+                                  struct gm_buf *ids, struct gm_error *err) GM_MUST_USE;
 
 /* Returns whether `token` is a stop token, which ends generation. */
-bool gm_token_io_ends(const struct gm_token_io *speech, uint32_t token);
+bool gm_token_io_is_stop_token(const struct gm_token_io *speech, uint32_t token);
 /* Appends the decoded text of the tokens. A model with only numeric ids yields nothing. */
-void gm_token_io_text(const struct gm_token_io *speech, const uint32_t *tokens, size_t count,
-                      struct gm_buf *out);
+void gm_token_io_decode(const struct gm_token_io *speech, const uint32_t *tokens, size_t count,
+                        struct gm_buf *out);
 
 #endif

@@ -6,7 +6,7 @@
 
 static const char image_token[] = "<image_soft_token>";
 
-/* The state of gm_tokenizer_places, which maps offsets in a text to offsets in its tokens'
+/* The state of gm_tokenizer_offsets_map, which maps offsets in a text to offsets in its tokens'
    texts. */
 struct places {
     const uint8_t *text;
@@ -24,7 +24,7 @@ struct encode {
     struct places *places; /* If not NULL, offsets are mapped and no ids are produced. */
 };
 
-static struct gm_bytes part(struct gm_bytes text, size_t from, size_t to)
+static struct gm_bytes bytes_slice(struct gm_bytes text, size_t from, size_t to)
 {
     return (struct gm_bytes){text.data + from, to - from};
 }
@@ -34,12 +34,13 @@ static struct gm_bytes part(struct gm_bytes text, size_t from, size_t to)
 static enum gm_status words_encode(struct encode *encode, struct gm_bytes text)
 {
     for (size_t at = 0, size; at < text.size_bytes; at += size) {
-        struct gm_bytes rest = part(text, at, text.size_bytes);
-        size = gm_pretokenize_next(encode->tokenizer->cut, rest);
+        struct gm_bytes rest = bytes_slice(text, at, text.size_bytes);
+        size = gm_pretokenize_word_size(encode->tokenizer->cut, rest);
         while (size < rest.size_bytes && encode->tokenizer->joins_space[rest.data[size - 1]])
-            size += gm_pretokenize_next(encode->tokenizer->cut, part(rest, size, rest.size_bytes));
-        GM_TRY(
-            gm_bpe_word(&encode->tokenizer->bpe, &encode->room, part(rest, 0, size), encode->ids));
+            size += gm_pretokenize_word_size(encode->tokenizer->cut,
+                                             bytes_slice(rest, size, rest.size_bytes));
+        GM_TRY(gm_bpe_word_encode(&encode->tokenizer->bpe, &encode->room,
+                                  bytes_slice(rest, 0, size), encode->ids));
     }
     return GM_OK;
 }
@@ -50,22 +51,22 @@ static enum gm_status digits_encode(struct encode *encode, struct gm_bytes text)
     size_t from = 0;
     uint32_t code;
     for (size_t at = 0, size; at < text.size_bytes; at += size) {
-        size = gm_utf8_read(part(text, at, text.size_bytes), &code);
+        size = gm_utf8_read(bytes_slice(text, at, text.size_bytes), &code);
         if (size == 0)
             return GM_INVALID;
         if (gm_char_class(code) != GM_CHAR_NUMBER)
             continue;
         for (uint8_t count = 1; count < encode->tokenizer->digits; count++) {
-            const size_t next = gm_utf8_read(part(text, at + size, text.size_bytes), &code);
+            const size_t next = gm_utf8_read(bytes_slice(text, at + size, text.size_bytes), &code);
             if (next == 0 || gm_char_class(code) != GM_CHAR_NUMBER)
                 break;
             size += next;
         }
-        GM_TRY(words_encode(encode, part(text, from, at)));
-        GM_TRY(words_encode(encode, part(text, at, at + size)));
+        GM_TRY(words_encode(encode, bytes_slice(text, from, at)));
+        GM_TRY(words_encode(encode, bytes_slice(text, at, at + size)));
         from = at + size;
     }
-    return words_encode(encode, part(text, from, text.size_bytes));
+    return words_encode(encode, bytes_slice(text, from, text.size_bytes));
 }
 
 /* ---- added tokens ---- */
@@ -79,8 +80,9 @@ struct window {
 
 /* Returns the node of the longest added token that begins at `at`, which must not decrease between
    calls. */
-static const struct gm_matcher_node *added_at(const struct gm_added *added, struct window *window,
-                                              struct gm_bytes text, size_t at)
+static const struct gm_matcher_node *added_token_at(const struct gm_added *added,
+                                                    struct window *window, struct gm_bytes text,
+                                                    size_t at)
 {
     if (at >= window->to) {
         const size_t to = at + sizeof window->states / sizeof *window->states;
@@ -101,7 +103,7 @@ static const struct gm_matcher_node *added_at(const struct gm_added *added, stru
 static bool is_space_at(struct gm_bytes text, size_t at, size_t *size)
 {
     uint32_t code;
-    *size = gm_utf8_read(part(text, at, text.size_bytes), &code);
+    *size = gm_utf8_read(bytes_slice(text, at, text.size_bytes), &code);
     return *size > 0 && gm_char_class(code) == GM_CHAR_SPACE;
 }
 
@@ -129,21 +131,21 @@ static size_t spaces_before(struct gm_bytes text, size_t from, size_t to)
 }
 
 /* Maps all remaining offsets up to `end` to the current end of the tokens' texts. */
-static void places_take(struct places *places, size_t end)
+static void offsets_map_until(struct places *places, size_t end)
 {
     for (; places->next < places->count && places->offsets[places->next] <= end; places->next++)
         places->offsets[places->next] = places->size;
 }
 
 /* Emits the added token `id`, which was matched at the slice `name` of the text. */
-static enum gm_status added_put(struct encode *encode, uint32_t id, struct gm_bytes name)
+static enum gm_status added_token_emit(struct encode *encode, uint32_t id, struct gm_bytes name)
 {
     struct places *places = encode->places;
     if (places != NULL) {
         const size_t start = (size_t)(name.data - places->text);
-        places_take(places, start);
+        offsets_map_until(places, start);
         places->size += gm_tokenizer_text(encode->tokenizer, id).size_bytes;
-        places_take(places, start + name.size_bytes);
+        offsets_map_until(places, start + name.size_bytes);
         return GM_OK;
     }
     if (id >= encode->tokenizer->token_count)
@@ -159,8 +161,9 @@ typedef enum gm_status piece_encode(struct encode *encode, struct gm_bytes text,
                                     enum gm_place place);
 
 /* Emits the added tokens in `text`, and calls `next` for the text between them. */
-static enum gm_status added_cut(struct encode *encode, uint32_t normalized, struct gm_bytes text,
-                                enum gm_place place, piece_encode *next)
+static enum gm_status added_tokens_split(struct encode *encode, uint32_t normalized,
+                                         struct gm_bytes text, enum gm_place place,
+                                         piece_encode *next)
 {
     const struct gm_added *added = &encode->tokenizer->added[normalized];
     /* Left uninitialized for speed, since the text may be far shorter than it. */
@@ -168,15 +171,15 @@ static enum gm_status added_cut(struct encode *encode, uint32_t normalized, stru
     size_t from = 0;
     window.from = window.to = 0;
     for (size_t at = 0; added->size_max > 0 && at < text.size_bytes; at++) {
-        const struct gm_matcher_node *found = added_at(added, &window, text, at);
+        const struct gm_matcher_node *found = added_token_at(added, &window, text, at);
         const uint32_t id = found->id, size = found->size;
         if (size == 0)
             continue;
         const struct gm_token *token = &encode->tokenizer->tokens[id];
         size_t to = token->strips_left ? spaces_before(text, from, at) : at;
         if (to > from)
-            GM_TRY(next(encode, part(text, from, to), place));
-        GM_TRY(added_put(encode, id, part(text, at, at + size)));
+            GM_TRY(next(encode, bytes_slice(text, from, to), place));
+        GM_TRY(added_token_emit(encode, id, bytes_slice(text, at, at + size)));
         place = GM_PLACE_AFTER_TOKEN;
         from = at + size;
         if (token->strips_right)
@@ -185,7 +188,7 @@ static enum gm_status added_cut(struct encode *encode, uint32_t normalized, stru
     }
     if (from == text.size_bytes)
         return GM_OK;
-    return next(encode, part(text, from, text.size_bytes), place);
+    return next(encode, bytes_slice(text, from, text.size_bytes), place);
 }
 
 /* ---- normalization ---- */
@@ -245,7 +248,7 @@ static enum gm_status piece_normalize(struct encode *encode, struct gm_bytes tex
     if (status == GM_OK)
         status = encode->tokenizer->late
                      ? normal_encode(encode, gm_buf_view(&normal), place)
-                     : added_cut(encode, 1, gm_buf_view(&normal), place, normal_encode);
+                     : added_tokens_split(encode, 1, gm_buf_view(&normal), place, normal_encode);
     gm_buf_fini(&normal);
     return status;
 }
@@ -254,8 +257,8 @@ static enum gm_status raw_encode(struct encode *encode, struct gm_bytes text, en
 {
     const struct gm_tokenizer *t = encode->tokenizer;
     if (!t->nfc && !t->spaces && t->prefix == GM_PREFIX_NONE)
-        return added_cut(encode, 1, text, place, normal_encode);
-    return t->late ? added_cut(encode, 1, text, place, piece_normalize)
+        return added_tokens_split(encode, 1, text, place, normal_encode);
+    return t->late ? added_tokens_split(encode, 1, text, place, piece_normalize)
                    : piece_normalize(encode, text, place);
 }
 
@@ -263,10 +266,12 @@ enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct 
                                    bool begins, struct gm_buf *ids, struct gm_error *err)
 {
     struct encode encode = {.tokenizer = tokenizer, .ids = ids};
-    enum gm_status status = gm_utf8_prefix(text) == text.size_bytes ? GM_OK : GM_INVALID;
+    enum gm_status status =
+        gm_utf8_valid_prefix_bytes(text) == text.size_bytes ? GM_OK : GM_INVALID;
     if (status == GM_OK)
-        status = added_cut(&encode, 0, text, begins ? GM_PLACE_START : GM_PLACE_INSIDE, raw_encode);
-    gm_bpe_room_fini(&encode.room);
+        status = added_tokens_split(&encode, 0, text, begins ? GM_PLACE_START : GM_PLACE_INSIDE,
+                                    raw_encode);
+    gm_bpe_scratch_fini(&encode.room);
     if (status == GM_INVALID)
         return gm_error_set(err, status, "not valid UTF-8");
     if (status == GM_UNSUPPORTED)
@@ -280,38 +285,41 @@ enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct 
 
 /* Maps the offsets in one piece by normalizing each stretch between two offsets separately. That
    equals normalizing the whole piece, except for the characters at the cuts. */
-static enum gm_status piece_places(struct encode *encode, struct gm_bytes text, enum gm_place place)
+static enum gm_status piece_offsets_map(struct encode *encode, struct gm_bytes text,
+                                        enum gm_place place)
 {
     struct places *places = encode->places;
     const size_t start = (size_t)(text.data - places->text);
     for (size_t from = 0, to; from < text.size_bytes; from = to, place = GM_PLACE_INSIDE) {
-        places_take(places, start + from);
+        offsets_map_until(places, start + from);
         to = text.size_bytes;
         if (places->next < places->count && places->offsets[places->next] < start + to)
             to = places->offsets[places->next] - start;
         places->normal.size_bytes = 0;
-        gm_tokenizer_normalize(encode->tokenizer, part(text, from, to), place, &places->normal);
+        gm_tokenizer_normalize(encode->tokenizer, bytes_slice(text, from, to), place,
+                               &places->normal);
         places->size += places->normal.size_bytes;
     }
     return places->normal.status;
 }
 
-static enum gm_status raw_places(struct encode *encode, struct gm_bytes text, enum gm_place place)
+static enum gm_status raw_offsets_map(struct encode *encode, struct gm_bytes text,
+                                      enum gm_place place)
 {
-    return encode->tokenizer->late ? added_cut(encode, 1, text, place, piece_places)
-                                   : piece_places(encode, text, place);
+    return encode->tokenizer->late ? added_tokens_split(encode, 1, text, place, piece_offsets_map)
+                                   : piece_offsets_map(encode, text, place);
 }
 
-enum gm_status gm_tokenizer_places(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
-                                   size_t *offsets, size_t count, size_t *size,
-                                   struct gm_error *err)
+enum gm_status gm_tokenizer_offsets_map(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
+                                        size_t *offsets, size_t count, size_t *size,
+                                        struct gm_error *err)
 {
     struct places places = {.text = text.data, .count = count};
     places.offsets = offsets;
     struct encode encode = {.tokenizer = tokenizer, .places = &places};
     gm_buf_init(&places.normal, SIZE_MAX);
-    enum gm_status status = added_cut(&encode, 0, text, GM_PLACE_START, raw_places);
-    places_take(&places, text.size_bytes);
+    enum gm_status status = added_tokens_split(&encode, 0, text, GM_PLACE_START, raw_offsets_map);
+    offsets_map_until(&places, text.size_bytes);
     gm_buf_fini(&places.normal);
     *size = places.size;
     return status == GM_OK
@@ -328,15 +336,15 @@ static uint32_t code_before(struct gm_bytes text, size_t at)
     size_t from = at;
     while (from > 0 && (text.data[--from] & 0xc0) == 0x80)
         continue;
-    return gm_utf8_read(part(text, from, at), &code) == 0 ? 0 : code;
+    return gm_utf8_read(bytes_slice(text, from, at), &code) == 0 ? 0 : code;
 }
 
 /* Returns whether a word must end at `at`. A word of letters ends where no letter follows, unless a
    contraction may follow or a token spans the space. No pre-tokenizer rule looks backwards. */
-static bool is_border(const struct gm_tokenizer *tokenizer, struct gm_bytes text, size_t at)
+static bool is_word_boundary(const struct gm_tokenizer *tokenizer, struct gm_bytes text, size_t at)
 {
     uint32_t code;
-    if (gm_utf8_read(part(text, at, text.size_bytes), &code) == 0 ||
+    if (gm_utf8_read(bytes_slice(text, at, text.size_bytes), &code) == 0 ||
         ((tokenizer->cut == GM_PRETOKENIZE_SPACES ||
           tokenizer->cut == GM_PRETOKENIZE_EVERY_SPACE) &&
          code != ' '))
@@ -350,27 +358,28 @@ static bool is_border(const struct gm_tokenizer *tokenizer, struct gm_bytes text
 }
 
 /* Returns the last certain word boundary at or before `at`, or 0. */
-static size_t border_before(const struct gm_tokenizer *tokenizer, struct gm_bytes text, size_t at)
+static size_t word_boundary_before(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
+                                   size_t at)
 {
-    while (at > 0 && !is_border(tokenizer, text, at))
+    while (at > 0 && !is_word_boundary(tokenizer, text, at))
         at--;
     return at;
 }
 
 /* No added token may start before the split point and reach it, because the text after an added
    token is normalized as a new piece. */
-size_t gm_tokenizer_part(const struct gm_tokenizer *tokenizer, struct gm_bytes text)
+size_t gm_tokenizer_split_point(const struct gm_tokenizer *tokenizer, struct gm_bytes text)
 {
     uint32_t states[2] = {0, 0};
     if (tokenizer->cut == GM_PRETOKENIZE_NONE)
         return 0;
-    size_t at = border_before(tokenizer, text, text.size_bytes);
+    size_t at = word_boundary_before(tokenizer, text, text.size_bytes);
     for (size_t from = text.size_bytes; at > 0 && from-- > 0 && from + GM_ADDED_BYTES_MAX >= at;) {
         for (size_t i = 0; i < 2; i++) {
             const struct gm_matcher *matcher = &tokenizer->added[i].matcher;
             states[i] = gm_matcher_step(matcher, states[i], text.data[from]);
             if (from < at && from + matcher->nodes[states[i]].size >= at)
-                at = border_before(tokenizer, text, from);
+                at = word_boundary_before(tokenizer, text, from);
         }
     }
     return at;
@@ -383,7 +392,7 @@ uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer)
     return tokenizer->token_count;
 }
 
-void gm_tokenizer_fit(struct gm_tokenizer *tokenizer, uint32_t rows)
+void gm_tokenizer_vocab_fit(struct gm_tokenizer *tokenizer, uint32_t rows)
 {
     if (tokenizer->token_count == rows + 1 && gm_tokenizer_find(tokenizer, image_token) == rows)
         tokenizer->token_count = rows;
@@ -411,7 +420,7 @@ uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *nam
     return id != GM_VOCAB_ENTRY_NONE ? id : gm_vocab_find(&tokenizer->added[1].names, bytes);
 }
 
-uint32_t gm_tokenizer_first(const struct gm_tokenizer *tokenizer)
+uint32_t gm_tokenizer_bos_token(const struct gm_tokenizer *tokenizer)
 {
     return tokenizer->first;
 }

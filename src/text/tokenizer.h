@@ -19,27 +19,28 @@ void gm_tokenizer_free(struct gm_tokenizer *tokenizer); /* NULL is allowed */
 
 /* Appends the token ids of `text`, which must be valid UTF-8, as 4 little-endian bytes each. Names
    of added tokens in the text ("<|im_end|>") become those tokens. No BOS or EOS is added; see
-   gm_tokenizer_first. `begins` is false for the later parts of a text that is encoded in parts. */
+   gm_tokenizer_bos_token. `begins` is false for the later parts of a text that is encoded in parts.
+ */
 enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
                                    bool begins, struct gm_buf *ids,
                                    struct gm_error *err) GM_MUST_USE;
 
 /* Maps the ascending byte `offsets` into `text`, in place, to offsets into the concatenated texts
    of its tokens, which normalization can shift. *size is the length of that concatenation. */
-enum gm_status gm_tokenizer_places(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
-                                   size_t *offsets, size_t count, size_t *size,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tokenizer_offsets_map(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
+                                        size_t *offsets, size_t count, size_t *size,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* Returns the length of the longest prefix of `text` that can be encoded separately without
    changing any token, whatever follows `text`. Returns 0 if there is no such split point. */
-size_t gm_tokenizer_part(const struct gm_tokenizer *tokenizer, struct gm_bytes text);
+size_t gm_tokenizer_split_point(const struct gm_tokenizer *tokenizer, struct gm_bytes text);
 
 /* Returns the vocabulary size, which is the largest id plus one. */
 uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer);
 /* Fits the vocabulary to a model with `rows` embedding rows. Gemma 3's text-only models have no row
    for the last token, which stands for images. That token is then removed, and texts that contain
    it are refused. */
-void gm_tokenizer_fit(struct gm_tokenizer *tokenizer, uint32_t rows);
+void gm_tokenizer_vocab_fit(struct gm_tokenizer *tokenizer, uint32_t rows);
 /* Returns a token's bytes, which may be part of a character, or an empty view for an unused id. */
 struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Returns whether the token is a special one, such as BOS, EOS or a role marker, and not text. */
@@ -49,7 +50,7 @@ bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Returns the id of the added token with this name, or GM_TOKEN_NONE. */
 uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name);
 /* Returns the BOS token that the model expects before every text, or GM_TOKEN_NONE. */
-uint32_t gm_tokenizer_first(const struct gm_tokenizer *tokenizer);
+uint32_t gm_tokenizer_bos_token(const struct gm_tokenizer *tokenizer);
 /* What the decoder in tokenizer.json strips from the start of a decoded text. */
 enum gm_token_strip {
     GM_STRIP_NOTHING,

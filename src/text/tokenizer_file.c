@@ -22,13 +22,13 @@ struct load {
     struct gm_error *err;
 };
 
-static enum gm_status refuse(const struct load *load, const char *what, const char *name)
+static enum gm_status unsupported_error(const struct load *load, const char *what, const char *name)
 {
     return gm_error_set(load->err, GM_UNSUPPORTED, "%s: %s \"%.80s\" is not supported", load->path,
                         what, name == NULL ? "?" : name);
 }
 
-static enum gm_status broken(const struct load *load, const char *what)
+static enum gm_status invalid_file_error(const struct load *load, const char *what)
 {
     return gm_error_set(load->err, GM_INVALID, "%s: %s", load->path, what);
 }
@@ -43,7 +43,7 @@ static bool flag_of(const json_t *object, const char *name)
     return json_is_true(json_object_get(object, name));
 }
 
-static bool is(const char *text, const char *expected)
+static bool text_equals(const char *text, const char *expected)
 {
     return text != NULL && strcmp(text, expected) == 0;
 }
@@ -54,8 +54,8 @@ static const char space_mark[] = "\xe2\x96\x81"; /* U+2581 */
 
 static bool replaces_spaces(const json_t *object)
 {
-    return is(text_of(json_object_get(object, "pattern"), "String"), " ") &&
-           is(text_of(object, "content"), space_mark);
+    return text_equals(text_of(json_object_get(object, "pattern"), "String"), " ") &&
+           text_equals(text_of(object, "content"), space_mark);
 }
 
 static enum gm_status normalizer_read(struct load *load, const json_t *object)
@@ -65,19 +65,19 @@ static enum gm_status normalizer_read(struct load *load, const json_t *object)
     size_t i;
     if (object == NULL || json_is_null(object))
         return GM_OK;
-    if (is(type, "Sequence")) {
+    if (text_equals(type, "Sequence")) {
         json_array_foreach(json_object_get(object, "normalizers"), i, each)
             GM_TRY(normalizer_read(load, each));
         return GM_OK;
     }
-    if (is(type, "NFC"))
+    if (text_equals(type, "NFC"))
         load->tokenizer->nfc = true;
-    else if (is(type, "Prepend") && is(text_of(object, "prepend"), space_mark))
+    else if (text_equals(type, "Prepend") && text_equals(text_of(object, "prepend"), space_mark))
         load->tokenizer->prefix = GM_PREFIX_PIECE;
-    else if (is(type, "Replace") && replaces_spaces(object))
+    else if (text_equals(type, "Replace") && replaces_spaces(object))
         load->tokenizer->spaces = true;
     else
-        return refuse(load, "the normalizer", type);
+        return unsupported_error(load, "the normalizer", type);
     return GM_OK;
 }
 
@@ -85,26 +85,26 @@ static enum gm_status split_read(struct load *load, const json_t *object)
 {
     const json_t *pattern = json_object_get(object, "pattern");
     const char *regex = text_of(pattern, "Regex");
-    if (is(text_of(pattern, "String"), " ") && load->tokenizer->spaces)
+    if (text_equals(text_of(pattern, "String"), " ") && load->tokenizer->spaces)
         return GM_OK; /* The normalizer has replaced all spaces, so this split does nothing. */
     /* The known regexes match every part of a text, so an inverted "Removed" equals "Isolated". */
     const char *behavior = flag_of(object, "invert") ? "Removed" : "Isolated";
-    if (regex == NULL || !is(text_of(object, "behavior"), behavior))
-        return refuse(load, "the way to split", text_of(object, "behavior"));
+    if (regex == NULL || !text_equals(text_of(object, "behavior"), behavior))
+        return unsupported_error(load, "the way to split", text_of(object, "behavior"));
     struct gm_tokenizer *t = load->tokenizer;
     /* This regex matches only digits, and is supported only as the first splitting step. */
-    if (is(regex, "\\p{N}{1,3}") && !flag_of(object, "invert") && t->digits == 0 &&
+    if (text_equals(regex, "\\p{N}{1,3}") && !flag_of(object, "invert") && t->digits == 0 &&
         t->cut == GM_PRETOKENIZE_NONE && !t->spaces && !load->by_bytes) {
         t->digits = 3;
         return GM_OK;
     }
     return gm_pretokenize_find(regex, t->digits > 0, &t->cut)
                ? GM_OK
-               : refuse(load, "the expression", regex);
+               : unsupported_error(load, "the expression", regex);
 }
 
 /* Returns whether no step read so far normalizes or splits the text. */
-static bool is_untouched(const struct gm_tokenizer *t)
+static bool has_no_steps_yet(const struct gm_tokenizer *t)
 {
     return !t->nfc && !t->spaces && t->digits == 0 && t->prefix == GM_PREFIX_NONE &&
            t->cut == GM_PRETOKENIZE_NONE;
@@ -116,17 +116,17 @@ static enum gm_status metaspace_read(struct load *load, const json_t *object)
 {
     struct gm_tokenizer *t = load->tokenizer;
     const char *scheme = text_of(object, "prepend_scheme");
-    const bool always = scheme == NULL || is(scheme, "always");
-    if (!always && !is(scheme, "first") && !is(scheme, "never"))
-        return refuse(load, "Metaspace's prepend_scheme", scheme);
-    t->late = is_untouched(t);
-    if (!is(text_of(object, "replacement"), space_mark) || (always && !t->late) ||
+    const bool always = scheme == NULL || text_equals(scheme, "always");
+    if (!always && !text_equals(scheme, "first") && !text_equals(scheme, "never"))
+        return unsupported_error(load, "Metaspace's prepend_scheme", scheme);
+    t->late = has_no_steps_yet(t);
+    if (!text_equals(text_of(object, "replacement"), space_mark) || (always && !t->late) ||
         (always && json_is_false(json_object_get(object, "add_prefix_space"))))
-        return refuse(load, "this form of the pre-tokenizer", "Metaspace");
+        return unsupported_error(load, "this form of the pre-tokenizer", "Metaspace");
     t->spaces = true;
     if (!json_is_false(json_object_get(object, "split")))
         t->cut = GM_PRETOKENIZE_EVERY_SPACE;
-    if (t->prefix == GM_PREFIX_NONE && !is(scheme, "never"))
+    if (t->prefix == GM_PREFIX_NONE && !text_equals(scheme, "never"))
         t->prefix = always ? GM_PREFIX_EACH : GM_PREFIX_TEXT;
     return GM_OK;
 }
@@ -135,8 +135,8 @@ static enum gm_status byte_level_read(struct load *load, const json_t *object)
 {
     struct gm_tokenizer *t = load->tokenizer;
     if (flag_of(object, "add_prefix_space")) {
-        if (!is_untouched(t))
-            return refuse(load, "after other steps, ByteLevel's", "add_prefix_space");
+        if (!has_no_steps_yet(t))
+            return unsupported_error(load, "after other steps, ByteLevel's", "add_prefix_space");
         t->prefix = GM_PREFIX_EACH;
         t->late = true;
     }
@@ -153,30 +153,30 @@ static enum gm_status pre_tokenizer_read(struct load *load, const json_t *object
     size_t i;
     if (object == NULL || json_is_null(object))
         return GM_OK;
-    if (is(type, "Sequence")) {
+    if (text_equals(type, "Sequence")) {
         json_array_foreach(json_object_get(object, "pretokenizers"), i, each)
             GM_TRY(pre_tokenizer_read(load, each));
         return GM_OK;
     }
-    if (is(type, "Split"))
+    if (text_equals(type, "Split"))
         return split_read(load, object);
-    if (is(type, "Metaspace"))
+    if (text_equals(type, "Metaspace"))
         return metaspace_read(load, object);
-    if (is(type, "Digits") && flag_of(object, "individual_digits")) {
+    if (text_equals(type, "Digits") && flag_of(object, "individual_digits")) {
         load->tokenizer->digits = 1;
         return GM_OK;
     }
-    return is(type, "ByteLevel") ? byte_level_read(load, object)
-                                 : refuse(load, "the pre-tokenizer", type);
+    return text_equals(type, "ByteLevel") ? byte_level_read(load, object)
+                                          : unsupported_error(load, "the pre-tokenizer", type);
 }
 
 /* Reads the BOS token from a post-processor template such as "<s> $A". Any token after the text
    depends on the use, and is left to the caller. */
-static void first_read(struct load *load, const json_t *object)
+static void bos_token_read(struct load *load, const json_t *object)
 {
     const json_t *each;
     size_t i;
-    json_array_foreach(json_object_get(object, "processors"), i, each) first_read(load, each);
+    json_array_foreach(json_object_get(object, "processors"), i, each) bos_token_read(load, each);
     const json_t *special =
         json_object_get(json_array_get(json_object_get(object, "single"), 0), "SpecialToken");
     const char *name = text_of(special, "id");
@@ -190,7 +190,7 @@ static void first_read(struct load *load, const json_t *object)
 
 /* Returns the byte that a character of GPT-2's vocabulary stands for, or -1. Bytes that are not
    printable in Latin-1 are written as U+0100 and up. */
-static int byte_of(uint32_t code)
+static int gpt2_char_to_byte(uint32_t code)
 {
     if ((code > 0x20 && code < 0x7f) || (code > 0xa0 && code < 0x100 && code != 0xad))
         return (int)code;
@@ -208,7 +208,7 @@ static enum gm_status name_read(struct load *load, const char *name, struct gm_b
     if (raw.size_bytes > load->text_bytes) {
         uint8_t *text = gm_mem_resize(load->text, raw.size_bytes, 2);
         if (text == NULL)
-            return broken(load, "not enough memory");
+            return invalid_file_error(load, "not enough memory");
         load->text = text;
         load->text_bytes = 2 * raw.size_bytes;
     }
@@ -216,11 +216,11 @@ static enum gm_status name_read(struct load *load, const char *name, struct gm_b
     uint32_t code;
     for (size_t at = 0, size; at < raw.size_bytes; at += size) {
         size = gm_utf8_read((struct gm_bytes){raw.data + at, raw.size_bytes - at}, &code);
-        int byte = load->by_bytes                              ? byte_of(code)
+        int byte = load->by_bytes                              ? gpt2_char_to_byte(code)
                    : load->tokenizer->spaces && code == 0x2581 ? ' '
                                                                : -1;
         if (size == 0)
-            return broken(load, "a name is not valid UTF-8");
+            return invalid_file_error(load, "a name is not valid UTF-8");
         /* No input can produce this name, so keep it undecoded. */
         if (byte < 0 && load->by_bytes) {
             *out = raw;
@@ -239,7 +239,7 @@ static enum gm_status id_read(struct load *load, const json_t *value, uint32_t *
 {
     json_int_t id = json_integer_value(value);
     if (!json_is_integer(value) || id < 0 || id >= ID_MAX)
-        return broken(load, "a token's id is not an integer below 16,777,216");
+        return invalid_file_error(load, "a token's id is not an integer below 16,777,216");
     *out = (uint32_t)id;
     if (*out >= load->tokenizer->token_count)
         load->tokenizer->token_count = *out + 1;
@@ -254,7 +254,7 @@ static enum gm_status vocab_read(struct load *load, json_t *vocab)
     const char *name;
     json_t *value;
     if (gm_vocab_init(&t->bpe.vocab, json_object_size(vocab)) != GM_OK)
-        return broken(load, "not enough memory");
+        return invalid_file_error(load, "not enough memory");
     json_object_foreach(vocab, name, value)
     {
         struct gm_bytes text = {NULL, 0};
@@ -265,7 +265,7 @@ static enum gm_status vocab_read(struct load *load, json_t *vocab)
         if (t->spaces && strchr(name, ' ') != NULL)
             continue;
         if (gm_vocab_add(&t->bpe.vocab, text, id) != GM_OK)
-            return broken(load, "not enough memory");
+            return invalid_file_error(load, "not enough memory");
         for (size_t i = 1; i < text.size_bytes; i++)
             t->joins_space[text.data[i - 1]] |=
                 t->spaces && text.data[i] == ' ' && text.data[i - 1] != ' ';
@@ -315,19 +315,20 @@ static enum gm_status merge_read(struct load *load, const json_t *value, uint32_
     return GM_OK;
 }
 
-static enum gm_status model_refuse(const struct load *load, const json_t *model)
+static enum gm_status model_support_check(const struct load *load, const json_t *model)
 {
     static const char *const affixes[] = {"continuing_subword_prefix", "end_of_word_suffix"};
     const char *type = text_of(model, "type");
-    if ((type != NULL && !is(type, "BPE")) || !json_is_array(json_object_get(model, "merges")))
-        return refuse(load, "the kind of tokenizer", type);
+    if ((type != NULL && !text_equals(type, "BPE")) ||
+        !json_is_array(json_object_get(model, "merges")))
+        return unsupported_error(load, "the kind of tokenizer", type);
     for (int i = 0; i < 2; i++) {
         const char *affix = text_of(model, affixes[i]);
         if (affix != NULL && *affix != '\0')
-            return refuse(load, affixes[i], affix);
+            return unsupported_error(load, affixes[i], affix);
     }
     return json_is_number(json_object_get(model, "dropout"))
-               ? refuse(load, "a model with", "dropout")
+               ? unsupported_error(load, "a model with", "dropout")
                : GM_OK;
 }
 
@@ -338,7 +339,7 @@ static enum gm_status model_read(struct load *load, const json_t *model)
     const char *unknown = text_of(model, "unk_token");
     const json_t *each;
     size_t i;
-    GM_TRY(model_refuse(load, model));
+    GM_TRY(model_support_check(load, model));
     GM_TRY(vocab_read(load, json_object_get(model, "vocab")));
     bpe->characters = !load->by_bytes;
     bpe->whole_first = flag_of(model, "ignore_merges");
@@ -356,7 +357,7 @@ static enum gm_status model_read(struct load *load, const json_t *model)
                 : GM_VOCAB_ENTRY_NONE;
     }
     if (gm_bpe_merges_init(bpe, json_array_size(merges)) != GM_OK)
-        return broken(load, "not enough memory");
+        return invalid_file_error(load, "not enough memory");
     json_array_foreach(merges, i, each) GM_TRY(merge_read(load, each, (uint32_t)i));
     return GM_OK;
 }
@@ -388,9 +389,9 @@ static enum gm_status added_read(struct load *load, const json_t *object)
     struct gm_buf name;
     uint32_t id = 0;
     if (content == NULL || *content == '\0')
-        return broken(load, "an added token has no content");
+        return invalid_file_error(load, "an added token has no content");
     if (flag_of(object, "single_word"))
-        return refuse(load, "an added token that must be a single word,", content);
+        return unsupported_error(load, "an added token that must be a single word,", content);
     GM_TRY(id_read(load, json_object_get(object, "id"), &id));
     gm_buf_init(&name, FILE_MAX);
     const struct gm_bytes raw = {(const uint8_t *)content, strlen(content)};
@@ -404,7 +405,8 @@ static enum gm_status added_read(struct load *load, const json_t *object)
     if (name.size_bytes > added->size_max)
         added->size_max = name.size_bytes;
     gm_buf_fini(&name);
-    return status == GM_OK ? added_check(load, added, id) : broken(load, "not enough memory");
+    return status == GM_OK ? added_check(load, added, id)
+                           : invalid_file_error(load, "not enough memory");
 }
 
 static bool is_blank(struct gm_bytes text)
@@ -415,7 +417,7 @@ static bool is_blank(struct gm_bytes text)
     return size > 0 && size == text.size_bytes;
 }
 
-static void texts_note(struct gm_tokenizer *t, const struct gm_vocab *names)
+static void token_texts_set(struct gm_tokenizer *t, const struct gm_vocab *names)
 {
     for (size_t i = 0; i < names->place_count; i++) {
         const struct gm_vocab_entry *name = &names->places[i];
@@ -431,22 +433,22 @@ static void texts_note(struct gm_tokenizer *t, const struct gm_vocab *names)
 
 /* Builds the table of tokens by id. It points into the names' buffers, which no longer move now
    that all names are loaded. */
-static enum gm_status tokens_note(struct load *load, const json_t *added)
+static enum gm_status token_table_build(struct load *load, const json_t *added)
 {
     struct gm_tokenizer *t = load->tokenizer;
     const json_t *each;
     size_t i;
     t->tokens = gm_mem_new(t->token_count, sizeof *t->tokens);
     if (t->tokens == NULL)
-        return broken(load, "not enough memory");
-    texts_note(t, &t->bpe.vocab);
+        return invalid_file_error(load, "not enough memory");
+    token_texts_set(t, &t->bpe.vocab);
     for (unsigned byte = 0; byte < 256; byte++) {
         t->bytes[byte] = (uint8_t)byte;
         if (t->bpe.bytes[byte] != GM_VOCAB_ENTRY_NONE)
             t->tokens[t->bpe.bytes[byte]].text = (struct gm_bytes){&t->bytes[byte], 1};
     }
-    texts_note(t, &t->added[0].names);
-    texts_note(t, &t->added[1].names);
+    token_texts_set(t, &t->added[0].names);
+    token_texts_set(t, &t->added[1].names);
     json_array_foreach(added, i, each)
     {
         struct gm_token *token = &t->tokens[json_integer_value(json_object_get(each, "id"))];
@@ -456,17 +458,18 @@ static enum gm_status tokens_note(struct load *load, const json_t *added)
         token->strips_right = flag_of(each, "rstrip");
     }
     if (t->first != GM_TOKEN_NONE && t->first >= t->token_count)
-        return broken(load, "the first token is not of the vocabulary");
+        return invalid_file_error(load, "the first token is not of the vocabulary");
     return GM_OK;
 }
 
 static void decoder_read(struct gm_tokenizer *t, const json_t *decoder)
 {
-    if (is(text_of(decoder, "type"), "Strip") && is(text_of(decoder, "content"), " ") &&
+    if (text_equals(text_of(decoder, "type"), "Strip") &&
+        text_equals(text_of(decoder, "content"), " ") &&
         json_integer_value(json_object_get(decoder, "start")) > 0)
         t->strip = GM_STRIP_SPACE;
-    if (is(text_of(decoder, "type"), "Metaspace") &&
-        !is(text_of(decoder, "prepend_scheme"), "never") &&
+    if (text_equals(text_of(decoder, "type"), "Metaspace") &&
+        !text_equals(text_of(decoder, "prepend_scheme"), "never") &&
         !json_is_false(json_object_get(decoder, "add_prefix_space")))
         t->strip = GM_STRIP_SPACES;
 }
@@ -477,7 +480,7 @@ static enum gm_status version_check(struct load *load, const json_t *root)
 {
     static const char *const parts[] = {"piece_normalizer", "pre_tokenizer", "post_processor"};
     const char *version = text_of(root, "version");
-    for (size_t i = 0; is(version, "2.0") && i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; text_equals(version, "2.0") && i < sizeof parts / sizeof *parts; i++) {
         if (json_is_object(json_object_get(root, parts[i])))
             return gm_error_set(load->err, GM_UNSUPPORTED,
                                 "%s: version 2.0 of this file, which is the format of tokenizers "
@@ -499,23 +502,23 @@ static enum gm_status root_read(struct load *load, const json_t *root)
     GM_TRY(pre_tokenizer_read(load, json_object_get(root, "pre_tokenizer")));
     if (t->spaces &&
         (t->digits > 1 || (t->cut != GM_PRETOKENIZE_NONE && t->cut != GM_PRETOKENIZE_EVERY_SPACE)))
-        return refuse(load, "beside an expression that splits, a mark for spaces such as",
-                      space_mark);
+        return unsupported_error(
+            load, "beside an expression that splits, a mark for spaces such as", space_mark);
     if (t->nfc && t->spaces)
-        return refuse(load, "beside other normalizers,", "NFC");
-    first_read(load, json_object_get(root, "post_processor"));
+        return unsupported_error(load, "beside other normalizers,", "NFC");
+    bos_token_read(load, json_object_get(root, "post_processor"));
     const json_t *decoder = json_object_get(root, "decoder");
     decoder_read(t, decoder);
     json_array_foreach(json_object_get(decoder, "decoders"), i, each) decoder_read(t, each);
     GM_TRY(model_read(load, json_object_get(root, "model")));
     if (gm_vocab_init(&t->added[0].names, json_array_size(added)) != GM_OK ||
         gm_vocab_init(&t->added[1].names, json_array_size(added)) != GM_OK)
-        return broken(load, "not enough memory");
+        return invalid_file_error(load, "not enough memory");
     json_array_foreach(added, i, each) GM_TRY(added_read(load, each));
     if (gm_matcher_init(&t->added[0].matcher, &t->added[0].names) != GM_OK ||
         gm_matcher_init(&t->added[1].matcher, &t->added[1].names) != GM_OK)
-        return broken(load, "not enough memory");
-    return tokens_note(load, added);
+        return invalid_file_error(load, "not enough memory");
+    return token_table_build(load, added);
 }
 
 enum gm_status gm_tokenizer_open(const char *path, struct gm_tokenizer **out, struct gm_error *err)
@@ -540,7 +543,8 @@ enum gm_status gm_tokenizer_open(const char *path, struct gm_tokenizer **out, st
     }
     struct load load = {
         .path = path, .tokenizer = gm_mem_new(1, sizeof *load.tokenizer), .err = err};
-    status = load.tokenizer == NULL ? broken(&load, "not enough memory") : root_read(&load, root);
+    status = load.tokenizer == NULL ? invalid_file_error(&load, "not enough memory")
+                                    : root_read(&load, root);
     gm_mem_free(load.text);
     json_decref(root);
     if (status != GM_OK) {

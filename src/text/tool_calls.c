@@ -98,45 +98,49 @@ static json_t *gemma_read(const char *text, const json_t *tools)
     return json_pack("{s:o, s:o}", "name", name, "arguments", arguments);
 }
 
-static bool is_word(const json_t *string, const char *word)
+static bool string_equals_nocase(const json_t *string, const char *word)
 {
     return json_is_string(string) && strcasecmp(json_string_value(string), word) == 0;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the parser */
-static bool allows(const json_t *schema, const char *type)
+static bool schema_allows_type(const json_t *schema, const char *type)
 {
     const json_t *types = json_object_get(schema, "type");
     const json_t *choices =
         json_object_get(schema, json_object_get(schema, "anyOf") ? "anyOf" : "oneOf");
-    bool found = is_word(types, type) ||
+    bool found = string_equals_nocase(types, type) ||
                  (strcmp(type, "null") == 0 && json_is_true(json_object_get(schema, "nullable")));
     for (size_t i = 0; i < json_array_size(types); i++)
-        found = found || is_word(json_array_get(types, i), type);
+        found = found || string_equals_nocase(json_array_get(types, i), type);
     for (size_t i = 0; i < json_array_size(choices); i++)
-        found = found || allows(json_array_get(choices, i), type);
+        found = found || schema_allows_type(json_array_get(choices, i), type);
     return found;
 }
 
 /* Converts an untyped argument to a type that its schema allows, as transformers does. `text` is
    trimmed, and `parsed` is that text as JSON, or NULL. Returns NULL if the value stays a string. */
-static json_t *value_type(const json_t *text, json_t *parsed, const json_t *schema)
+static json_t *value_coerce(const json_t *text, json_t *parsed, const json_t *schema)
 {
     const double number = json_real_value(parsed);
     if (is_big_integer(parsed))
-        return allows(schema, "integer") || allows(schema, "number") ? json_incref(parsed) : NULL;
-    if (allows(schema, "integer") && json_is_real(parsed) && number == trunc(number) &&
+        return schema_allows_type(schema, "integer") || schema_allows_type(schema, "number")
+                   ? json_incref(parsed)
+                   : NULL;
+    if (schema_allows_type(schema, "integer") && json_is_real(parsed) && number == trunc(number) &&
         fabs(number) < 0x1p63)
         return json_integer((json_int_t)number);
-    if ((allows(schema, "integer") && json_is_integer(parsed)) ||
-        (allows(schema, "number") && json_is_number(parsed)) ||
-        (allows(schema, "object") && json_is_object(parsed)) ||
-        (allows(schema, "array") && json_is_array(parsed)))
+    if ((schema_allows_type(schema, "integer") && json_is_integer(parsed)) ||
+        (schema_allows_type(schema, "number") && json_is_number(parsed)) ||
+        (schema_allows_type(schema, "object") && json_is_object(parsed)) ||
+        (schema_allows_type(schema, "array") && json_is_array(parsed)))
         return json_incref(parsed);
-    const bool yes = is_word(text, "true") || is_word(text, "1");
-    if (allows(schema, "boolean") && (yes || is_word(text, "false") || is_word(text, "0")))
+    const bool yes = string_equals_nocase(text, "true") || string_equals_nocase(text, "1");
+    if (schema_allows_type(schema, "boolean") &&
+        (yes || string_equals_nocase(text, "false") || string_equals_nocase(text, "0")))
         return json_boolean(yes);
-    if (allows(schema, "null") && (is_word(text, "null") || is_word(text, "None")))
+    if (schema_allows_type(schema, "null") &&
+        (string_equals_nocase(text, "null") || string_equals_nocase(text, "None")))
         return json_null();
     return NULL;
 }
@@ -153,7 +157,7 @@ static json_t *string_unwrap(struct gm_bytes written)
 
 /* Parses Qwen3.5's <function=name> format. Without schemas, a parameter that is not valid JSON is a
    string. */
-static json_t *tags_read(const char *text, const json_t *tools)
+static json_t *qwen_call_read(const char *text, const json_t *tools)
 {
     json_t *name = string_take(&text, ">"), *arguments = json_object();
     const json_t *function = json_object_get(gm_tool_find(tools, name), "function");
@@ -164,9 +168,10 @@ static json_t *tags_read(const char *text, const json_t *tools)
         const struct gm_bytes bytes = gm_chat_trim(gm_json_bytes(written));
         json_t *string = gm_json_from_bytes(bytes);
         json_t *parsed = json_read(bytes, tools);
-        json_t *value = tools != NULL ? value_type(string, parsed,
-                                                   json_object_get(schemas, json_string_value(key)))
-                                      : json_incref(parsed);
+        json_t *value =
+            tools != NULL
+                ? value_coerce(string, parsed, json_object_get(schemas, json_string_value(key)))
+                : json_incref(parsed);
         value = value != NULL ? value : string_unwrap(gm_json_bytes(written));
         failed = json_object_set_new(arguments, json_string_value(key), value);
         json_decref(parsed);
@@ -214,7 +219,7 @@ bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls
     const char *at = (const char *)gm_json_bytes(string).data;
     json_t *given = word_take(&at, "call:") ? gemma_read(at, tools)
                     : word_take(&at, "<function=")
-                        ? tags_read(at, tools)
+                        ? qwen_call_read(at, tools)
                         : json_read((struct gm_bytes){(const uint8_t *)at, strlen(at)}, tools);
     json_decref(string);
     return calls_add(calls, given, tools);
@@ -315,7 +320,7 @@ static json_t *python_read(const char *text)
     return calls;
 }
 
-bool gm_tool_calls_read_compared(struct gm_bytes text, json_t *calls)
+bool gm_tool_calls_read_for_comparison(struct gm_bytes text, json_t *calls)
 {
     if (gm_tool_calls_read(text, NULL, calls))
         return true;

@@ -21,6 +21,6 @@ bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls
 /* Like gm_tool_calls_read without schemas, but also parses Ministral 3's name[ARGS]{...} and LFM2's
    [name(key=value)]. Use it only to compare answers, because the rewards of existing jobs depend on
    such calls remaining plain text. */
-bool gm_tool_calls_read_compared(struct gm_bytes text, json_t *calls);
+bool gm_tool_calls_read_for_comparison(struct gm_bytes text, json_t *calls);
 
 #endif

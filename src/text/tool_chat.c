@@ -51,19 +51,19 @@ static struct gm_bytes bytes_of(const char *text)
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-static struct gm_bytes head(struct gm_bytes text, size_t size)
+static struct gm_bytes bytes_prefix(struct gm_bytes text, size_t size)
 {
     return (struct gm_bytes){text.data, size};
 }
 
-static struct gm_bytes rest(struct gm_bytes text, size_t from)
+static struct gm_bytes bytes_from(struct gm_bytes text, size_t from)
 {
     from = gm_u64_min(from, text.size_bytes);
     return (struct gm_bytes){from > 0 ? text.data + from : text.data, text.size_bytes - from};
 }
 
 /* Returns the word's offset, or the text's size if it is not there. */
-static size_t find(struct gm_bytes text, struct gm_bytes word)
+static size_t bytes_find(struct gm_bytes text, struct gm_bytes word)
 {
     const uint8_t *found = text.size_bytes > 0
                                ? gm_mem_find(text.data, text.size_bytes, word.data, word.size_bytes)
@@ -71,12 +71,12 @@ static size_t find(struct gm_bytes text, struct gm_bytes word)
     return found != NULL ? (size_t)(found - text.data) : text.size_bytes;
 }
 
-static bool has(struct gm_bytes text, struct gm_bytes word)
+static bool bytes_contain(struct gm_bytes text, struct gm_bytes word)
 {
-    return find(text, word) < text.size_bytes;
+    return bytes_find(text, word) < text.size_bytes;
 }
 
-static bool begins(struct gm_bytes text, const char *word)
+static bool bytes_start_with(struct gm_bytes text, const char *word)
 {
     return text.size_bytes >= strlen(word) && memcmp(text.data, word, strlen(word)) == 0;
 }
@@ -96,9 +96,9 @@ static json_t *tokens_text(const struct gm_tool_chat *chat, struct gm_token_run 
     for (size_t i = 0; i < run.count; i++)
         append(&raw, gm_tokenizer_text(chat->tokenizer, run.tokens[i]));
     for (struct gm_bytes left = gm_buf_view(&raw); left.size_bytes > 0;) {
-        const size_t size = gm_utf8_prefix(left);
-        append(&valid, size > 0 ? head(left, size) : bytes_of("\xef\xbf\xbd"));
-        left = rest(left, gm_u64_max(size, 1));
+        const size_t size = gm_utf8_valid_prefix_bytes(left);
+        append(&valid, size > 0 ? bytes_prefix(left, size) : bytes_of("\xef\xbf\xbd"));
+        left = bytes_from(left, gm_u64_max(size, 1));
     }
     json_t *text = raw.status == GM_OK && valid.status == GM_OK
                        ? gm_json_from_bytes(gm_buf_view(&valid))
@@ -118,7 +118,7 @@ struct turn {
 };
 
 /* NOLINTNEXTLINE(misc-no-recursion): `depth` limits it */
-static bool is_deeper(json_t *value, int depth)
+static bool json_exceeds_depth(json_t *value, int depth)
 {
     const char *key;
     json_t *member;
@@ -126,8 +126,9 @@ static bool is_deeper(json_t *value, int depth)
     if (depth == 0)
         return true;
     bool deeper = false;
-    json_object_foreach(value, key, member) deeper = deeper || is_deeper(member, depth - 1);
-    json_array_foreach(value, i, member) deeper = deeper || is_deeper(member, depth - 1);
+    json_object_foreach(value, key, member) deeper =
+        deeper || json_exceeds_depth(member, depth - 1);
+    json_array_foreach(value, i, member) deeper = deeper || json_exceeds_depth(member, depth - 1);
     return deeper;
 }
 
@@ -136,7 +137,7 @@ static bool is_deeper(json_t *value, int depth)
 static void call_read(struct turn *turn, struct gm_bytes body, struct gm_bytes whole)
 {
     json_t *read = json_array();
-    if (gm_tool_calls_read(body, turn->chat->tools, read) && !is_deeper(read, DEPTH_MAX)) {
+    if (gm_tool_calls_read(body, turn->chat->tools, read) && !json_exceeds_depth(read, DEPTH_MAX)) {
         turn->failed |= json_array_extend(turn->calls, read);
     } else {
         turn->failed |= json_array_append_new(turn->calls, json_null());
@@ -152,23 +153,24 @@ static struct gm_bytes part_read(struct turn *turn, const struct marks *marks, s
 {
     if (marks->close == NULL) {
         call_read(turn, text, text);
-        return head(text, 0);
+        return bytes_prefix(text, 0);
     }
-    struct gm_bytes body = rest(text, from);
-    body.size_bytes = find(body, bytes_of(marks->close));
-    const struct gm_bytes after = rest(text, from + body.size_bytes + strlen(marks->close));
+    struct gm_bytes body = bytes_from(text, from);
+    body.size_bytes = bytes_find(body, bytes_of(marks->close));
+    const struct gm_bytes after = bytes_from(text, from + body.size_bytes + strlen(marks->close));
     if (marks == turn->chat->call)
-        call_read(turn, body, head(text, text.size_bytes - after.size_bytes));
+        call_read(turn, body, bytes_prefix(text, text.size_bytes - after.size_bytes));
     else
-        append(&turn->reasoning,
-               rest(body, begins(body, marks->heading) ? strlen(marks->heading) : 0));
+        append(
+            &turn->reasoning,
+            bytes_from(body, bytes_start_with(body, marks->heading) ? strlen(marks->heading) : 0));
     return after;
 }
 
 static const struct marks *reasoning_at(struct gm_bytes text)
 {
     for (size_t i = 0; i < REASONING_FORMS; i++) {
-        if (begins(text, reasoning_marks[i].open))
+        if (bytes_start_with(text, reasoning_marks[i].open))
             return &reasoning_marks[i];
     }
     return NULL;
@@ -177,11 +179,11 @@ static const struct marks *reasoning_at(struct gm_bytes text)
 /* Returns the markers of a reasoning section that opens at the very end of `text`, or NULL. */
 static const struct marks *reasoning_opened(struct gm_bytes text)
 {
-    for (; text.size_bytes > 0; text = rest(text, 1)) {
+    for (; text.size_bytes > 0; text = bytes_from(text, 1)) {
         const struct marks *marks = reasoning_at(text);
         if (marks == NULL)
             continue;
-        const struct gm_bytes after = gm_chat_trim(rest(text, strlen(marks->open)));
+        const struct gm_bytes after = gm_chat_trim(bytes_from(text, strlen(marks->open)));
         if (after.size_bytes == 0 || gm_bytes_equal(after, gm_chat_trim(bytes_of(marks->heading))))
             return marks;
     }
@@ -211,7 +213,7 @@ static json_t *text_read(const struct gm_tool_chat *chat, const struct marks *op
                          struct gm_bytes text, json_t *calls)
 {
     const struct marks *call = chat->call;
-    const bool may_call = call->bare_word == NULL || has(text, bytes_of(call->bare_word));
+    const bool may_call = call->bare_word == NULL || bytes_contain(text, bytes_of(call->bare_word));
     struct turn turn = {.chat = chat, .calls = calls};
     gm_buf_init(&turn.content, SIZE_MAX);
     gm_buf_init(&turn.reasoning, SIZE_MAX);
@@ -219,10 +221,11 @@ static json_t *text_read(const struct gm_tool_chat *chat, const struct marks *op
         text = part_read(&turn, opened, text, 0);
     while (text.size_bytes > 0) {
         const struct marks *marks =
-            may_call && begins(text, call->open) ? call : reasoning_at(text);
+            may_call && bytes_start_with(text, call->open) ? call : reasoning_at(text);
         if (marks == NULL)
-            append(&turn.content, head(text, 1));
-        text = marks != NULL ? part_read(&turn, marks, text, strlen(marks->open)) : rest(text, 1);
+            append(&turn.content, bytes_prefix(text, 1));
+        text = marks != NULL ? part_read(&turn, marks, text, strlen(marks->open))
+                             : bytes_from(text, 1);
     }
     json_t *message = message_make(&turn);
     gm_buf_fini(&turn.content);
@@ -248,14 +251,14 @@ json_t *gm_tool_chat_turn_read(const struct gm_tool_chat *chat, struct gm_token_
 
 /* ---- writing a reply ---- */
 
-static bool is_control(const struct gm_tool_chat *chat, uint32_t id)
+static bool is_control_token(const struct gm_tool_chat *chat, uint32_t id)
 {
     const struct gm_bytes text = gm_tokenizer_text(chat->tokenizer, id);
     char name[MARK_CHARS] = "";
     if (gm_tokenizer_special(chat->tokenizer, id))
         return true;
     if (!gm_tokenizer_added(chat->tokenizer, id) || text.size_bytes >= sizeof name ||
-        !(begins(text, "<") || begins(text, "[")))
+        !(bytes_start_with(text, "<") || bytes_start_with(text, "[")))
         return false;
     memcpy(name, text.data, text.size_bytes);
     return gm_chat_template_mentions(chat->template, name);
@@ -265,13 +268,13 @@ static size_t control_count(const struct gm_tool_chat *chat, const struct gm_buf
 {
     size_t count = 0;
     for (size_t at = 0; at < ids->size_bytes; at += ID_BYTES)
-        count += is_control(chat, gm_load_u32(ids->data + at));
+        count += is_control_token(chat, gm_load_u32(ids->data + at));
     return count;
 }
 
 /* Returns the string with `cut_mark` after the first character of each control token's name, so
    that the name is tokenized as plain text. Returns NULL if it cannot be tokenized. */
-static json_t *string_escape(const struct gm_tool_chat *chat, const json_t *string)
+static json_t *control_tokens_escape(const struct gm_tool_chat *chat, const json_t *string)
 {
     struct gm_bytes text = gm_json_bytes(string);
     struct gm_buf ids, out;
@@ -281,13 +284,13 @@ static json_t *string_escape(const struct gm_tool_chat *chat, const json_t *stri
     const enum gm_status status = gm_tokenizer_encode(chat->tokenizer, text, false, &ids, NULL);
     for (size_t at = 0; at < ids.size_bytes; at += ID_BYTES) {
         const uint32_t id = gm_load_u32(ids.data + at);
-        if (!is_control(chat, id))
+        if (!is_control_token(chat, id))
             continue;
-        const size_t start = find(text, gm_tokenizer_text(chat->tokenizer, id));
-        const size_t cut = start + gm_utf8_read(rest(text, start), &code);
-        append(&out, head(text, cut));
+        const size_t start = bytes_find(text, gm_tokenizer_text(chat->tokenizer, id));
+        const size_t cut = start + gm_utf8_read(bytes_from(text, start), &code);
+        append(&out, bytes_prefix(text, cut));
         append(&out, bytes_of(cut_mark));
-        text = rest(text, cut);
+        text = bytes_from(text, cut);
     }
     append(&out, text);
     json_t *escaped =
@@ -317,9 +320,10 @@ static json_t *conversation_make(const struct gm_tool_chat *chat, const json_t *
     json_array_foreach(results, i, result)
     {
         json_t *name = withheld ? json_string(probe_name)
-                                : string_escape(chat, json_object_get(result, "name"));
-        json_t *content = withheld ? json_string(withheld_text)
-                                   : string_escape(chat, json_object_get(result, "content"));
+                                : control_tokens_escape(chat, json_object_get(result, "name"));
+        json_t *content = withheld
+                              ? json_string(withheld_text)
+                              : control_tokens_escape(chat, json_object_get(result, "content"));
         if (i == 0)
             messages = probe_make(json_incref(name));
         failed |= json_array_append_new(messages, json_pack("{s:s, s:o, s:o}", "role", "tool",
@@ -337,9 +341,9 @@ static enum gm_status pieces_encode(const struct gm_tool_chat *chat, struct gm_b
 {
     ids->size_bytes = 0;
     while (text.size_bytes > 0) {
-        const size_t size = find(text, bytes_of(cut_mark));
-        GM_TRY(gm_tokenizer_encode(chat->tokenizer, head(text, size), false, ids, err));
-        text = rest(text, size + strlen(cut_mark));
+        const size_t size = bytes_find(text, bytes_of(cut_mark));
+        GM_TRY(gm_tokenizer_encode(chat->tokenizer, bytes_prefix(text, size), false, ids, err));
+        text = bytes_from(text, size + strlen(cut_mark));
     }
     ids->size_bytes -= ID_BYTES;
     memmove(ids->data, ids->data + ID_BYTES, ids->size_bytes);
@@ -365,11 +369,11 @@ static enum gm_status reply_render(struct gm_tool_chat *chat, json_t *variables,
         chat->template, &conversation, json_array_size(conversation.messages), &text, err);
     json_decref(conversation.messages);
     GM_TRY(status);
-    if (!has(text, closing))
+    if (!bytes_contain(text, closing))
         return gm_error_set(err, GM_UNSUPPORTED,
                             "this one writes a call differently once a result follows");
-    *reply = rest(text, find(text, closing) + closing.size_bytes -
-                            gm_tokenizer_text(chat->tokenizer, chat->call_end).size_bytes);
+    *reply = bytes_from(text, bytes_find(text, closing) + closing.size_bytes -
+                                  gm_tokenizer_text(chat->tokenizer, chat->call_end).size_bytes);
     return GM_OK;
 }
 
@@ -402,7 +406,7 @@ static enum gm_status tools_probe(struct gm_tool_chat *chat, struct gm_conversat
     struct gm_bytes text;
     GM_TRY(gm_chat_template_prompt_text(chat->template, probe, 1, &text, err));
     for (size_t i = 0; i < json_array_size(chat->tools); i++) {
-        if (!has(text, gm_json_bytes(gm_tool_name(json_array_get(chat->tools, i)))))
+        if (!bytes_contain(text, gm_json_bytes(gm_tool_name(json_array_get(chat->tools, i)))))
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "this one does not show the tools to the model");
     }
@@ -410,8 +414,8 @@ static enum gm_status tools_probe(struct gm_tool_chat *chat, struct gm_conversat
 }
 
 /* Detects the template's tool call format, by trying which one can parse the rendered test call. */
-static enum gm_status form_find(struct gm_tool_chat *chat, struct gm_bytes turn,
-                                struct gm_error *err)
+static enum gm_status call_format_detect(struct gm_tool_chat *chat, struct gm_bytes turn,
+                                         struct gm_error *err)
 {
     for (chat->call = call_marks; chat->call < call_marks + CALL_FORMS; chat->call++) {
         json_t *calls = json_array(), *message = text_read(chat, NULL, turn, calls);
@@ -433,12 +437,13 @@ static enum gm_status form_find(struct gm_tool_chat *chat, struct gm_bytes turn,
 static enum gm_status call_probe(struct gm_tool_chat *chat, struct gm_bytes text,
                                  struct gm_buf *ids, struct gm_error *err)
 {
-    const struct gm_bytes closing = gm_chat_trim(rest(text, find(text, bytes_of(probe_argument))));
+    const struct gm_bytes closing =
+        gm_chat_trim(bytes_from(text, bytes_find(text, bytes_of(probe_argument))));
     GM_TRY(gm_tokenizer_encode(chat->tokenizer, closing, false, ids, err));
     if (ids->size_bytes == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "this one leaves out calls");
     chat->call_end = gm_load_u32(ids->data + ids->size_bytes - ID_BYTES);
-    if (!is_control(chat, chat->call_end))
+    if (!is_control_token(chat, chat->call_end))
         return gm_error_set(
             err, GM_UNSUPPORTED,
             "this one does not end a turn with one of the tokenizer's special tokens");
@@ -446,7 +451,8 @@ static enum gm_status call_probe(struct gm_tool_chat *chat, struct gm_bytes text
         return gm_error_no_memory(err);
     text.size_bytes = (size_t)(closing.data - text.data) + closing.size_bytes -
                       gm_tokenizer_text(chat->tokenizer, chat->call_end).size_bytes;
-    return form_find(chat, rest(text, find(text, bytes_of("Probe question"))), err);
+    return call_format_detect(chat, bytes_from(text, bytes_find(text, bytes_of("Probe question"))),
+                              err);
 }
 
 static enum gm_status result_probe(struct gm_tool_chat *chat, json_t *variables,
@@ -457,7 +463,7 @@ static enum gm_status result_probe(struct gm_tool_chat *chat, json_t *variables,
     const enum gm_status status = reply_render(chat, variables, results, true, &text, err);
     json_decref(results);
     GM_TRY(status);
-    return has(text, bytes_of(withheld_text))
+    return bytes_contain(text, bytes_of(withheld_text))
                ? GM_OK
                : gm_error_set(err, GM_UNSUPPORTED, "this one leaves out the results");
 }
@@ -513,7 +519,7 @@ void gm_tool_chat_free(struct gm_tool_chat *chat)
     gm_mem_free(chat);
 }
 
-uint32_t gm_tool_chat_call_end(const struct gm_tool_chat *chat)
+uint32_t gm_tool_chat_call_end_token(const struct gm_tool_chat *chat)
 {
     return chat->call_end;
 }

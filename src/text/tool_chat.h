@@ -23,7 +23,7 @@ enum gm_status gm_tool_chat_open(const struct gm_model_files *model, json_t *var
 void gm_tool_chat_free(struct gm_tool_chat *chat); /* NULL is allowed. */
 
 /* Returns the token that ends an assistant's turn that contains tool calls. */
-uint32_t gm_tool_chat_call_end(const struct gm_tool_chat *chat);
+uint32_t gm_tool_chat_call_end_token(const struct gm_tool_chat *chat);
 
 struct gm_token_run {
     const uint32_t *tokens;

@@ -8,7 +8,8 @@
 
 /* Looks `code` up in a sorted table of range starts. Each entry holds the range's first code point
    above the low `bits` bits, which hold its value. */
-static uint32_t value_at(const uint32_t *starts, size_t count, unsigned bits, uint32_t code)
+static uint32_t range_table_lookup(const uint32_t *starts, size_t count, unsigned bits,
+                                   uint32_t code)
 {
     size_t low = 0, high = count;
     while (low < high) {
@@ -40,19 +41,19 @@ enum gm_char_class gm_char_class(uint32_t code)
     }
     if (is_space(code))
         return GM_CHAR_SPACE;
-    return (enum gm_char_class)value_at(class_starts, COUNT_OF(class_starts), 2, code);
+    return (enum gm_char_class)range_table_lookup(class_starts, COUNT_OF(class_starts), 2, code);
 }
 
 enum gm_char_case gm_char_case(uint32_t code)
 {
     if (code >= 'a' && code <= 'z')
         return GM_CASE_LOWER;
-    return (enum gm_char_case)value_at(case_starts, COUNT_OF(case_starts), 2, code);
+    return (enum gm_char_case)range_table_lookup(case_starts, COUNT_OF(case_starts), 2, code);
 }
 
 bool gm_char_is_punctuation(uint32_t code)
 {
-    return value_at(punctuation_starts, COUNT_OF(punctuation_starts), 1, code) != 0;
+    return range_table_lookup(punctuation_starts, COUNT_OF(punctuation_starts), 1, code) != 0;
 }
 
 void gm_text_case_fold(struct gm_bytes text, struct gm_buf *out)
@@ -62,7 +63,8 @@ void gm_text_case_fold(struct gm_bytes text, struct gm_buf *out)
         uint32_t code = 0;
         size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
         size += size == 0;
-        const uint32_t index = value_at(fold_starts, COUNT_OF(fold_starts), INDEX_BITS, code);
+        const uint32_t index =
+            range_table_lookup(fold_starts, COUNT_OF(fold_starts), INDEX_BITS, code);
         if (index == 0)
             gm_buf_append(out, text.data + at, size);
         for (uint64_t parts = folds[index]; parts != 0; parts >>= 21) {
@@ -72,9 +74,9 @@ void gm_text_case_fold(struct gm_bytes text, struct gm_buf *out)
     }
 }
 
-static uint32_t order_of(uint32_t code)
+static uint32_t combining_class(uint32_t code)
 {
-    return code < 0x300 ? 0 : value_at(order_starts, COUNT_OF(order_starts), 8, code);
+    return code < 0x300 ? 0 : range_table_lookup(order_starts, COUNT_OF(order_starts), 8, code);
 }
 
 /* ---- NFC: decomposition, canonical ordering and composition ---- */
@@ -94,7 +96,7 @@ enum {
     PAIR_BITS = 21
 };
 
-static uint32_t single_of(uint32_t code)
+static uint32_t singleton_decomposition(uint32_t code)
 {
     size_t low = 0, high = COUNT_OF(singles);
     while (low < high) {
@@ -108,7 +110,7 @@ static uint32_t single_of(uint32_t code)
 }
 
 /* Returns the table entry that decomposes `code` into two characters, or NULL if there is none. */
-static const uint64_t *pair_of(uint32_t code)
+static const uint64_t *pair_decomposition(uint32_t code)
 {
     const uint64_t mask = (1u << PAIR_BITS) - 1;
     size_t low = 0, high = COUNT_OF(pairs_by_code);
@@ -125,7 +127,7 @@ static const uint64_t *pair_of(uint32_t code)
 }
 
 /* Writes the full canonical decomposition of `code`, and returns its length. */
-static uint32_t take_apart(uint32_t code, uint32_t out[static PARTS_MAX])
+static uint32_t decompose(uint32_t code, uint32_t out[static PARTS_MAX])
 {
     uint32_t tail[PARTS_MAX], tail_count = 0, count = 0;
     uint32_t at = code - HANGUL;
@@ -135,11 +137,12 @@ static uint32_t take_apart(uint32_t code, uint32_t out[static PARTS_MAX])
         out[2] = TRAILING + at % TRAILING_COUNT;
         return out[2] == TRAILING ? 2 : 3;
     }
-    code = single_of(code);
-    for (const uint64_t *pair = pair_of(code); pair != NULL; pair = pair_of(code)) {
+    code = singleton_decomposition(code);
+    for (const uint64_t *pair = pair_decomposition(code); pair != NULL;
+         pair = pair_decomposition(code)) {
         tail[tail_count++] =
-            single_of((uint32_t)(*pair >> (PAIR_BITS + 1)) & ((1u << PAIR_BITS) - 1));
-        code = single_of((uint32_t)(*pair >> (2 * PAIR_BITS + 1)));
+            singleton_decomposition((uint32_t)(*pair >> (PAIR_BITS + 1)) & ((1u << PAIR_BITS) - 1));
+        code = singleton_decomposition((uint32_t)(*pair >> (2 * PAIR_BITS + 1)));
     }
     out[count++] = code;
     while (tail_count > 0)
@@ -229,7 +232,7 @@ static void run_end(struct run *run)
     run->count = 0;
 }
 
-static bool joins(uint32_t code)
+static bool composes_with_previous(uint32_t code)
 {
     if (code - VOWEL < VOWEL_COUNT || code - TRAILING < TRAILING_COUNT)
         return true;
@@ -248,14 +251,14 @@ void gm_text_nfc(struct gm_bytes text, struct gm_buf *out)
         size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
         if (size == 0)
             break;
-        uint32_t count = code < 0xc0 ? 1 : take_apart(code, parts);
+        uint32_t count = code < 0xc0 ? 1 : decompose(code, parts);
         if (code < 0xc0)
             parts[0] = code;
-        uint32_t order = order_of(parts[0]);
-        if ((order == 0 && !joins(parts[0])) || run.count >= RUN_MAX)
+        uint32_t order = combining_class(parts[0]);
+        if ((order == 0 && !composes_with_previous(parts[0])) || run.count >= RUN_MAX)
             run_end(&run);
         for (uint32_t i = 0; i < count; i++)
-            run.codes[run.count++] = order_of(parts[i]) << 24 | parts[i];
+            run.codes[run.count++] = combining_class(parts[i]) << 24 | parts[i];
     }
     run_end(&run);
 }

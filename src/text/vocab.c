@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 
-static struct gm_vocab_entry *place_of(const struct gm_vocab *names, struct gm_bytes name)
+static struct gm_vocab_entry *slot_find(const struct gm_vocab *names, struct gm_bytes name)
 {
     uint64_t hash = 1469598103934665603u; /* FNV-1a */
     for (size_t i = 0; i < name.size_bytes; i++)
@@ -41,7 +41,7 @@ void gm_vocab_fini(struct gm_vocab *names)
 
 enum gm_status gm_vocab_add(struct gm_vocab *names, struct gm_bytes name, uint32_t value)
 {
-    struct gm_vocab_entry *place = place_of(names, name);
+    struct gm_vocab_entry *place = slot_find(names, name);
     if (place->value != GM_VOCAB_ENTRY_NONE)
         return GM_OK;
     *place =
@@ -52,5 +52,5 @@ enum gm_status gm_vocab_add(struct gm_vocab *names, struct gm_bytes name, uint32
 
 uint32_t gm_vocab_find(const struct gm_vocab *names, struct gm_bytes name)
 {
-    return place_of(names, name)->value;
+    return slot_find(names, name)->value;
 }

@@ -11,8 +11,8 @@ static bool has_signed(const struct gm_key_public *key, const struct gm_terms *n
     return false;
 }
 
-uint64_t gm_tlog_assent_lacks(const struct gm_terms *held, const struct gm_terms *next,
-                              const struct gm_terms_token *signed_by, size_t count)
+uint64_t gm_tlog_approvals_missing(const struct gm_terms *held, const struct gm_terms *next,
+                                   const struct gm_terms_token *signed_by, size_t count)
 {
     uint64_t there = 0;
     for (size_t i = 0; i < held->operator_count; i++)
@@ -33,7 +33,7 @@ enum gm_status gm_tlog_assent_add(struct gm_tlog_assent *assent, struct gm_bytes
         return GM_OK;
     }
     const uint64_t lacking =
-        gm_tlog_assent_lacks(&assent->held, &said.terms, assent->signed_by, assent->count);
+        gm_tlog_approvals_missing(&assent->held, &said.terms, assent->signed_by, assent->count);
     if (lacking > 0)
         return gm_error_set(err, GM_UNTRUSTED,
                             "terms: %llu of the operators who had to sign them did not",

@@ -9,8 +9,8 @@
 
 /* Checks that the leaf is the next part of the current day's balance changes, or the first part of
    a later day, and advances to it. */
-static enum gm_status day_follow(struct gm_tlog_books *books, const struct gm_leaf *leaf,
-                                 struct gm_error *err)
+static enum gm_status day_part_advance(struct gm_tlog_books *books, const struct gm_leaf *leaf,
+                                       struct gm_error *err)
 {
     char day[GM_TEXT_SIZE_CHARS];
     (void)gm_text_from_day(day, leaf->day);
@@ -108,7 +108,7 @@ enum gm_status gm_tlog_books_add(struct gm_tlog_books *books, const struct gm_le
                    ? GM_OK
                    : gm_error_set(err, GM_UNTRUSTED, "%s: its parts do not follow one another",
                                   gm_text_from_day(day, books->day));
-    GM_TRY(day_follow(books, leaf, err));
+    GM_TRY(day_part_advance(books, leaf, err));
     GM_TRY(rows_add(books, leaf, err));
     if (books->part == books->parts && books->sum_nano != 0)
         return gm_error_set(err, GM_UNTRUSTED, "%s: the changes are %s together, not 0",

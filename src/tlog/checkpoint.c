@@ -9,8 +9,8 @@
 
 enum { ROOT_SIZE = GM_BASE64_SIZE(GM_HASH_SIZE), TEXT_SIZE = GM_VKEY_NAME_SIZE + 22 + ROOT_SIZE };
 
-static struct gm_bytes text_of(char out[static TEXT_SIZE], const char *origin,
-                               const struct gm_checkpoint *checkpoint)
+static struct gm_bytes checkpoint_text_format(char out[static TEXT_SIZE], const char *origin,
+                                              const struct gm_checkpoint *checkpoint)
 {
     char root[ROOT_SIZE];
     int chars = snprintf(out, TEXT_SIZE, "%s\n%" PRIu64 "\n%s\n", origin, checkpoint->size,
@@ -36,7 +36,8 @@ bool gm_checkpoint_parse(struct gm_checkpoint *out, char name[static GM_VKEY_NAM
     return text.size_bytes > at + ROOT_SIZE &&
            gm_base64_decode(out->root.bytes, GM_HASH_SIZE,
                             (struct gm_bytes){text.data + at + 1, ROOT_SIZE - 1}) &&
-           gm_bytes_equal(text_of(again, name, out), text) && out->size <= GM_MERKLE_SIZE_MAX;
+           gm_bytes_equal(checkpoint_text_format(again, name, out), text) &&
+           out->size <= GM_MERKLE_SIZE_MAX;
 }
 
 void gm_checkpoint_sign(struct gm_buf *note, const struct gm_checkpoint *checkpoint,
@@ -44,7 +45,7 @@ void gm_checkpoint_sign(struct gm_buf *note, const struct gm_checkpoint *checkpo
 {
     char out[TEXT_SIZE];
     struct gm_vkey clock;
-    struct gm_bytes text = text_of(out, log->name, checkpoint);
+    struct gm_bytes text = checkpoint_text_format(out, log->name, checkpoint);
     gm_buf_append(note, text.data, text.size_bytes);
     gm_buf_append(note, "\n", 1);
     gm_note_sign(note, text, log, key, 0);

@@ -86,7 +86,8 @@ bool gm_tlog_entries_find(struct gm_tlog_entries *entries, const struct gm_hash 
     return found != NULL;
 }
 
-enum gm_status gm_tlog_entries_judge(const struct gm_tlog_entries *entries, struct gm_error *err)
+enum gm_status gm_tlog_entries_inclusion_check(const struct gm_tlog_entries *entries,
+                                               struct gm_error *err)
 {
     size_t missing = 0;
     const struct gm_tlog_held *first = NULL;

@@ -28,7 +28,7 @@ void gm_tlog_entries_fini(struct gm_tlog_entries *entries);
 bool gm_tlog_entries_find(struct gm_tlog_entries *entries, const struct gm_hash *entry);
 /* Returns GM_UNTRUSTED, naming one of them, if any of the user's tokens was not found in the
    log. */
-enum gm_status gm_tlog_entries_judge(const struct gm_tlog_entries *entries,
-                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_tlog_entries_inclusion_check(const struct gm_tlog_entries *entries,
+                                               struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -163,11 +163,13 @@ static enum gm_status subtree_read(const char *folder, uint64_t size, uint64_t b
 {
     struct gm_hash hashes[GM_MERKLE_TILE];
     unsigned level = bits / 8;
-    uint64_t index = gm_merkle_tile(begin, level);
-    unsigned width =
-        index < gm_merkle_tile(size, level) ? GM_MERKLE_TILE : gm_merkle_width(size, level);
+    uint64_t index = gm_merkle_last_tile_index(begin, level);
+    unsigned width = index < gm_merkle_last_tile_index(size, level)
+                         ? GM_MERKLE_TILE
+                         : gm_merkle_last_tile_width(size, level);
     GM_TRY(gm_tlog_tile_read(folder, level, index, width, hashes, err));
-    *out = gm_merkle_row(hashes + gm_merkle_width(begin, level), (size_t)1 << bits % 8);
+    *out = gm_merkle_hashes_root(hashes + gm_merkle_last_tile_width(begin, level),
+                                 (size_t)1 << bits % 8);
     return GM_OK;
 }
 
@@ -183,7 +185,7 @@ enum gm_status gm_tlog_range_read(const char *folder, uint64_t size, struct gm_m
         at += UINT64_C(1) << bits;
     }
     while (--count > 0)
-        parts[count - 1] = gm_merkle_row(&parts[count - 1], 2);
+        parts[count - 1] = gm_merkle_hashes_root(&parts[count - 1], 2);
     *out = parts[0];
     return GM_OK;
 }
@@ -199,10 +201,10 @@ enum gm_status gm_tlog_old_root_read(const char *folder, const struct gm_checkpo
     if (size == 0 || size > now->size)
         return gm_error_set(err, GM_UNTRUSTED, "%s: has %" PRIu64 " leaves, and never had %" PRIu64,
                             folder, now->size, size);
-    const size_t count = gm_merkle_consistency(size, now->size, ranges);
+    const size_t count = gm_merkle_consistency_ranges(size, now->size, ranges);
     for (size_t i = 0; i < count; i++)
         GM_TRY(gm_tlog_range_read(folder, now->size, ranges[i], &hashes[i], err));
-    const struct gm_hash root = gm_merkle_climb(ranges, hashes, count, out);
+    const struct gm_hash root = gm_merkle_proof_root(ranges, hashes, count, out);
     return gm_hash_equal(&root, &now->root)
                ? GM_OK
                : gm_error_set(err, GM_UNTRUSTED,

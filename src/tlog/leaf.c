@@ -38,12 +38,12 @@ void gm_leaf_put_payout(struct gm_buf *out, struct gm_bytes token)
     token_put(out, GM_LEAF_PAYOUT, token);
 }
 
-void gm_leaf_put_other(struct gm_buf *out, struct gm_bytes text)
+void gm_leaf_put_other_checkpoint(struct gm_buf *out, struct gm_bytes text)
 {
     token_put(out, GM_LEAF_OTHER, text);
 }
 
-static size_t room_of(const struct gm_tlog_row *row)
+static size_t row_slot_count(const struct gm_tlog_row *row)
 {
     return row->account.bytes[0] == GM_ACCOUNT_CHAIN ? 2 : 1;
 }
@@ -53,12 +53,12 @@ static size_t room_of(const struct gm_tlog_row *row)
 static size_t part_end(const struct gm_tlog_row *rows, size_t row_count, size_t first)
 {
     size_t room = 0;
-    while (first < row_count && room + room_of(&rows[first]) <= GM_LEAF_ROWS_MAX)
-        room += room_of(&rows[first++]);
+    while (first < row_count && room + row_slot_count(&rows[first]) <= GM_LEAF_ROWS_MAX)
+        room += row_slot_count(&rows[first++]);
     return first;
 }
 
-size_t gm_leaf_day_parts(const struct gm_tlog_row *rows, size_t row_count)
+size_t gm_leaf_day_part_count(const struct gm_tlog_row *rows, size_t row_count)
 {
     size_t parts = 0;
     for (size_t at = 0; at < row_count; at = part_end(rows, row_count, at))
@@ -78,7 +78,7 @@ void gm_leaf_put_day(struct gm_buf *out, uint64_t day, const struct gm_tlog_row 
     gm_cbor_put_u64(out, GM_LEAF_DAY);
     gm_cbor_put_u64(out, day);
     gm_cbor_put_u64(out, part);
-    gm_cbor_put_u64(out, gm_leaf_day_parts(rows, row_count));
+    gm_cbor_put_u64(out, gm_leaf_day_part_count(rows, row_count));
     gm_cbor_put_array(out, end - first);
     for (const struct gm_tlog_row *row = rows + first; row < rows + end; row++) {
         gm_cbor_put_array(out, 4);
@@ -117,7 +117,7 @@ static enum gm_status day_read(struct gm_cbor_reader *reader, struct gm_leaf *ou
         if (i > 0 && gm_account_compare(&out->rows[i - 1].account, &out->rows[i].account) >= 0)
             return gm_error_set(reader->err, GM_INVALID,
                                 "day: row %zu is not behind the one before", i);
-        room += room_of(&out->rows[i]);
+        room += row_slot_count(&out->rows[i]);
     }
     /* A full part may have one slot free, because the next row may need two. */
     if (out->part >= out->parts || out->row_count == 0 || room > GM_LEAF_ROWS_MAX ||

@@ -40,10 +40,10 @@ void gm_leaf_put_terms(struct gm_buf *out, struct gm_bytes token);
 void gm_leaf_put_payout(struct gm_buf *out, struct gm_bytes token);
 /* Encodes a leaf that records another log's state, as the text of its checkpoint
    (tlog/checkpoint.h). */
-void gm_leaf_put_other(struct gm_buf *out, struct gm_bytes text);
+void gm_leaf_put_other_checkpoint(struct gm_buf *out, struct gm_bytes text);
 /* Returns how many consecutive leaves a day's summary needs. `rows` are all of the day's rows,
    sorted by account. */
-size_t gm_leaf_day_parts(const struct gm_tlog_row *rows, size_t row_count);
+size_t gm_leaf_day_part_count(const struct gm_tlog_row *rows, size_t row_count);
 /* Encodes the leaf number `part` of a day's summary. */
 void gm_leaf_put_day(struct gm_buf *out, uint64_t day, const struct gm_tlog_row *rows,
                      size_t row_count, size_t part);

@@ -13,7 +13,7 @@ enum { GM_MERKLE_TILE = 256, GM_MERKLE_LEVELS = 7, GM_MERKLE_PROOF_MAX = 64 };
 struct gm_hash gm_merkle_leaf(struct gm_bytes leaf);
 /* Returns the Merkle root of one or more adjacent hashes. The last may be the root of a smaller
    subtree. */
-struct gm_hash gm_merkle_row(const struct gm_hash *hashes, size_t count);
+struct gm_hash gm_merkle_hashes_root(const struct gm_hash *hashes, size_t count);
 
 /* The state needed to keep appending to a tree: the last tile of every level. */
 struct gm_merkle_tree {
@@ -23,11 +23,11 @@ struct gm_merkle_tree {
 
 /* For a tree of `size` leaves, these return the index of a level's last tile, and its number of
    hashes. */
-static inline uint64_t gm_merkle_tile(uint64_t size, unsigned level)
+static inline uint64_t gm_merkle_last_tile_index(uint64_t size, unsigned level)
 {
     return size >> 8 * (level + 1);
 }
-static inline unsigned gm_merkle_width(uint64_t size, unsigned level)
+static inline unsigned gm_merkle_last_tile_width(uint64_t size, unsigned level)
 {
     return (unsigned)(size >> 8 * level & (GM_MERKLE_TILE - 1));
 }
@@ -46,15 +46,16 @@ struct gm_merkle_range {
 
 /* Computes the ranges of the inclusion proof for leaf `index` in a tree of `size` leaves, and
    returns their number. The first range is the leaf itself. */
-size_t gm_merkle_inclusion(uint64_t index, uint64_t size,
-                           struct gm_merkle_range out[GM_MERKLE_PROOF_MAX]);
+size_t gm_merkle_inclusion_ranges(uint64_t index, uint64_t size,
+                                  struct gm_merkle_range out[GM_MERKLE_PROOF_MAX]);
 /* Computes the ranges of the proof that a tree of `size` leaves extends its first `old` leaves (at
    least 1), and returns their number. */
-size_t gm_merkle_consistency(uint64_t old, uint64_t size,
-                             struct gm_merkle_range out[GM_MERKLE_PROOF_MAX]);
+size_t gm_merkle_consistency_ranges(uint64_t old, uint64_t size,
+                                    struct gm_merkle_range out[GM_MERKLE_PROOF_MAX]);
 /* Returns the root that a proof's hashes lead to. Unless `old_root` is NULL, it receives the old
    tree's root, for a consistency proof. */
-struct gm_hash gm_merkle_climb(const struct gm_merkle_range *ranges, const struct gm_hash *hashes,
-                               size_t count, struct gm_hash *old_root);
+struct gm_hash gm_merkle_proof_root(const struct gm_merkle_range *ranges,
+                                    const struct gm_hash *hashes, size_t count,
+                                    struct gm_hash *old_root);
 
 #endif

@@ -79,7 +79,8 @@ struct message {
 };
 
 /* Returns the message that a key signs: the note's text, with a timestamp first for a witness. */
-static struct message message_of(struct gm_bytes text, enum gm_vkey_kind kind, uint64_t unix_s)
+static struct message signed_message_make(struct gm_bytes text, enum gm_vkey_kind kind,
+                                          uint64_t unix_s)
 {
     struct message message = {.size_bytes = 0};
     if (kind == GM_VKEY_WITNESS)
@@ -98,7 +99,7 @@ void gm_note_sign(struct gm_buf *note, struct gm_bytes text, const struct gm_vke
     char line[GM_VKEY_NAME_SIZE + sizeof encoded + 8];
     size_t at = ID_BYTES;
     assert(text.size_bytes <= GM_NOTE_TEXT_MAX);
-    const struct message message = message_of(text, signer->kind, unix_s);
+    const struct message message = signed_message_make(text, signer->kind, unix_s);
     memcpy(signature, signer->id, ID_BYTES);
     for (int shift = 56; signer->kind == GM_VKEY_WITNESS && shift >= 0; shift -= 8)
         signature[at++] = (uint8_t)(unix_s >> shift);
@@ -122,8 +123,8 @@ static size_t text_size(struct gm_bytes note)
 
 /* Decodes a signature line, and returns whether it is by `signer`. The key's id is compared too,
    since other kinds of signatures may use the same name. */
-static bool line_take(struct gm_bytes line, const struct gm_vkey *signer,
-                      uint8_t signature[static SIGNED_BYTES_MAX])
+static bool signature_line_match(struct gm_bytes line, const struct gm_vkey *signer,
+                                 uint8_t signature[static SIGNED_BYTES_MAX])
 {
     char start[sizeof dash + GM_VKEY_NAME_SIZE];
     size_t chars = (size_t)snprintf(start, sizeof start, "%s%s ", dash, signer->name);
@@ -149,13 +150,13 @@ enum gm_status gm_note_open(struct gm_bytes note, const struct gm_vkey *signer,
     for (size_t at = text->size_bytes + 1, end; at < note.size_bytes; at = end + 1) {
         for (end = at; note.data[end] != '\n';)
             end++;
-        if (!line_take((struct gm_bytes){note.data + at, end - at}, signer, signature))
+        if (!signature_line_match((struct gm_bytes){note.data + at, end - at}, signer, signature))
             continue;
         size_t time_bytes = signer->kind == GM_VKEY_WITNESS ? TIME_BYTES : 0;
         said_s = 0;
         for (size_t i = 0; i < time_bytes; i++)
             said_s = said_s << 8 | signature[ID_BYTES + i];
-        const struct message message = message_of(*text, signer->kind, said_s);
+        const struct message message = signed_message_make(*text, signer->kind, said_s);
         if (!gm_key_verify(&signer->key, (struct gm_bytes){message.bytes, message.size_bytes},
                            signature + ID_BYTES + time_bytes))
             return gm_error_set(err, GM_UNTRUSTED, "the signature of %s is wrong", signer->name);

@@ -26,8 +26,8 @@ static enum gm_status day_begin(struct gm_tlog_replay *replay, struct gm_error *
     return GM_OK;
 }
 
-static void row_look(const struct gm_tlog_replay *replay, struct gm_tlog_day *day,
-                     const struct gm_tlog_row *row)
+static void day_row_compare(const struct gm_tlog_replay *replay, struct gm_tlog_day *day,
+                            const struct gm_tlog_row *row)
 {
     if (replay->has_account && gm_account_compare(&row->account, &replay->free) != 0 &&
         gm_account_compare(&row->account, &replay->held) != 0)
@@ -40,8 +40,8 @@ static void row_look(const struct gm_tlog_replay *replay, struct gm_tlog_day *da
     }
 }
 
-static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes,
-                                struct gm_error *err)
+static enum gm_status leaf_replay(void *ctx, uint64_t index, struct gm_bytes bytes,
+                                  struct gm_error *err)
 {
     const struct run *run = ctx;
     struct gm_tlog_replay *replay = run->replay;
@@ -62,7 +62,7 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
     if (leaf->kind != GM_LEAF_DAY)
         return GM_OK;
     for (size_t i = 0; i < leaf->row_count; i++)
-        row_look(replay, day, &leaf->rows[i]);
+        day_row_compare(replay, day, &leaf->rows[i]);
     if (books->part < books->parts)
         return GM_OK;
     day->day = leaf->day;
@@ -87,7 +87,7 @@ enum gm_status gm_tlog_replay_run(struct gm_tlog_replay *replay, gm_tlog_day_end
     gm_buf_fini(&note);
     GM_TRY(status);
     GM_TRY(day_begin(replay, err));
-    return gm_tlog_scan(replay->folder, &replay->checkpoint, leaf_take,
+    return gm_tlog_scan(replay->folder, &replay->checkpoint, leaf_replay,
                         &(struct run){replay, day_end, ctx}, err);
 }
 

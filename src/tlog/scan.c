@@ -39,15 +39,16 @@ static enum gm_status bundle_scan(struct scan *scan, unsigned width, struct gm_b
 {
     struct gm_bytes leaf;
     bundle->size_bytes = 0;
-    GM_TRY(
-        gm_tlog_bundle_read(scan->folder, gm_merkle_tile(scan->tree.size, 0), width, bundle, err));
+    GM_TRY(gm_tlog_bundle_read(scan->folder, gm_merkle_last_tile_index(scan->tree.size, 0), width,
+                               bundle, err));
     struct gm_bytes rest = gm_buf_view(bundle);
     while (gm_tlog_bundle_next(&rest, &leaf)) {
         const uint64_t index = scan->tree.size;
         const struct gm_hash hash = gm_merkle_leaf(leaf);
         unsigned full = gm_merkle_tree_add(&scan->tree, &hash);
         for (unsigned level = 0; level < full; level++)
-            GM_TRY(tile_compare(scan, level, gm_merkle_tile(index, level), GM_MERKLE_TILE, err));
+            GM_TRY(tile_compare(scan, level, gm_merkle_last_tile_index(index, level),
+                                GM_MERKLE_TILE, err));
         if (scan->said.status == GM_OK)
             scan->said.status = scan->take(scan->ctx, index, leaf, &scan->said);
     }
@@ -56,8 +57,9 @@ static enum gm_status bundle_scan(struct scan *scan, unsigned width, struct gm_b
 
 /* Reports which file of the log is wrong, if any. If the leaves give the signed root, a differing
    tile is at fault; otherwise the tile shows which leaf is wrong. */
-static enum gm_status scan_judge(const struct scan *scan, const struct gm_checkpoint *checkpoint,
-                                 struct gm_error *err)
+static enum gm_status scan_result_check(const struct scan *scan,
+                                        const struct gm_checkpoint *checkpoint,
+                                        struct gm_error *err)
 {
     char name[GM_TLOG_PATH_SIZE];
     const struct gm_hash root = gm_merkle_tree_root(&scan->tree);
@@ -96,12 +98,13 @@ enum gm_status gm_tlog_scan(const char *folder, const struct gm_checkpoint *chec
                              err);
     }
     for (unsigned level = 0; level < GM_MERKLE_LEVELS && status == GM_OK; level++) {
-        unsigned width = gm_merkle_width(checkpoint->size, level);
+        unsigned width = gm_merkle_last_tile_width(checkpoint->size, level);
         if (width > 0)
-            status = tile_compare(scan, level, gm_merkle_tile(checkpoint->size, level), width, err);
+            status = tile_compare(scan, level, gm_merkle_last_tile_index(checkpoint->size, level),
+                                  width, err);
     }
     if (status == GM_OK)
-        status = scan_judge(scan, checkpoint, err);
+        status = scan_result_check(scan, checkpoint, err);
     gm_buf_fini(&bundle);
     gm_mem_free(scan);
     return status;

@@ -34,7 +34,7 @@ void gm_witness_close(struct gm_witness *witness)
 }
 
 /* Reads the checkpoint that the witness signed last. There is none at its first start. */
-static enum gm_status before_read(struct gm_witness *witness, struct gm_error *err)
+static enum gm_status last_signed_read(struct gm_witness *witness, struct gm_error *err)
 {
     struct gm_buf note;
     struct gm_bytes text;
@@ -49,7 +49,8 @@ static enum gm_status before_read(struct gm_witness *witness, struct gm_error *e
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-static enum gm_status rewritten(const struct gm_witness *witness, struct gm_error *err)
+static enum gm_status history_rewritten_error(const struct gm_witness *witness,
+                                              struct gm_error *err)
 {
     return gm_error_set(err, GM_UNTRUSTED,
                         "%s: HISTORY WAS REWRITTEN: its first %" PRIu64
@@ -68,13 +69,14 @@ static enum gm_status growth_check(const struct gm_witness *witness, struct gm_e
                             " before %s: an old copy, or history was cut",
                             witness->log, now->size, before->size, witness->when);
     if (now->size == before->size && now->size > 0 && !gm_hash_equal(&now->root, &before->root))
-        return rewritten(witness, err);
+        return history_rewritten_error(witness, err);
     if (now->size == 0)
         return GM_OK;
     GM_TRY(gm_tlog_old_root_read(witness->log, now, before->size > 0 ? before->size : now->size,
                                  &old_root, err));
-    return before->size == 0 || gm_hash_equal(&old_root, &before->root) ? GM_OK
-                                                                        : rewritten(witness, err);
+    return before->size == 0 || gm_hash_equal(&old_root, &before->root)
+               ? GM_OK
+               : history_rewritten_error(witness, err);
 }
 
 enum gm_status gm_witness_check(struct gm_witness *witness, const char *log,
@@ -84,7 +86,7 @@ enum gm_status gm_witness_check(struct gm_witness *witness, const char *log,
     witness->log = log;
     witness->vkey = *vkey;
     witness->note.size_bytes = 0;
-    GM_TRY(before_read(witness, err));
+    GM_TRY(last_signed_read(witness, err));
     GM_TRY(gm_tlog_checkpoint_read(log, vkey, &witness->note, &witness->now, err));
     GM_TRY(growth_check(witness, err));
     witness->checked = true;

@@ -106,8 +106,8 @@ static enum gm_status bundle_resume(struct gm_tlog_writer *writer, unsigned widt
                                     struct gm_error *err)
 {
     struct gm_bytes leaf;
-    GM_TRY(gm_tlog_bundle_read(writer->folder, gm_merkle_tile(writer->tree.size, 0), width,
-                               &writer->bundle, err));
+    GM_TRY(gm_tlog_bundle_read(writer->folder, gm_merkle_last_tile_index(writer->tree.size, 0),
+                               width, &writer->bundle, err));
     struct gm_bytes rest = gm_buf_view(&writer->bundle);
     for (struct gm_hash *hash = writer->tree.tiles[0]; gm_tlog_bundle_next(&rest, &leaf); hash++)
         *hash = gm_merkle_leaf(leaf);
@@ -125,12 +125,12 @@ static enum gm_status log_resume(struct gm_tlog_writer *writer, struct gm_error 
     GM_TRY(status);
     writer->published = writer->tree.size = last.size;
     for (unsigned level = 0; level < GM_MERKLE_LEVELS; level++) {
-        unsigned width = gm_merkle_width(last.size, level);
+        unsigned width = gm_merkle_last_tile_width(last.size, level);
         if (width > 0)
-            GM_TRY(level == 0
-                       ? bundle_resume(writer, width, err)
-                       : gm_tlog_tile_read(writer->folder, level, gm_merkle_tile(last.size, level),
-                                           width, writer->tree.tiles[level], err));
+            GM_TRY(level == 0 ? bundle_resume(writer, width, err)
+                              : gm_tlog_tile_read(writer->folder, level,
+                                                  gm_merkle_last_tile_index(last.size, level),
+                                                  width, writer->tree.tiles[level], err));
     }
     const struct gm_hash root = gm_merkle_tree_root(&writer->tree);
     if (!gm_hash_equal(&root, &last.root))
@@ -202,7 +202,7 @@ void gm_tlog_writer_add(struct gm_tlog_writer *writer, struct gm_bytes leaf)
     if (writer->bundle.status != GM_OK)
         (void)gm_error_set(&writer->failed, GM_NO_MEMORY, "not enough memory for the log");
     for (unsigned level = 0; level < full && writer->failed.status == GM_OK; level++)
-        (void)tile_put(writer, level, gm_merkle_tile(index, level), GM_MERKLE_TILE,
+        (void)tile_put(writer, level, gm_merkle_last_tile_index(index, level), GM_MERKLE_TILE,
                        &writer->failed);
     if (full > 0)
         writer->bundle.size_bytes = 0;
@@ -224,15 +224,16 @@ static enum gm_status publish(struct gm_tlog_writer *writer, uint64_t unix_s, st
 {
     const uint64_t old = writer->published, size = writer->tree.size;
     for (unsigned level = 0; level < GM_MERKLE_LEVELS; level++) {
-        unsigned width = gm_merkle_width(size, level);
+        unsigned width = gm_merkle_last_tile_width(size, level);
         if (width > 0 && old >> 8 * level != size >> 8 * level)
-            GM_TRY(tile_put(writer, level, gm_merkle_tile(size, level), width, err));
+            GM_TRY(tile_put(writer, level, gm_merkle_last_tile_index(size, level), width, err));
     }
     GM_TRY(checkpoint_put(writer, unix_s, err));
     writer->published = size;
     for (unsigned level = 0; level < GM_MERKLE_LEVELS; level++) {
-        uint64_t index = gm_merkle_tile(old, level);
-        if (gm_merkle_width(old, level) == 0 || index == gm_merkle_tile(size, level))
+        uint64_t index = gm_merkle_last_tile_index(old, level);
+        if (gm_merkle_last_tile_width(old, level) == 0 ||
+            index == gm_merkle_last_tile_index(size, level))
             continue;
         partial_remove(writer, (int)level, index);
         if (level == 0)
@@ -254,15 +255,15 @@ enum gm_status gm_tlog_writer_publish(struct gm_tlog_writer *writer, uint64_t un
 enum gm_status gm_tlog_writer_leaf_hash(struct gm_tlog_writer *writer, uint64_t index,
                                         struct gm_hash *out, struct gm_error *err)
 {
-    const uint64_t tile = gm_merkle_tile(index, 0);
+    const uint64_t tile = gm_merkle_last_tile_index(index, 0);
     const struct gm_hash *hashes = writer->tree.tiles[0];
     assert(index < writer->tree.size);
-    if (tile < gm_merkle_tile(writer->tree.size, 0)) {
+    if (tile < gm_merkle_last_tile_index(writer->tree.size, 0)) {
         if (writer->full_index != tile + 1)
             GM_TRY(gm_tlog_tile_read(writer->folder, 0, tile, GM_MERKLE_TILE, writer->full, err));
         writer->full_index = tile + 1;
         hashes = writer->full;
     }
-    *out = hashes[gm_merkle_width(index, 0)];
+    *out = hashes[gm_merkle_last_tile_width(index, 0)];
     return GM_OK;
 }

@@ -106,7 +106,7 @@ static uint64_t pool_bytes(const struct gm_job_runs *runs)
 /* Returns how many extra results the pool needs so that copies between GPUs overlap with compute. A
    GPU sends its last result while it computes the next. Meanwhile the main GPU receives one from
    each other device, but its pool already has room for one reduction's operands. */
-static uint32_t spare_results(const struct planning *p)
+static uint32_t spare_result_count(const struct planning *p)
 {
     const struct gm_memory_request *request = p->request;
     const uint32_t count = request->device_count, fanin = gm_graph_fanin(request->recipe);
@@ -180,7 +180,7 @@ static enum gm_status model_plan(struct planning *p, uint32_t run, enum layout l
     return run_plan(p, run, limits, err);
 }
 
-static bool keeps_budget(const struct planning *p, uint32_t run)
+static bool run_fits_budget(const struct planning *p, uint32_t run)
 {
     return gm_exec_device_bytes(p->memory[run]) <= p->out->budget.programs[run].device_bytes;
 }
@@ -193,7 +193,7 @@ static enum gm_status models_plan(struct planning *p, enum layout layout, struct
     uint64_t offloaded_bytes = 0;
     for (uint32_t run = 0; run < GM_BUDGET_PROGRAMS; run++) {
         GM_TRY(model_plan(p, run, layout, offloaded_bytes, err));
-        if (layout < IN_TURNS && keeps_budget(p, run) &&
+        if (layout < IN_TURNS && run_fits_budget(p, run) &&
             p->memory[GM_BUDGET_GRADIENT].host_bytes > 0)
             offloaded_bytes = gm_u64_max(offloaded_bytes, p->memory[run].offloaded_bytes);
     }
@@ -244,8 +244,8 @@ static enum gm_status decoding_plan(struct planning *p, enum layout layout, stru
             : left_bytes(p, p->runs.frozen_bytes + p->runs.sampling_bytes + p->graph_bytes);
     *shape = wanted;
     if (layout < IN_TURNS && sampled_weights_bytes(p) == resident_bytes(p)) {
-        GM_TRY(gm_decode_fit(request->device, request->sampled, beside_bytes, shape, &p->decoding,
-                             err));
+        GM_TRY(gm_decode_shape_fit_memory(request->device, request->sampled, beside_bytes, shape,
+                                          &p->decoding, err));
         if (p->decoding.workspace_bytes + p->decoding.other_bytes <= beside_bytes &&
             (shape->cache_rows == wanted.cache_rows || 2 * beside_bytes >= alone_bytes))
             return GM_OK;
@@ -253,8 +253,8 @@ static enum gm_status decoding_plan(struct planning *p, enum layout layout, stru
     p->out->steady = false;
     *shape = wanted;
     do {
-        GM_TRY(gm_decode_fit(request->device, request->sampled, alone_bytes, shape, &p->decoding,
-                             err));
+        GM_TRY(gm_decode_shape_fit_memory(request->device, request->sampled, alone_bytes, shape,
+                                          &p->decoding, err));
     } while (p->decoding.workspace_bytes + p->decoding.other_bytes > alone_bytes &&
              gm_decode_prefill_halve(shape));
     return GM_OK;
@@ -271,8 +271,8 @@ static enum gm_status layout_plan(struct planning *p, enum layout layout, bool *
         const uint64_t before_bytes = overhead_bytes(p);
         p->out->steady = layout < IN_TURNS;
         GM_TRY(models_plan(p, layout, err));
-        if ((layout < IN_TURNS && !keeps_budget(p, GM_BUDGET_GRADIENT)) ||
-            (layout == WITH_GRAPHS && !keeps_budget(p, GM_BUDGET_EVALUATE)))
+        if ((layout < IN_TURNS && !run_fits_budget(p, GM_BUDGET_GRADIENT)) ||
+            (layout == WITH_GRAPHS && !run_fits_budget(p, GM_BUDGET_EVALUATE)))
             return GM_OK;
         if (p->request->sampled != NULL)
             GM_TRY(decoding_plan(p, layout, err));
@@ -308,7 +308,7 @@ static uint64_t buffer_bytes(const struct gm_program *program, const struct gm_e
 
 /* Finds the moment at which the job needs the most memory. That decides whether the job fits, since
    whatever is unused at that moment can be evicted. */
-static void fullest_find(const struct planning *p)
+static void required_memory_find(const struct planning *p)
 {
     struct gm_local_memory *out = p->out;
     out->peak_bytes = out->host_bytes = out->step_flops = out->recompute_flops = 0;
@@ -368,11 +368,11 @@ static enum gm_status planning_begin(struct planning *p, bool parks, struct gm_e
             err, GM_UNSUPPORTED,
             "the job is federated, so its data stays at its sites: submit it to their broker");
     GM_TRY(gm_job_runs_list(p->request, parks, &p->runs, err));
-    p->pool_bytes = pool_bytes(&p->runs) + spare_results(p) * p->runs.result_bytes;
+    p->pool_bytes = pool_bytes(&p->runs) + spare_result_count(p) * p->runs.result_bytes;
     *p->out = (struct gm_local_memory){
         .limit_bytes = p->request->limit_bytes,
         .result_bytes = p->runs.result_bytes,
-        .spare_results = spare_results(p),
+        .spare_results = spare_result_count(p),
         .parks = parks,
         .budget = {.tensor_bytes = p->pool_bytes + p->runs.frozen_bytes,
                    .programs = {[GM_BUDGET_GRADIENT].name = recipe->gradient_program,
@@ -397,14 +397,14 @@ static enum gm_status job_plan(const struct gm_memory_request *request, enum lay
         bool holds = false;
         GM_TRY(layout_plan(&p, layout, &holds, err));
         if (holds)
-            fullest_find(&p);
+            required_memory_find(&p);
         if (out->fits && layout != LEAST)
             peak_find(&p);
     }
     return GM_OK;
 }
 
-static bool can_park(const struct gm_memory_request *request)
+static bool can_offload_outer_state(const struct gm_memory_request *request)
 {
     return gm_diloco_is_outer(request->recipe) && request->role == GM_MEMORY_MAIN;
 }
@@ -424,11 +424,12 @@ enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,
         return gm_job_memory_plan(&alone, out, err);
     }
     const bool tight = !out->steady || out->recompute_flops > 0 || out->host_bytes > 0;
-    return tight && can_park(request) ? job_plan(request, first, true, out, err) : GM_OK;
+    return tight && can_offload_outer_state(request) ? job_plan(request, first, true, out, err)
+                                                     : GM_OK;
 }
 
 enum gm_status gm_job_memory_least(const struct gm_memory_request *request,
                                    struct gm_local_memory *out, struct gm_error *err)
 {
-    return job_plan(request, LEAST, can_park(request), out, err);
+    return job_plan(request, LEAST, can_offload_outer_state(request), out, err);
 }

@@ -7,8 +7,8 @@
 #include "job/evaluation.h"
 #include "rules/sizes.h"
 
-static struct gm_job_run run_of(const struct gm_program *program, enum gm_profile profile,
-                                uint64_t beside_bytes)
+static struct gm_job_run job_run_make(const struct gm_program *program, enum gm_profile profile,
+                                      uint64_t beside_bytes)
 {
     if (program == NULL)
         return (struct gm_job_run){.program = NULL};
@@ -27,7 +27,7 @@ static void state_run_add(struct gm_job_runs *runs, const struct gm_program *pro
                           uint64_t beside_bytes, bool rare)
 {
     assert(runs->count < GM_JOB_RUNS_MAX);
-    runs->list[runs->count] = run_of(program, GM_PROFILE_EXACT, beside_bytes);
+    runs->list[runs->count] = job_run_make(program, GM_PROFILE_EXACT, beside_bytes);
     runs->list[runs->count++].rare = rare;
 }
 
@@ -65,23 +65,24 @@ static enum gm_status step_add(const struct gm_memory_request *request, struct g
     const uint64_t result_bytes = gm_task_outputs_bytes(programs.gradient);
     const bool updates = request->role != GM_MEMORY_SHARDS || gm_diloco_is_inner(&recipe);
     const uint64_t beside_bytes =
-        updates ? gm_step_beside_bytes(&waiting, GM_TASK_GRADIENT, 0, rest_bytes, result_bytes) : 0;
+        updates ? gm_step_resident_bytes(&waiting, GM_TASK_GRADIENT, 0, rest_bytes, result_bytes)
+                : 0;
     const uint32_t each = gm_diloco_is_outer(job) ? recipe.shard_count : 1;
     struct gm_job_run *first = &runs->list[GM_BUDGET_GRADIENT],
                       *second = &runs->list[GM_BUDGET_SECOND];
     const struct gm_program *gradient;
     GM_TRY(gm_job_largest_gradient(&recipe, &programs, &gradient, err));
-    *first = run_of(gradient, gm_graph_profile(&recipe, GM_TASK_GRADIENT), beside_bytes);
-    *second = run_of(programs.second, recipe.second_profile, beside_bytes);
+    *first = job_run_make(gradient, gm_graph_profile(&recipe, GM_TASK_GRADIENT), beside_bytes);
+    *second = job_run_make(programs.second, recipe.second_profile, beside_bytes);
     if (job->second_first != 0 && !gm_diloco_is_inner(job))
         second->task_count = (job->shard_count - job->second_first) * each;
     first->task_count = job->shard_count * each - second->task_count;
     if (!updates)
         return GM_OK;
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        state_run_add(runs, programs.reduce[k],
-                      gm_step_beside_bytes(&waiting, GM_TASK_REDUCE, k, state_bytes, result_bytes),
-                      false);
+        state_run_add(
+            runs, programs.reduce[k],
+            gm_step_resident_bytes(&waiting, GM_TASK_REDUCE, k, state_bytes, result_bytes), false);
     if (gm_diloco_is_outer(job)) {
         state_run_add(runs, programs.diloco[GM_DILOCO_INIT], held_bytes, true);
         state_run_add(runs, programs.diloco[GM_DILOCO_PACK], rest_bytes - runs->params_bytes, true);
@@ -129,8 +130,8 @@ enum gm_status gm_job_runs_list(const struct gm_memory_request *request, bool pa
     const bool helps = request->role == GM_MEMORY_SHARDS;
     if (!helps || gm_evaluation_task_count(recipe) > 1)
         out->list[GM_BUDGET_EVALUATE] =
-            run_of(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
-                   helps ? 0 : out->sampling_bytes - out->params_bytes);
+            job_run_make(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
+                         helps ? 0 : out->sampling_bytes - out->params_bytes);
     if (request->role == GM_MEMORY_MAIN)
         state_run_add(out, programs->init, recipe->given_count > 0 ? out->params_bytes : 0, true);
     return GM_OK;

@@ -10,7 +10,7 @@
 #include "wire/address.h"
 
 /* Returns whether an address is this machine's own, or reachable only from its local network. */
-bool gm_address_guard_is(const struct gm_ip *address);
+bool gm_address_guard_is_local(const struct gm_ip *address);
 /* Returns whether a worker may contact the address. Loopback and private addresses are allowed only
    if the broker has such an address too. Link-local ones never are, since clouds serve a machine's
    credentials there. */
@@ -26,6 +26,6 @@ bool gm_address_guard_host(const char *url, char out[static GM_ADDRESS_CHARS]);
 
 /* Returns whether any broker in this comma-separated list is on this machine or its local network.
    It blocks for DNS lookups. */
-bool gm_address_guard_has_broker(const char *brokers);
+bool gm_address_guard_has_local_broker(const char *brokers);
 
 #endif

@@ -18,7 +18,7 @@ struct fetch {
     uint64_t run_count;
 };
 
-static bool is_elsewhere(const struct gm_transfer *transfer, const struct gm_incoming *blob)
+static bool blob_is_in_bucket(const struct gm_transfer *transfer, const struct gm_incoming *blob)
 {
     return transfer->bypass != NULL && blob->tree.url != NULL;
 }
@@ -26,7 +26,7 @@ static bool is_elsewhere(const struct gm_transfer *transfer, const struct gm_inc
 /* Splits a blob's missing pieces into runs. While `fetch->runs` is NULL, it only counts them. */
 static void runs_add(struct fetch *fetch, const struct gm_incoming *blob)
 {
-    const uint64_t most = is_elsewhere(fetch->transfer, blob) ? RUN_PIECES : 1;
+    const uint64_t most = blob_is_in_bucket(fetch->transfer, blob) ? RUN_PIECES : 1;
     uint64_t i = blob->missing(blob->ctx, 0);
     while (i != UINT64_MAX) {
         struct run run = {blob, i, 1};
@@ -42,7 +42,7 @@ static enum gm_status run_get(void *ctx, uint32_t way, uint64_t index, struct gm
 {
     const struct fetch *fetch = ctx;
     const struct run *run = &fetch->runs[index];
-    uint64_t came = is_elsewhere(fetch->transfer, run->blob)
+    uint64_t came = blob_is_in_bucket(fetch->transfer, run->blob)
                         ? gm_s3_direct_get(fetch->transfer, run->blob, run->first, run->count)
                         : 0;
     (void)way;

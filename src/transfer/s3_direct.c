@@ -95,14 +95,14 @@ static uint64_t now_ms(void)
 
 /* Loads libcurl, and finds out whether a broker is on the local network. The caller holds the
    lock. */
-static void look(struct gm_s3_direct *bypass)
+static void first_use_init(struct gm_s3_direct *bypass)
 {
     struct gm_error err;
     bypass->looked = true;
     bypass->useless = gm_curl_load(&bypass->curl, &err) != GM_OK;
     if (bypass->useless && bypass->tell != NULL)
         bypass->tell(bypass->tell_ctx, err.text);
-    bypass->near = !bypass->useless && gm_address_guard_has_broker(bypass->brokers);
+    bypass->near = !bypass->useless && gm_address_guard_has_local_broker(bypass->brokers);
 }
 
 /* Returns a libcurl handle, or NULL if libcurl is missing or the bucket is in backoff. */
@@ -111,7 +111,7 @@ static void *handle_take(struct gm_s3_direct *bypass)
     void *handle = NULL;
     (void)pthread_mutex_lock(&bypass->lock);
     if (!bypass->looked)
-        look(bypass);
+        first_use_init(bypass);
     if (!bypass->useless && now_ms() >= bypass->rest_until_ms)
         handle = bypass->idle_count > 0 ? bypass->idle[--bypass->idle_count]
                                         : bypass->curl.curl_easy_init();
@@ -119,7 +119,7 @@ static void *handle_take(struct gm_s3_direct *bypass)
     return handle;
 }
 
-static void handle_give(struct gm_s3_direct *bypass, void *handle)
+static void handle_release(struct gm_s3_direct *bypass, void *handle)
 {
     (void)pthread_mutex_lock(&bypass->lock);
     const bool kept = bypass->idle_count < IDLE_MAX;
@@ -153,7 +153,7 @@ static bool piece_keep(struct pour *pour)
     return pour->kept == GM_OK;
 }
 
-static size_t refusal_take(struct pour *pour, const char *data, size_t size_bytes)
+static size_t error_body_append(struct pour *pour, const char *data, size_t size_bytes)
 {
     const size_t length = strlen(pour->refusal), room = sizeof pour->refusal - 1 - length;
     const size_t taken = size_bytes < room ? size_bytes : room;
@@ -162,7 +162,7 @@ static size_t refusal_take(struct pour *pour, const char *data, size_t size_byte
 }
 
 /* libcurl's write callback. It stores each complete piece, and reads no more than was requested. */
-static size_t bytes_take(char *data, size_t one, size_t size_bytes, void *ctx)
+static size_t body_receive(char *data, size_t one, size_t size_bytes, void *ctx)
 {
     struct pour *pour = ctx;
     size_t taken = 0;
@@ -171,7 +171,7 @@ static size_t bytes_take(char *data, size_t one, size_t size_bytes, void *ctx)
                           (struct gm_traffic){.received_bytes = size_bytes});
     gm_client_download_await(pour->transfer->client, size_bytes, pour->transfer->stop);
     if (http_code(pour) != HTTP_PART)
-        return refusal_take(pour, data, size_bytes);
+        return error_body_append(pour, data, size_bytes);
     while (taken < size_bytes && pour->next < pour->end) {
         const size_t wanted =
             gm_blob_piece_bytes(pour->blob->tree.size_bytes, pour->next) - pour->filled_bytes;
@@ -185,7 +185,8 @@ static size_t bytes_take(char *data, size_t one, size_t size_bytes, void *ctx)
     return taken;
 }
 
-static int stop_ask(void *ctx, int64_t total, int64_t now, int64_t up_total, int64_t up)
+static int progress_should_abort(void *ctx, int64_t total, int64_t now, int64_t up_total,
+                                 int64_t up)
 {
     const struct pour *pour = ctx;
     (void)total, (void)now, (void)up_total, (void)up;
@@ -204,7 +205,7 @@ static gm_socket socket_open(void *ctx, int purpose, const struct gm_curl_addres
 
 /* Sends the range request, and returns libcurl's code. Only HTTP and HTTPS are allowed, and
    redirects are not followed, which is libcurl's default. */
-static int bytes_ask(struct pour *pour)
+static int range_request_perform(struct pour *pour)
 {
     const struct gm_curl *curl = &pour->bypass->curl;
     const uint64_t size_bytes = pour->blob->tree.size_bytes;
@@ -237,8 +238,8 @@ static int bytes_ask(struct pour *pour)
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         (void)curl->curl_easy_setopt(pour->handle, numbers[i].option, numbers[i].value);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_OPENSOCKETFUNCTION, socket_open);
-    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_WRITEFUNCTION, bytes_take);
-    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
+    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_WRITEFUNCTION, body_receive);
+    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_XFERINFOFUNCTION, progress_should_abort);
     /* Always set the proxy option: the address guard would not see the host behind a proxy that
        libcurl chose itself. */
     gm_proxy_apply(pour->proxy, curl, pour->handle);
@@ -269,36 +270,36 @@ static bool guard_allows(struct gm_s3_direct *bypass, const char *url)
     return allowed;
 }
 
-static int way_ask(struct gm_s3_direct *bypass, struct pour *pour, const struct gm_proxy *proxy)
+static int route_fetch(struct gm_s3_direct *bypass, struct pour *pour, const struct gm_proxy *proxy)
 {
     pour->proxy = proxy;
     if (proxy != NULL && !guard_allows(bypass, pour->blob->tree.url))
         return CODE_FORBIDDEN;
-    return bytes_ask(pour);
+    return range_request_perform(pour);
 }
 
 /* Fetches directly or through the proxy. Like connections to the broker, it tries the route that
    worked last, and the other one if that delivers nothing. */
-static int ways_ask(struct gm_s3_direct *bypass, struct pour *pour)
+static int fetch_with_fallback(struct gm_s3_direct *bypass, struct pour *pour)
 {
     const struct gm_proxy *proxy = gm_client_proxy(pour->transfer->client);
     const uint64_t first = pour->next;
     char host[GM_ADDRESS_CHARS];
     if (!gm_address_guard_host(pour->blob->tree.url, host))
         return proxy->always && proxy->host[0] != '\0' ? CODE_FORBIDDEN
-                                                       : way_ask(bypass, pour, NULL);
+                                                       : route_fetch(bypass, pour, NULL);
     if (!gm_proxy_serves(proxy, host))
-        return way_ask(bypass, pour, NULL);
+        return route_fetch(bypass, pour, NULL);
     if (proxy->always)
-        return way_ask(bypass, pour, proxy);
+        return route_fetch(bypass, pour, proxy);
     const int last = atomic_load(&bypass->way);
     const bool proxied = last == WAY_UNKNOWN ? atomic_load(&proxy->preferred) : last == WAY_PROXY;
-    int code = way_ask(bypass, pour, proxied ? proxy : NULL);
+    int code = route_fetch(bypass, pour, proxied ? proxy : NULL);
     if (pour->next == first && pour->kept == GM_OK && !gm_transfer_stopped(pour->transfer) &&
         (proxied || http_code(pour) == 0)) {
         pour->filled_bytes = 0;
         memset(pour->refusal, 0, sizeof pour->refusal);
-        code = way_ask(bypass, pour, proxied ? NULL : proxy);
+        code = route_fetch(bypass, pour, proxied ? NULL : proxy);
     }
     if (pour->next > first)
         atomic_store(&bypass->way, pour->proxy != NULL ? WAY_PROXY : WAY_DIRECT);
@@ -318,7 +319,7 @@ static void refusal_write(const struct pour *pour, char *out, size_t out_size)
                    (int)chars, code);
 }
 
-static void trouble_tell(const struct pour *pour, int code, uint64_t rest_ms)
+static void failure_report(const struct pour *pour, int code, uint64_t rest_ms)
 {
     const struct gm_s3_direct *bypass = pour->bypass;
     const char *url = pour->blob->tree.url, *host = strstr(url, "://") + 3;
@@ -341,7 +342,7 @@ static void trouble_tell(const struct pour *pour, int code, uint64_t rest_ms)
 
 /* Starts or resets the backoff after a download. Failures that several threads meet at once count
    as one. */
-static void answer_judge(struct gm_s3_direct *bypass, const struct pour *pour, int code)
+static void backoff_update(struct gm_s3_direct *bypass, const struct pour *pour, int code)
 {
     const bool whole = pour->next == pour->end;
     const bool ours =
@@ -357,7 +358,7 @@ static void answer_judge(struct gm_s3_direct *bypass, const struct pour *pour, i
     }
     (void)pthread_mutex_unlock(&bypass->lock);
     if (rest_ms > 0)
-        trouble_tell(pour, code, rest_ms);
+        failure_report(pour, code, rest_ms);
 }
 
 uint64_t gm_s3_direct_get(const struct gm_transfer *transfer, const struct gm_incoming *blob,
@@ -375,8 +376,8 @@ uint64_t gm_s3_direct_get(const struct gm_transfer *transfer, const struct gm_in
                         .end = first + count,
                         .room = gm_mem_new(1, GM_BLOB_PIECE_BYTES)};
     if (pour.room != NULL)
-        answer_judge(bypass, &pour, ways_ask(bypass, &pour));
+        backoff_update(bypass, &pour, fetch_with_fallback(bypass, &pour));
     gm_mem_free(pour.room);
-    handle_give(bypass, handle);
+    handle_release(bypass, handle);
     return pour.next - first;
 }

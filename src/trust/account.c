@@ -50,8 +50,8 @@ struct gm_account gm_account_of_chain(const struct gm_chain_contract *contract,
     return account;
 }
 
-const uint8_t *gm_account_chain(const struct gm_account *account,
-                                struct gm_chain_contract *contract)
+const uint8_t *gm_account_chain_decode(const struct gm_account *account,
+                                       struct gm_chain_contract *contract)
 {
     assert(account->bytes[0] == GM_ACCOUNT_CHAIN);
     *contract = (struct gm_chain_contract){.chain = chain_of(account->bytes),
@@ -105,7 +105,7 @@ static void chain_text(char out[GM_ACCOUNT_CHARS], const struct gm_account *acco
 {
     char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
     struct gm_chain_contract contract;
-    const uint8_t *bytes = gm_account_chain(account, &contract);
+    const uint8_t *bytes = gm_account_chain_decode(account, &contract);
     (void)snprintf(out, GM_ACCOUNT_CHARS, "chain %s:%s:%s", gm_chain_text(chain, contract.chain),
                    gm_chain_address_text(payer, contract.chain, contract.address),
                    gm_chain_address_text(address, contract.chain, bytes));

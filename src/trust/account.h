@@ -39,8 +39,8 @@ struct gm_account gm_account_make(enum gm_account_kind kind, const uint8_t *id);
 struct gm_account gm_account_of_chain(const struct gm_chain_contract *contract,
                                       const uint8_t *address);
 /* Decodes an account from gm_account_of_chain. Returns the address, which points into `account`. */
-const uint8_t *gm_account_chain(const struct gm_account *account,
-                                struct gm_chain_contract *contract);
+const uint8_t *gm_account_chain_decode(const struct gm_account *account,
+                                       struct gm_chain_contract *contract);
 /* gm_account_name returns the stored form of a name, without the padding. gm_account_party returns
    its owner's id: a key, a job, or nothing. */
 struct gm_bytes gm_account_name(const struct gm_account *account);

@@ -2,7 +2,7 @@
 
 enum { LANES = 25, ROUNDS = 24, RATE_BYTES = 136, PADDING = 0x01 };
 
-static uint64_t rotated(uint64_t lane, unsigned bits)
+static uint64_t rotate_left(uint64_t lane, unsigned bits)
 {
     return bits == 0 ? lane : lane << bits | lane >> (64 - bits);
 }
@@ -14,7 +14,7 @@ static void theta(uint64_t a[static LANES])
     for (int x = 0; x < 5; x++)
         parity[x] = a[x] ^ a[x + 5] ^ a[x + 10] ^ a[x + 15] ^ a[x + 20];
     for (int i = 0; i < LANES; i++)
-        a[i] ^= parity[(i + 4) % 5] ^ rotated(parity[(i + 1) % 5], 1);
+        a[i] ^= parity[(i + 4) % 5] ^ rotate_left(parity[(i + 1) % 5], 1);
 }
 
 /* FIPS 202, 3.2.2 and 3.2.3: every lane but the first is rotated and moved to its new position. */
@@ -27,7 +27,7 @@ static void rho_pi(uint64_t a[static LANES])
         x = y;
         y = to;
         const uint64_t here = a[x + 5 * y];
-        a[x + 5 * y] = rotated(moved, (i + 1) * (i + 2) / 2 % 64);
+        a[x + 5 * y] = rotate_left(moved, (i + 1) * (i + 2) / 2 % 64);
         moved = here;
     }
 }

@@ -7,7 +7,7 @@ void gm_sha1_init(struct gm_sha1 *sha1)
     *sha1 = (struct gm_sha1){.state = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0}};
 }
 
-static uint32_t turn(uint32_t value, int bits)
+static uint32_t rotate_left(uint32_t value, int bits)
 {
     return value << bits | value >> (32 - bits);
 }
@@ -24,16 +24,16 @@ static void block_add(struct gm_sha1 *sha1)
         words[i] = (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3];
     }
     for (int i = 16; i < 80; i++)
-        words[i] = turn(words[i - 3] ^ words[i - 8] ^ words[i - 14] ^ words[i - 16], 1);
+        words[i] = rotate_left(words[i - 3] ^ words[i - 8] ^ words[i - 14] ^ words[i - 16], 1);
     for (int i = 0; i < 80; i++) {
         uint32_t mixed = i < 20   ? (b & c) | (~b & d)
                          : i < 40 ? b ^ c ^ d
                          : i < 60 ? (b & c) | (b & d) | (c & d)
                                   : b ^ c ^ d;
-        uint32_t next = turn(a, 5) + mixed + e + constants[i / 20] + words[i];
+        uint32_t next = rotate_left(a, 5) + mixed + e + constants[i / 20] + words[i];
         e = d;
         d = c;
-        c = turn(b, 30);
+        c = rotate_left(b, 30);
         b = a;
         a = next;
     }

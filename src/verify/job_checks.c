@@ -14,8 +14,8 @@
 
 /* Prints the 95 % confidence bound on the share of wrong results that follows from the broker's
    counts, if those are true. */
-static void bound_print(FILE *out, const char *share, double below, const char *draws,
-                        uint64_t right, uint64_t wrong)
+static void confidence_bound_print(FILE *out, const char *share, double below, const char *draws,
+                                   uint64_t right, uint64_t wrong)
 {
     if (below >= 1.0)
         (void)fprintf(out, "%-11s no bound:", share);
@@ -25,7 +25,7 @@ static void bound_print(FILE *out, const char *share, double below, const char *
                   (unsigned long long)wrong);
 }
 
-static void redo_print(FILE *out, const struct gm_redo *redo)
+static void local_replay_print(FILE *out, const struct gm_redo *redo)
 {
     const char *unit = redo->rounds ? "round" : "step";
     const uint32_t number = redo->step + redo->rounds; /* DiLoCo's rounds are shown from 1. */
@@ -78,8 +78,8 @@ static double found_percent(const struct gm_msg_job_audit *audit, double seen)
     return chance >= 1 ? 100 : fmin(99.9, 100 * chance);
 }
 
-static void sabotage_print(FILE *out, const struct gm_msg_job_audit *audit,
-                           const struct gm_job_view *view)
+static void forgery_chances_print(FILE *out, const struct gm_msg_job_audit *audit,
+                                  const struct gm_job_view *view)
 {
     const bool others = view->single_steps != 0 && view->single_steps != UINT64_MAX;
     if (audit->segment_replayed >= audit->segment_steps) {
@@ -132,7 +132,7 @@ static void segments_print(FILE *out, const struct gm_job_view *view,
         (view->moved_steps > 0 || view->single_steps == UINT64_MAX))
         (void)fprintf(
             out, "            steps that came with the state of a moved job are not covered\n");
-    sabotage_print(out, audit, view);
+    forgery_chances_print(out, audit, view);
     if (view->replicas != 0)
         (void)fprintf(out,
                       "rounds      trusted workers took the outer steps, in which no replica's "
@@ -195,11 +195,12 @@ static void checks_print(FILE *out, const struct gm_job_checks *checks)
                       "work can cause that too\n",
                       (unsigned long long)audit->zero_audits, gm_text_s(audit->zero_audits));
     if (shards) {
-        bound_print(out, "wrong tasks",
-                    gm_confidence_share(audit->drawn_wrong, audit->drawn + audit->drawn_wrong),
-                    "replays", audit->drawn, audit->drawn_wrong);
-        bound_print(out, "wrong work", gm_job_wrong_work_below(checks), "tiles", audit->sampled,
-                    audit->sampled_wrong);
+        confidence_bound_print(
+            out, "wrong tasks",
+            gm_confidence_share(audit->drawn_wrong, audit->drawn + audit->drawn_wrong), "replays",
+            audit->drawn, audit->drawn_wrong);
+        confidence_bound_print(out, "wrong work", gm_job_wrong_work_below(checks), "tiles",
+                               audit->sampled, audit->sampled_wrong);
         if (checks->view.unreached.ppm > 0)
             (void)fprintf(out,
                           "            this counts all work beyond the reach of audits as wrong\n");
@@ -213,7 +214,7 @@ static void checks_print(FILE *out, const struct gm_job_checks *checks)
     else if (checks->view.disputes > 0)
         gm_plain_print(out, "DISPUTED    %s\n", checks->view.text);
     if (checks->asked)
-        redo_print(out, &checks->redo);
+        local_replay_print(out, &checks->redo);
 }
 
 json_t *gm_job_checks_text(const struct gm_job_checks *checks)

@@ -69,7 +69,7 @@ enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *
     if (gm_verify_has_record(folder) || gm_verify_has_model(folder))
         return GM_OK;
     if (gm_pretrained_has(folder, "state/checkpoint.cbor") ||
-        gm_pretrained_has(folder, "state/run.json") || gm_train_over_ssh_is_in(folder))
+        gm_pretrained_has(folder, "state/run.json") || gm_train_ssh_run_exists(folder))
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: the run is stopped or still training, and has no result yet",
                             folder);
@@ -82,7 +82,7 @@ enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *
 /* ---- asking the broker whether the weights are in doubt ---- */
 
 /* Returns why the user's configured broker is not asked about the job, or NULL if it is. */
-static const char *asking_obstacle(const struct gm_result_check *check, const char *job)
+static const char *broker_skip_reason(const struct gm_result_check *check, const char *job)
 {
     struct gm_hash recipe;
     struct gm_market_settings settings;
@@ -95,7 +95,7 @@ static const char *asking_obstacle(const struct gm_result_check *check, const ch
         return "was not submitted from here";
     return gm_hex_decode(id, sizeof id, job) &&
                    gm_market_broker_read(&check->call->args, NULL, &settings, NULL) == GM_OK &&
-                   gm_origin_is_elsewhere(&recipe, id, &settings.line.broker)
+                   gm_origin_has_other_broker(&recipe, id, &settings.line.broker)
                ? "did not run at your broker"
                : NULL;
 }
@@ -109,7 +109,8 @@ static enum gm_status broker_ask(struct gm_call *call, const char *job, struct g
     if (job == NULL || !gm_hex_decode((uint8_t[GM_ID_BYTES]){0}, GM_ID_BYTES, job))
         return gm_error_set(err, GM_USAGE, "--broker: this result names no job at a broker");
     GM_TRY(gm_market_settings_read(&call->args, NULL, &settings, err));
-    const enum gm_status status = gm_buyer_serve(&buyer, &settings, gm_verify_job_report, err);
+    const enum gm_status status =
+        gm_buyer_connected_run(&buyer, &settings, gm_verify_job_report, err);
     gm_key_wipe(&settings.key);
     return status;
 }
@@ -130,7 +131,7 @@ static enum gm_status doubt_find(const struct gm_result_check *check, json_t **r
         gm_call_log(call, GM_LOG_WARN, "a result is not signed, so --key checks no signer");
     if (!named && (job == NULL || !gm_market_named(&call->args)))
         return GM_OK;
-    const char *obstacle = named ? NULL : asking_obstacle(check, job);
+    const char *obstacle = named ? NULL : broker_skip_reason(check, job);
     if (obstacle != NULL) {
         gm_call_log(call, GM_LOG_INFO, "the job %s, so only --broker asks for a new report",
                     obstacle);
@@ -156,7 +157,7 @@ static json_t *unchecked_list(const struct gm_result_check *check,
 {
     json_t *roles = json_array();
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
-        if (role->unchecked == NULL || gm_input_role_holder(role, check->record.job) == NULL)
+        if (role->unchecked == NULL || gm_input_role_section(role, check->record.job) == NULL)
             continue;
         if (check->level >= GM_LEVEL_INPUTS)
             gm_text_append(sentence, SENTENCE_CHARS, " The origin of %s was not checked.",
@@ -180,7 +181,8 @@ static const struct {
     {"all", "Reproduced: the recorded job and these inputs give these files.", NULL}};
 
 /* Appends to the summary `sentence` what the checks did not cover. */
-static void scope_tell(const struct gm_result_check *check, char sentence[static SENTENCE_CHARS])
+static void caveats_append(const struct gm_result_check *check,
+                           char sentence[static SENTENCE_CHARS])
 {
     if (check->pulled && check->level >= GM_LEVEL_FILES)
         gm_text_append(sentence, SENTENCE_CHARS,
@@ -239,7 +241,7 @@ static json_t *outcome_json(const struct gm_result_check *check, bool refuted, j
     if (doubt->status != GM_OK && !complete)
         gm_text_append(sentence, sizeof sentence, " The weights are in doubt.");
     json_t *unchecked = unchecked_list(check, sentence);
-    scope_tell(check, sentence);
+    caveats_append(check, sentence);
     const char *before = json_string_value(json_object_get(report, "text"));
     json_t *outcome = json_pack(
         "{s:s, s:s, s:s, s:o, s:O, s:b, s:b, s:o?, s:o}", "kind", "result", "level",
@@ -289,7 +291,7 @@ static enum gm_status result_check(struct gm_result_check *check, struct gm_erro
     if (status == GM_OK)
         status = levels_check(check, err);
     if (status == GM_OK)
-        status = gm_result_others_check(check, err);
+        status = gm_result_unlisted_check(check, err);
     json_t *outcome = outcome_json(check, status == GM_UNTRUSTED, report, &doubt);
     GM_TRY(gm_call_result(check->call, outcome, err));
     if (status == GM_OK && check->subfolder.status != GM_OK)

@@ -30,7 +30,7 @@ struct gm_result_check {
     bool config_checked; /* The adapter's config was compared field by field, not by its digest. */
     bool base_renamed;   /* The adapter's name for its base differs from the user's. */
 
-    /* gm_result_others_check sets the members of this group. */
+    /* gm_result_unlisted_check sets the members of this group. */
     json_t *unchecked_files; /* the paths of unverified files; a subfolder's ends with a slash */
     /* the first error from checking a subfolder against its own record */
     struct gm_error subfolder;
@@ -61,7 +61,7 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
 enum gm_status gm_result_replay(struct gm_result_check *check, struct gm_error *err) GM_MUST_USE;
 /* Inspects everything in the folder that the record does not list. Call it after the other checks
    have set `level`. */
-enum gm_status gm_result_others_check(struct gm_result_check *check,
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_unlisted_check(struct gm_result_check *check,
+                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -116,7 +116,7 @@ static enum gm_status role_bind(const struct gm_args *args, const struct gm_inpu
     char usage[GM_INPUT_USAGE_CHARS];
     return gm_error_set(err, GM_USAGE,
                         "the job has the input \"%s\": name your copy once, as %sPATH", role->name,
-                        gm_input_role_usage(role, usage));
+                        gm_input_role_option(role, usage));
 }
 
 static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct gm_error *err)
@@ -127,7 +127,7 @@ static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct
     for (size_t i = 0; i < args->repeat_count; i++)
         given += is_input_option(args->repeats[i].name);
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
-        json_t *holder = gm_input_role_holder(role, job);
+        json_t *holder = gm_input_role_section(role, job);
         if (holder == NULL)
             continue;
         GM_TRY(role_bind(args, role, here, holder, &used, err));
@@ -202,7 +202,7 @@ static enum gm_status job_check(const struct gm_result_check *check, struct gm_j
 /* ---- files ---- */
 
 /* `fetch` writes these only if the base is on its machine. */
-static bool is_optional(const char *name)
+static bool file_is_optional(const char *name)
 {
     return strcmp(name, gm_fingerprint_file) == 0 || strcmp(name, gm_sentencepiece_file) == 0;
 }
@@ -223,7 +223,7 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
            form. */
         const bool skipped =
             (trained ? strcmp(*name, gm_modelfile_name) == 0 : needs_weights(*name)) ||
-            (claimed == NULL && (made == NULL || is_optional(*name))) ||
+            (claimed == NULL && (made == NULL || file_is_optional(*name))) ||
             (check->config_checked && strcmp(*name, gm_adapter_config_file) == 0);
         if (!skipped && (claimed == NULL || made == NULL || strcmp(claimed, made) != 0))
             return gm_error_set(err, GM_UNTRUSTED, "the job and these inputs give %s %s%s",
@@ -236,7 +236,7 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
 }
 
 /* Removes the base's name from an adapter's config, and returns it as NAME or NAME@REVISION. */
-static const char *label_take(json_t *config, char out[static LABEL_CHARS])
+static const char *base_name_extract(json_t *config, char out[static LABEL_CHARS])
 {
     const char *name = json_string_value(json_object_get(config, "base_model_name_or_path"));
     const char *revision = json_string_value(json_object_get(config, "revision"));
@@ -272,7 +272,7 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
     char label[LABEL_CHARS], own_label[LABEL_CHARS];
     const char *recorded =
         json_string_value(json_object_get(json_object_get(check->record.job, "model"), "base"));
-    if (strcmp(label_take(claimed, label), label_take(own, own_label)) == 0 ||
+    if (strcmp(base_name_extract(claimed, label), base_name_extract(own, own_label)) == 0 ||
         !json_equal(claimed, own))
         return GM_OK; /* The usual comparison of the files' digests decides. */
     if (!gm_path_is_absolute_somewhere(label) && label[0] != '.' &&
@@ -294,9 +294,9 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
     return GM_OK;
 }
 
-static enum gm_status sketch_compare(struct gm_result_check *check,
-                                     const struct gm_composed *composed, const char *folder,
-                                     struct gm_error *err)
+static enum gm_status skeleton_compare(struct gm_result_check *check,
+                                       const struct gm_composed *composed, const char *folder,
+                                       struct gm_error *err)
 {
     const bool adapter = gm_subject_digest(check->record.files, gm_adapter_config_file) != NULL;
     struct gm_json *claimed = adapter ? gm_json_find(check->folder, gm_adapter_config_file) : NULL;
@@ -333,8 +333,8 @@ static enum gm_status outline_check(struct gm_result_check *check,
     (void)snprintf(merged, sizeof merged, "%s/merged", scratch);
     GM_TRY(gm_dir_make(folder, 0700, err));
     GM_TRY(gm_dir_make(merged, 0700, err));
-    GM_TRY(gm_result_sketch(composed, record, folder, merged, err));
-    return sketch_compare(check, composed, record->export.later_merge ? merged : folder, err);
+    GM_TRY(gm_result_skeleton_write(composed, record, folder, merged, err));
+    return skeleton_compare(check, composed, record->export.later_merge ? merged : folder, err);
 }
 
 /* Composes and checks the job's outline. That reads no weights and writes no steps, so it is cheap

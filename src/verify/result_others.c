@@ -77,7 +77,7 @@ static enum gm_status entry_check(struct gm_result_check *check, const char *fol
 
 /* Returns whether this is the bookkeeping that Git or huggingface_hub keeps in a downloaded
    folder. */
-static bool is_downloaders(const char *folder, const char *name, int depth)
+static bool is_download_metadata(const char *folder, const char *name, int depth)
 {
     return (depth == 0 && strcmp(name, ".git") == 0) ||
            (depth == 1 && strcmp(name, "huggingface") == 0 &&
@@ -97,14 +97,14 @@ static enum gm_status entries_check(struct gm_result_check *check, const char *f
         return unchecked_add(check, folder, true, err);
     for (size_t i = 0; status == GM_OK && i < names.count; i++) {
         const char *name = names.names[i];
-        if (gm_subject_digest(subject, name) == NULL && !is_downloaders(folder, name, depth))
+        if (gm_subject_digest(subject, name) == NULL && !is_download_metadata(folder, name, depth))
             status = entry_check(check, folder, name, depth, err);
     }
     gm_names_fini(&names);
     return status;
 }
 
-enum gm_status gm_result_others_check(struct gm_result_check *check, struct gm_error *err)
+enum gm_status gm_result_unlisted_check(struct gm_result_check *check, struct gm_error *err)
 {
     check->card_claim = gm_model_card_contradiction(check->folder, &check->record);
     GM_TRY(entries_check(check, check->folder, check->record.files, 0, err));

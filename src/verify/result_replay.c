@@ -20,7 +20,7 @@
 
 enum { RUN_CHARS = GM_PATH_MAX + 16 };
 
-static bool is_stopped(const char *run)
+static bool run_is_resumable(const char *run)
 {
     return gm_pretrained_has(run, "state/checkpoint.cbor") &&
            !gm_pretrained_has(run, gm_adapter_weights_file) &&
@@ -29,7 +29,7 @@ static bool is_stopped(const char *run)
 
 /* Returns whether the replay needs a separate merge. A `merge` that only added a vision tower does
    not count, since every local run adds the tower itself. */
-static bool merges_later(const struct gm_provenance *record)
+static bool needs_separate_merge(const struct gm_provenance *record)
 {
     return record->export.later_merge && json_object_get(record->job, "adapter") != NULL;
 }
@@ -46,11 +46,11 @@ static enum gm_status args_make(const struct gm_result_check *check, const char 
     GM_TRY(gm_option_list_pick(devices, &check->call->args, table, err));
     GM_TRY(gm_args_from_list(&verb, devices->list, out, err));
     GM_TRY(gm_args_default(out, "--out", run, err));
-    if (is_stopped(run))
+    if (run_is_resumable(run))
         GM_TRY(gm_args_default(out, "--resume", "", err));
     if (export->merge)
         GM_TRY(gm_args_default(out, "--merge", "", err));
-    if (export->half || (export->later_half && !merges_later(&check->record)))
+    if (export->half || (export->later_half && !needs_separate_merge(&check->record)))
         GM_TRY(gm_args_default(out, "--half", "", err));
     return gm_args_default(out, "--keep-checkpoints", "0", err);
 }
@@ -91,9 +91,9 @@ static enum gm_status export_compare(const struct gm_result_check *check, const 
                                          .release = gm_release,
                                          .half = check->record.export.later_half};
     (void)snprintf(merged, sizeof merged, "%s/merged", run);
-    if (merges_later(&check->record))
+    if (needs_separate_merge(&check->record))
         GM_TRY(gm_result_merge(&order, &notes, err));
-    GM_TRY(gm_provenance_read(merges_later(&check->record) ? merged : run, &own, err));
+    GM_TRY(gm_provenance_read(needs_separate_merge(&check->record) ? merged : run, &own, err));
     enum gm_status status = gm_result_files_compare(check, own.files, true, err);
     if (status == GM_OK)
         status = figures_compare(check->record.figures, own.figures, err);
@@ -123,7 +123,7 @@ static enum gm_status run_replay(struct gm_result_check *check, const char *run,
                                  struct gm_error *err)
 {
     struct gm_replay replay = {.source = check->source, .record = &check->record};
-    if (!is_stopped(run))
+    if (!run_is_resumable(run))
         gm_tree_remove(run);
     enum gm_status status = job_train(check, run, &replay, err);
     if (status == GM_OK)
@@ -152,8 +152,8 @@ static void cost_tell(const struct gm_result_check *check)
 /* Locks the replay's folder in the cache, and returns whether that worked. The folder's name is a
    hash of the record and of the verifier's paths, because a checkpoint does not fit a job with
    other paths. Only the data's paths are left out, since rows from Python move with every call. */
-static bool cache_take(const struct gm_result_check *check, char folder[static GM_PATH_MAX],
-                       struct gm_file **lock)
+static bool replay_folder_lock(const struct gm_result_check *check, char folder[static GM_PATH_MAX],
+                               struct gm_file **lock)
 {
     json_t *job = json_loads(check->job_text, 0, NULL);
     (void)json_object_del(job, "data");
@@ -175,7 +175,7 @@ enum gm_status gm_result_replay(struct gm_result_check *check, struct gm_error *
     char folder[GM_PATH_MAX], run[RUN_CHARS], *scratch = NULL;
     struct gm_file *lock = NULL;
     cost_tell(check);
-    if (!cache_take(check, folder, &lock)) {
+    if (!replay_folder_lock(check, folder, &lock)) {
         gm_call_log(check->call, GM_LOG_WARN,
                     "the cache folder is missing or in use, so a stopped replay will start anew");
         GM_TRY(gm_scratch_make(&scratch, err));
@@ -185,7 +185,7 @@ enum gm_status gm_result_replay(struct gm_result_check *check, struct gm_error *
     /* Keep the checkpoint only if it can be trusted; a damaged one would fail every later replay
        too. */
     const bool continues =
-        scratch == NULL && status != GM_UNTRUSTED && status != GM_INVALID && is_stopped(run);
+        scratch == NULL && status != GM_UNTRUSTED && status != GM_INVALID && run_is_resumable(run);
     if (status == GM_CANCELLED)
         (void)gm_error_set(err, status, "the replay was stopped%s%s",
                            continues ? "; the same command continues it from " : "",

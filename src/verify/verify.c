@@ -8,7 +8,7 @@
 #include "verify/calls.h"
 #include "verify/token/token_text.h"
 
-bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public *key)
+bool gm_verify_key_is_listed(const struct gm_verify *verify, const struct gm_key_public *key)
 {
     return gm_key_public_among(key, verify->keys, verify->key_count);
 }
@@ -25,8 +25,8 @@ static enum gm_status not_a_token(const char *path, struct gm_bytes bytes, struc
     return gm_error_at(err, status, "%s: not a token", path);
 }
 
-enum gm_status gm_verify_result(const struct gm_verify *verify, json_t *result, const char *proves,
-                                struct gm_error *err)
+enum gm_status gm_verify_outcome_set(const struct gm_verify *verify, json_t *result,
+                                     const char *proves, struct gm_error *err)
 {
     (void)json_object_set_new(result, "proves", json_string(proves));
     return gm_call_result(verify->call, result, err);
@@ -39,7 +39,7 @@ static enum gm_status token_check(const struct gm_verify *verify, struct gm_byte
     enum gm_status status = gm_token_text_open(&token, bytes, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s: not valid", verify->path);
-    const bool trusted = gm_verify_names(verify, &token.signer);
+    const bool trusted = gm_verify_key_is_listed(verify, &token.signer);
     GM_TRY(gm_call_result(verify->call, gm_token_text_json(&token, trusted), err));
     if (verify->key_count > 0 && !trusted)
         return gm_error_set(err, GM_UNTRUSTED,
@@ -48,7 +48,7 @@ static enum gm_status token_check(const struct gm_verify *verify, struct gm_byte
     return GM_OK;
 }
 
-static enum gm_status too_long(const char *path, struct gm_error *err)
+static enum gm_status token_too_long_error(const char *path, struct gm_error *err)
 {
     return gm_error_set(err, GM_INVALID, "%s: not a token: no token is longer than %d bytes", path,
                         GM_TOKEN_BYTES_MAX);
@@ -62,7 +62,7 @@ static enum gm_status bytes_check(const struct gm_verify *verify, struct gm_byte
     if (gm_report_recognise(bytes))
         return gm_verify_report(verify, bytes, err);
     if (bytes.size_bytes > GM_TOKEN_BYTES_MAX)
-        return too_long(verify->path, err);
+        return token_too_long_error(verify->path, err);
     if (gm_token_kind_of(bytes) == GM_TOKEN_UNKNOWN)
         return not_a_token(verify->path, bytes, err);
     return token_check(verify, bytes, err);
@@ -81,7 +81,7 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
        key. */
     GM_TRY(gm_args_keys(&call->args, "--key", verify.keys, &verify.key_count, err));
     if (gm_path_is_folder(path)) {
-        const enum gm_status status = gm_verify_papers(&verify, err);
+        const enum gm_status status = gm_verify_token_folder(&verify, err);
         if (status == GM_NOT_FOUND)
             GM_TRY(gm_verify_unfinished_refuse(path, err));
         return status == GM_NOT_FOUND && gm_verify_has_model(path)
@@ -93,7 +93,7 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
     if (status == GM_NOT_FOUND)
         status = gm_verify_pull_advise(path, err);
     if (status == GM_LIMIT)
-        status = too_long(path, err);
+        status = token_too_long_error(path, err);
     if (status == GM_OK)
         status = bytes_check(&verify, gm_buf_view(&bytes), err);
     gm_buf_fini(&bytes);

@@ -27,11 +27,11 @@ struct gm_verify {
     struct gm_key_public keys[GM_ARGS_VALUES_MAX];
 };
 
-bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public *key);
+bool gm_verify_key_is_listed(const struct gm_verify *verify, const struct gm_key_public *key);
 /* Adds the field "proves" to `result`, and makes that the call's result. It takes ownership of
    `result`. */
-enum gm_status gm_verify_result(const struct gm_verify *verify, json_t *result, const char *proves,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_verify_outcome_set(const struct gm_verify *verify, json_t *result,
+                                     const char *proves, struct gm_error *err) GM_MUST_USE;
 
 /* Verifies a fraud proof. If --key was given, the accused worker must be among those keys. */
 enum gm_status gm_verify_fraud(const struct gm_verify *verify, struct gm_bytes proof,
@@ -42,7 +42,8 @@ enum gm_status gm_verify_report(const struct gm_verify *verify, struct gm_bytes 
                                 struct gm_error *err) GM_MUST_USE;
 /* Verifies a folder of signed tokens, lease by lease. Returns GM_UNTRUSTED if --key was given and a
    broker is not among those keys, or if a broker's signed statements contradict each other. */
-enum gm_status gm_verify_papers(const struct gm_verify *verify, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_verify_token_folder(const struct gm_verify *verify,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* Returns whether an option is given that applies only to verifying a trained model. */
 bool gm_verify_asks_for_result(const struct gm_args *args);

@@ -64,8 +64,8 @@ enum gm_status gm_verify_fraud(const struct gm_verify *verify, struct gm_bytes p
     enum gm_status status = gm_fraud_verify(proof, &report, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s: not proven", verify->path);
-    GM_TRY(gm_verify_result(verify, report_json(&report, proof.size_bytes), proves, err));
-    if (verify->key_count > 0 && !gm_verify_names(verify, &report.worker))
+    GM_TRY(gm_verify_outcome_set(verify, report_json(&report, proof.size_bytes), proves, err));
+    if (verify->key_count > 0 && !gm_verify_key_is_listed(verify, &report.worker))
         return gm_error_set(err, GM_UNTRUSTED,
                             "%s: proven, but of a worker that --key does not name", verify->path);
     return GM_OK;

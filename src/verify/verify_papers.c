@@ -33,7 +33,7 @@ static enum gm_status token_write(const char *folder, struct gm_bytes token, str
     return status;
 }
 
-static enum gm_status paper_add(void *ctx, const char *file, struct gm_bytes token,
+static enum gm_status token_add(void *ctx, const char *file, struct gm_bytes token,
                                 struct gm_error *err)
 {
     struct folder *folder = ctx;
@@ -58,7 +58,7 @@ static enum gm_status folder_read(struct folder *folder, struct gm_error *err)
 {
     if (folder->unpacked != NULL)
         GM_TRY(gm_dir_make(folder->unpacked, 0755, err));
-    GM_TRY(gm_token_folder_read(folder->verify->path, paper_add, folder, err));
+    GM_TRY(gm_token_folder_read(folder->verify->path, token_add, folder, err));
     if (folder->count == 0)
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: no tokens in this folder; for a job of that name, give its id",
@@ -69,7 +69,8 @@ static enum gm_status folder_read(struct folder *folder, struct gm_error *err)
 
 /* ---- checking each lease's tokens against each other ---- */
 
-static json_t *say_json(const char *lease, const char *broker, const struct gm_papers_say *say)
+static json_t *lease_finding_json(const char *lease, const char *broker,
+                                  const struct gm_papers_say *say)
 {
     return json_pack("{s:s, s:s, s:b, s:b, s:s, s:s}", "lease", lease, "broker_thumbprint", broker,
                      "received", say->received, "answered", say->answered, "finding",
@@ -82,7 +83,7 @@ static const char proves[] =
     "and audit answer that is marked \"received\": it can neither deny them nor call such a "
     "worker silent. They do not prove that its verdicts are right.";
 
-static bool named(const struct gm_verify *verify, const struct gm_hash *broker)
+static bool broker_is_accepted(const struct gm_verify *verify, const struct gm_hash *broker)
 {
     for (size_t i = 0; i < verify->key_count; i++) {
         struct gm_hash print = gm_key_thumbprint(&verify->keys[i]);
@@ -97,7 +98,7 @@ struct sums {
     size_t broken, strangers;
 };
 
-static struct sums leases_judge(const struct folder *folder, json_t *list)
+static struct sums leases_check(const struct folder *folder, json_t *list)
 {
     struct sums sums = {0, 0};
     size_t next;
@@ -113,17 +114,17 @@ static struct sums leases_judge(const struct folder *folder, json_t *list)
         gm_hex_encode(lease, paper->lease, GM_TOKEN_ID_BYTES);
         (void)gm_hash_hex(broker, &paper->broker);
         sums.broken += say.broken != NULL;
-        sums.strangers += !named(folder->verify, &paper->broker);
-        (void)json_array_append_new(list, say_json(lease, broker, &say));
+        sums.strangers += !broker_is_accepted(folder->verify, &paper->broker);
+        (void)json_array_append_new(list, lease_finding_json(lease, broker, &say));
     }
     return sums;
 }
 
-static enum gm_status folder_judge(const struct folder *folder, struct gm_error *err)
+static enum gm_status folder_check_report(const struct folder *folder, struct gm_error *err)
 {
     json_t *list = json_array();
-    const struct sums sums = leases_judge(folder, list);
-    GM_TRY(gm_verify_result(
+    const struct sums sums = leases_check(folder, list);
+    GM_TRY(gm_verify_outcome_set(
         folder->verify, json_pack("{s:s, s:o}", "kind", "receipts", "leases", list), proves, err));
     if (sums.strangers > 0)
         return gm_error_set(err, GM_UNTRUSTED,
@@ -135,13 +136,13 @@ static enum gm_status folder_judge(const struct folder *folder, struct gm_error 
     return GM_OK;
 }
 
-enum gm_status gm_verify_papers(const struct gm_verify *verify, struct gm_error *err)
+enum gm_status gm_verify_token_folder(const struct gm_verify *verify, struct gm_error *err)
 {
     struct folder folder = {.verify = verify,
                             .unpacked = gm_args_value(&verify->call->args, "--unpack")};
     enum gm_status status = folder_read(&folder, err);
     if (status == GM_OK)
-        status = folder_judge(&folder, err);
+        status = folder_check_report(&folder, err);
     gm_mem_free(folder.papers);
     return status;
 }

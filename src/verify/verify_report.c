@@ -21,7 +21,7 @@ static const char proves[] =
 static enum gm_status proof_check(struct checked *checked, const struct gm_report_proof *at,
                                   struct gm_key_public *broker, struct gm_capacity_proven *out)
 {
-    const struct gm_capacity_proof proof = gm_quote_proof(at);
+    const struct gm_capacity_proof proof = gm_report_proof_tokens(at);
     struct gm_error err = {.text = ""};
     struct gm_lease_token lease;
     enum gm_status status = gm_lease_token_open(&lease, proof.lease, &err);
@@ -30,7 +30,7 @@ static enum gm_status proof_check(struct checked *checked, const struct gm_repor
         status = gm_capacity_proof_check(&proof, &checked->report->worker, broker, out, &err);
     }
     if (status == GM_OK)
-        checked->trusted = checked->trusted || gm_verify_names(checked->verify, broker);
+        checked->trusted = checked->trusted || gm_verify_key_is_listed(checked->verify, broker);
     else if (checked->broken.status == GM_OK)
         (void)gm_error_set(&checked->broken, status, "%s: %s",
                            checked->report->devices[at->device].label, err.text);
@@ -73,8 +73,8 @@ static json_t *result_json(struct checked *checked)
 static enum gm_status report_check(struct checked *checked, struct gm_error *err)
 {
     const char *path = checked->verify->path;
-    checked->trusted = gm_verify_names(checked->verify, &checked->report->worker);
-    GM_TRY(gm_verify_result(checked->verify, result_json(checked), proves, err));
+    checked->trusted = gm_verify_key_is_listed(checked->verify, &checked->report->worker);
+    GM_TRY(gm_verify_outcome_set(checked->verify, result_json(checked), proves, err));
     if (checked->broken.status != GM_OK)
         return gm_error_set(err, GM_UNTRUSTED, "%s: a proof in it does not hold: %s", path,
                             checked->broken.text);

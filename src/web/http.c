@@ -76,7 +76,8 @@ struct place {
 };
 
 /* Parses "ADDRESS:PORT". Both parts must be numeric, and an IPv6 address is in brackets. */
-static enum gm_status place_read(const char *text, struct place *out, struct gm_error *err)
+static enum gm_status listen_address_parse(const char *text, struct place *out,
+                                           struct gm_error *err)
 {
     char host[HOST_SIZE];
     uint64_t port;
@@ -118,7 +119,7 @@ static bool token_equal(const char *token, const char *said, size_t length)
 
 /* Returns whether the request carries the access token: as "?token=...", in the cookie that
    remembers it, or as "Authorization: Bearer ...". */
-static bool token_shown(const struct gm_http *http, void *connection)
+static bool request_has_token(const struct gm_http *http, void *connection)
 {
     static const char bearer[] = "Bearer ";
     const char *said = http->MHD_lookup_connection_value(connection, KIND_ARGUMENT, "token");
@@ -184,7 +185,8 @@ static void answer_make(const struct gm_http *http, void *connection, const char
 {
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         refuse(answer, 405, "this server is read-only\n");
-    else if (http->token[0] != '\0' && !is_public(http, path) && !token_shown(http, connection))
+    else if (http->token[0] != '\0' && !is_public(http, path) &&
+             !request_has_token(http, connection))
         refuse(answer, 401, "a token is needed: http://.../?token=...\n");
     else if (http->token[0] == '\0' && !host_is_local(http, connection))
         refuse(answer, 403, "this page is served to localhost only\n");
@@ -197,8 +199,9 @@ static void answer_make(const struct gm_http *http, void *connection, const char
     }
 }
 
-static int request_take(void *ctx, void *connection, const char *url, const char *method,
-                        const char *version, const char *upload, size_t *upload_bytes, void **kept)
+static int request_handle(void *ctx, void *connection, const char *url, const char *method,
+                          const char *version, const char *upload, size_t *upload_bytes,
+                          void **kept)
 {
     static const struct {
         const char *name, *value;
@@ -226,7 +229,7 @@ static int request_take(void *ctx, void *connection, const char *url, const char
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
         (void)http->MHD_add_response_header(response, headers[i].name, headers[i].value);
     /* The cookie contains the token, so only a client that has sent it gets the cookie. */
-    if (http->token[0] != '\0' && token_shown(http, connection))
+    if (http->token[0] != '\0' && request_has_token(http, connection))
         (void)http->MHD_add_response_header(response, "Set-Cookie", http->cookie);
     const int queued = http->MHD_queue_response(connection, answer.code, response);
     http->MHD_destroy_response(response);
@@ -239,7 +242,7 @@ static enum gm_status daemon_start(struct gm_http *http, struct gm_error *err)
 {
     struct place place;
     gm_socket listener;
-    GM_TRY(place_read(http->config.address, &place, err));
+    GM_TRY(listen_address_parse(http->config.address, &place, err));
     if (!gm_ip_is_loopback(&place.ip) && strlen(http->token) < TOKEN_MIN)
         return gm_error_set(
             err, GM_USAGE,
@@ -251,8 +254,8 @@ static enum gm_status daemon_start(struct gm_http *http, struct gm_error *err)
         return gm_error_at(err, status, "%s: cannot serve pages there", http->config.address);
     url_make(http, gm_socket_port(listener));
     http->daemon = http->MHD_start_daemon(
-        USE_AUTO_INTERNAL_THREAD, 0, NULL, NULL, request_take, http, OPTION_LISTEN_SOCKET, listener,
-        OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_BYTES, OPTION_CONNECTION_LIMIT,
+        USE_AUTO_INTERNAL_THREAD, 0, NULL, NULL, request_handle, http, OPTION_LISTEN_SOCKET,
+        listener, OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_BYTES, OPTION_CONNECTION_LIMIT,
         (unsigned)CONNECTIONS, OPTION_PER_IP_CONNECTION_LIMIT, (unsigned)CONNECTIONS_EACH,
         OPTION_CONNECTION_TIMEOUT, (unsigned)SILENCE_S, OPTION_END);
     if (http->daemon != NULL)

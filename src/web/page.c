@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-static const char *type_of(const char *name)
+static const char *content_type_of(const char *name)
 {
     const char *dot = strrchr(name, '.');
     if (dot != NULL && strcmp(dot, ".js") == 0)
@@ -28,7 +28,7 @@ bool gm_page_serve(const char *path, struct gm_http_answer *answer)
         gm_page_file_find(strcmp(path, "/") == 0 ? "index.html" : path + 1);
     if (file == NULL)
         return false;
-    answer->type = type_of(file->name);
+    answer->type = content_type_of(file->name);
     gm_buf_append(&answer->body, file->bytes.data, file->bytes.size_bytes);
     return true;
 }

@@ -31,7 +31,7 @@ static enum gm_status gguf_type_read(const struct gm_args *args, const char **ou
     return GM_OK;
 }
 
-static bool is_whole(const char *folder)
+static bool is_full_model(const char *folder)
 {
     return gm_pretrained_has(folder, "config.json") &&
            gm_pretrained_has(folder, "model.safetensors") &&
@@ -40,11 +40,11 @@ static bool is_whole(const char *folder)
 
 /* Chooses the output folder. A full model, unlike an adapter, has nothing to merge, so its GGUF
    file goes into its own folder. */
-static enum gm_status out_choose(const struct gm_args *args, struct gm_merge_order *order,
-                                 bool *in_place, struct gm_error *err)
+static enum gm_status output_folder_choose(const struct gm_args *args, struct gm_merge_order *order,
+                                           bool *in_place, struct gm_error *err)
 {
     const char *out = gm_args_value(args, "--out");
-    *in_place = order->gguf && is_whole(order->adapter) &&
+    *in_place = order->gguf && is_full_model(order->adapter) &&
                 (out == NULL || !gm_result_files_lack_tower(order->adapter));
     if (!*in_place)
         return gm_args_required(args, "--out", &order->out, err);
@@ -57,7 +57,7 @@ static enum gm_status out_choose(const struct gm_args *args, struct gm_merge_ord
     return GM_OK;
 }
 
-static enum gm_status exported_refuse(const char *model, struct gm_error *err)
+static enum gm_status pytorch_export_refuse(const char *model, struct gm_error *err)
 {
     char *folder = gm_result_locate(model);
     const bool exported = folder != NULL && gm_exported_is_file(folder, "config.json");
@@ -74,14 +74,14 @@ static enum gm_status folder_make(struct gm_call *call, struct gm_merge_order *o
                                   struct gm_result_notes *notes, struct gm_error *err)
 {
     bool in_place;
-    GM_TRY(exported_refuse(order->adapter, err));
-    GM_TRY(out_choose(&call->args, order, &in_place, err));
+    GM_TRY(pytorch_export_refuse(order->adapter, err));
+    GM_TRY(output_folder_choose(&call->args, order, &in_place, err));
     GM_TRY(gm_outdir_idle_check(call, order->out, err));
     if (order->gguf && !order->overwrite && gm_pretrained_has(order->out, gm_gguf_name))
         return gm_error_set(err, GM_EXISTS, "%s/%s: exists already; --overwrite replaces it",
                             order->out, gm_gguf_name);
     if (in_place)
-        return gm_result_modelfile_redirect(order->out, err);
+        return gm_result_modelfile_use_gguf(order->out, err);
     char *folder = gm_result_locate(order->adapter);
     struct gm_merge_order located = *order;
     located.adapter = folder;

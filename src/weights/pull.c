@@ -21,7 +21,7 @@ struct pull {
     uint64_t told_ns;
 };
 
-static void transfer_tell(struct pull *pull)
+static void progress_event_emit(struct pull *pull)
 {
     pull->told_ns = gm_clock_monotonic_ns();
     gm_call_event(pull->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "transfer", "what",
@@ -29,25 +29,25 @@ static void transfer_tell(struct pull *pull)
                                         "total_bytes", (json_int_t)pull->total_bytes));
 }
 
-static enum gm_status pull_admit(void *ctx, uint64_t total_bytes, struct gm_error *err)
+static enum gm_status on_download_start(void *ctx, uint64_t total_bytes, struct gm_error *err)
 {
     struct pull *pull = ctx;
     (void)err;
     pull->total_bytes = total_bytes;
-    transfer_tell(pull);
+    progress_event_emit(pull);
     return GM_OK;
 }
 
-static void pull_moved(void *ctx, uint64_t size_bytes)
+static void on_download_progress(void *ctx, uint64_t size_bytes)
 {
     struct pull *pull = ctx;
     const uint64_t left_bytes = pull->total_bytes - pull->done_bytes;
     pull->done_bytes += size_bytes < left_bytes ? size_bytes : left_bytes;
     if (size_bytes >= left_bytes || gm_clock_monotonic_ns() - pull->told_ns >= EVENT_EVERY_NS)
-        transfer_tell(pull);
+        progress_event_emit(pull);
 }
 
-static void pull_waits(void *ctx, const char *why, uint32_t wait_s)
+static void on_download_retry(void *ctx, const char *why, uint32_t wait_s)
 {
     const struct pull *pull = ctx;
     gm_call_log(pull->call, GM_LOG_INFO, "%s: trying again in %u s", why, wait_s);
@@ -87,7 +87,7 @@ static enum gm_status tokenizer_check(void *ctx, const char *path, struct gm_err
 
 /* If the download is an adapter whose base model is not cached, tells the user how to fetch it. The
    base is large and was chosen by the adapter's publisher, so we do not fetch it unasked. */
-static void base_advise(struct gm_call *call, const char *folder)
+static void base_download_suggest(struct gm_call *call, const char *folder)
 {
     struct gm_result_job result;
     struct gm_hub_model base;
@@ -127,9 +127,9 @@ static enum gm_status pull_run(struct gm_call *call, void *ctx, struct gm_error 
 {
     const char *name = *(const char **)ctx;
     struct pull pull = {.call = call};
-    const struct gm_hub_watch watch = {.admit = pull_admit,
-                                       .moved = pull_moved,
-                                       .waits = pull_waits,
+    const struct gm_hub_watch watch = {.admit = on_download_start,
+                                       .moved = on_download_progress,
+                                       .waits = on_download_retry,
                                        .stopped = pull_stopped,
                                        .config_check = config_check,
                                        .tokenizer_check = tokenizer_check,
@@ -141,7 +141,7 @@ static enum gm_status pull_run(struct gm_call *call, void *ctx, struct gm_error 
         return gm_error_set(err, GM_USAGE, "pull needs the name of a model");
     GM_TRY(gm_hub_model_read(name, gm_args_value(&call->args, "--revision"), &model, err));
     GM_TRY(gm_hub_pull(&model, &watch, &folder, err));
-    base_advise(call, folder);
+    base_download_suggest(call, folder);
     json_t *result = result_json(&model, folder);
     gm_mem_free(folder);
     return gm_call_result(call, result, err);

@@ -2,7 +2,7 @@
 
 #include "wire/frame.h"
 
-static enum gm_status refused(const struct gm_client_config *config, struct gm_error *err)
+static enum gm_status pinned_key_error(const struct gm_client_config *config, struct gm_error *err)
 {
     char hex[GM_KEY_HEX_SIZE];
     return gm_error_set(err, GM_UNTRUSTED,
@@ -21,12 +21,12 @@ static enum gm_status handshake_finish(const struct gm_client_config *config,
         return gm_error_set(err, GM_PEER, "%s: the answer is not of this protocol",
                             config->address);
     if (frame.type != GM_FRAME_HANDSHAKE_2 || frame.session == 0)
-        return refused(config, err);
+        return pinned_key_error(config, err);
     gm_buf_init(&payload, GM_NOISE_MESSAGE_BYTES_MAX);
     enum gm_status status = gm_noise_read(handshake, frame.payload, &payload, NULL);
     gm_buf_fini(&payload);
     if (status != GM_OK)
-        return refused(config, err);
+        return pinned_key_error(config, err);
     gm_noise_split(handshake, noise);
     *session = frame.session;
     return GM_OK;

@@ -28,7 +28,7 @@ const char *gm_http_head_field(const char *head, const char *name)
     return NULL;
 }
 
-bool gm_http_head_lists(const char *head, const char *name, const char *word)
+bool gm_http_head_field_contains(const char *head, const char *name, const char *word)
 {
     for (const char *at = head; (at = gm_http_head_field(at, name)) != NULL;) {
         for (size_t chars; (chars = strcspn(at += strspn(at, ", \t"), ", \t\r\n")) > 0;

@@ -15,6 +15,6 @@ long gm_http_head_code(const char *head);
    The value runs to the end of its line. */
 const char *gm_http_head_field(const char *head, const char *name);
 /* Returns whether a header field called `name` has `word` in its list of values, ignoring case. */
-bool gm_http_head_lists(const char *head, const char *name, const char *word);
+bool gm_http_head_field_contains(const char *head, const char *name, const char *word);
 
 #endif

@@ -15,7 +15,7 @@ enum { DEFAULT_PORT = 1080 /* curl's default */, SCHEME_CHARS_MAX = 16 };
 
 /* ---- the URL ---- */
 
-static bool host_is_plain(const char *host)
+static bool host_chars_are_valid(const char *host)
 {
     return host[0] != '\0' && host[strspn(host, GM_ALPHANUMERIC ".-_:%")] == '\0';
 }
@@ -72,7 +72,7 @@ static bool authority_parse(struct gm_proxy *proxy, const char *text)
     (void)snprintf(proxy->host, sizeof proxy->host, "%.*s", (int)host_chars, text + brackets);
     (void)snprintf(proxy->port, sizeof proxy->port, "%u", (unsigned)(uint16_t)port);
     authority_write(proxy->name, sizeof proxy->name, proxy->host, proxy->port);
-    return host_is_plain(proxy->host) && (*rest == '\0' || *rest == '/');
+    return host_chars_are_valid(proxy->host) && (*rest == '\0' || *rest == '/');
 }
 
 static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, const char *url,
@@ -179,8 +179,8 @@ static bool has_credentials(const struct gm_proxy *proxy)
     return proxy->user[0] != '\0' || proxy->password[0] != '\0';
 }
 
-bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char *port,
-                      char out[static GM_PROXY_REQUEST_CHARS])
+bool gm_proxy_request_format(const struct gm_proxy *proxy, const char *host, const char *port,
+                             char out[static GM_PROXY_REQUEST_CHARS])
 {
     char target[GM_ADDRESS_CHARS + 16], pair[2 * GM_PROXY_SECRET_CHARS];
     char encoded[sodium_base64_ENCODED_LEN(sizeof pair, sodium_base64_VARIANT_ORIGINAL)] = "";
@@ -195,23 +195,23 @@ bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char
                    target, basic ? "Proxy-Authorization: Basic " : "", encoded,
                    basic ? "\r\n" : "");
     /* The host may come from a broker's list of standbys, and must not inject header lines. */
-    return host_is_plain(host);
+    return host_chars_are_valid(host);
 }
 
-enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *response,
-                                 const char *port, struct gm_error *err)
+enum gm_status gm_proxy_response_check(const struct gm_proxy *proxy, const char *response,
+                                       const char *port, struct gm_error *err)
 {
     static const char schemes[] = "Proxy-Authenticate";
     const long code = gm_http_head_code(response);
     if (code == 0)
         return gm_error_set(err, GM_PEER, "no HTTP proxy answers there");
     const bool basic = gm_http_head_field(response, schemes) == NULL ||
-                       gm_http_head_lists(response, schemes, "Basic");
-    return code / 100 == 2 ? GM_OK : gm_proxy_refusal(proxy, code, basic, port, err);
+                       gm_http_head_field_contains(response, schemes, "Basic");
+    return code / 100 == 2 ? GM_OK : gm_proxy_refusal_explain(proxy, code, basic, port, err);
 }
 
-enum gm_status gm_proxy_refusal(const struct gm_proxy *proxy, long code, bool basic,
-                                const char *port, struct gm_error *err)
+enum gm_status gm_proxy_refusal_explain(const struct gm_proxy *proxy, long code, bool basic,
+                                        const char *port, struct gm_error *err)
 {
     if (code == 407 && !basic)
         return gm_error_set(err, GM_PEER,

@@ -30,16 +30,16 @@ enum gm_status gm_proxy_init(struct gm_proxy *proxy, const char *option,
 /* Whether the proxy may be used for this host: a name, or an IP address without brackets. */
 bool gm_proxy_serves(const struct gm_proxy *proxy, const char *host);
 /* Formats the CONNECT request. Returns false if `host` is not valid in a request. */
-bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char *port,
-                      char out[static GM_PROXY_REQUEST_CHARS]);
+bool gm_proxy_request_format(const struct gm_proxy *proxy, const char *host, const char *port,
+                             char out[static GM_PROXY_REQUEST_CHARS]);
 /* Checks the proxy's response to CONNECT. Returns GM_OK if the tunnel is open, and otherwise
    GM_PEER with advice for the user. */
-enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *response,
-                                 const char *port, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_proxy_response_check(const struct gm_proxy *proxy, const char *response,
+                                       const char *port, struct gm_error *err) GM_MUST_USE;
 /* Returns GM_PEER with advice for a proxy's status code other than 2xx. `basic` says whether the
    proxy accepts Basic authentication. */
-enum gm_status gm_proxy_refusal(const struct gm_proxy *proxy, long code, bool basic,
-                                const char *port, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_proxy_refusal_explain(const struct gm_proxy *proxy, long code, bool basic,
+                                        const char *port, struct gm_error *err) GM_MUST_USE;
 /* Makes a libcurl handle use `proxy`, or no proxy if it is NULL, regardless of the environment. */
 void gm_proxy_apply(const struct gm_proxy *proxy, const struct gm_curl *curl, void *handle);
 

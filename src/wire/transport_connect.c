@@ -70,7 +70,7 @@ static void link_ended(void *ctx)
     struct gm_dialer *dialer = ctx;
     (void)pthread_mutex_lock(&dialer->lock);
     dialer->ended = true;
-    dialer->died = dialer->died || gm_socket_died(dialer->socket);
+    dialer->died = dialer->died || gm_socket_has_timed_out(dialer->socket);
     for (struct exchange *at = dialer->running; at != NULL; at = at->next) {
         if (at->state == EXCHANGE_SENT)
             at->state = EXCHANGE_LOST;
@@ -83,7 +83,8 @@ static const struct gm_link_events link_events = {link_ready, link_arrived, link
 
 /* ---- the reconnecting thread, which holds the lock except while it blocks ---- */
 
-static void say(struct gm_dialer *dialer, const char *address, const char *what, const char *why)
+static void connection_status_report(struct gm_dialer *dialer, const char *address,
+                                     const char *what, const char *why)
 {
     char text[2 * GM_ERROR_TEXT_SIZE];
     if (dialer->config.tell == NULL || dialer->stopped)
@@ -139,9 +140,9 @@ void gm_dialer_drop(struct gm_dialer *dialer)
     (void)snprintf(closed, sizeof closed, "%s", gm_link_failure(dialer->link));
     link_free(dialer);
     if (closed[0] != '\0')
-        say(dialer, dialer->at, closed, "");
+        connection_status_report(dialer, dialer->at, closed, "");
     if (dialer->died)
-        say(dialer, dialer->at, "no heartbeat: reconnecting", "");
+        connection_status_report(dialer, dialer->at, "no heartbeat: reconnecting", "");
     if (!answered)
         retry_wait(dialer);
 }
@@ -170,7 +171,7 @@ static uint32_t wait_limit_ms(const struct sweep *sweep, uint32_t wait_ms)
     return sweep->until_ns == 0 || left_ms >= wait_ms ? wait_ms : (uint32_t)left_ms + 1;
 }
 
-static void why_add(struct sweep *sweep, const char *host, const char *why)
+static void failure_note(struct sweep *sweep, const char *host, const char *why)
 {
     const size_t length = strlen(sweep->why);
     const char *comma = length > 0 ? ", " : "";
@@ -196,7 +197,8 @@ static int aio_await(struct gm_dialer *dialer)
 }
 
 /* Sends or receives exactly these bytes. */
-static int bytes_move(struct sweep *sweep, nng_stream *stream, bool sending, nng_iov rest)
+static int bytes_send_or_receive(struct sweep *sweep, nng_stream *stream, bool sending,
+                                 nng_iov rest)
 {
     struct gm_dialer *dialer = sweep->dialer;
     while (rest.iov_len > 0) {
@@ -232,18 +234,18 @@ static enum gm_status tunnel_open(struct sweep *sweep, nng_stream *stream, struc
 {
     const struct gm_proxy *proxy = sweep->dialer->config.proxy;
     char request[GM_PROXY_REQUEST_CHARS], response[RESPONSE_CHARS] = "";
-    if (!gm_proxy_request(proxy, sweep->host, sweep->port, request))
+    if (!gm_proxy_request_format(proxy, sweep->host, sweep->port, request))
         return gm_error_set(err, GM_USAGE, "the broker's host name is not valid");
     sweep->until_ns = gm_clock_monotonic_ns() + (uint64_t)TUNNEL_WAIT_MS * 1000000;
-    int rv = bytes_move(sweep, stream, true, (nng_iov){request, strlen(request)});
+    int rv = bytes_send_or_receive(sweep, stream, true, (nng_iov){request, strlen(request)});
     for (size_t length = 0; rv == 0 && !response_is_whole(response, length); length++)
         rv = length + 1 < sizeof response
-                 ? bytes_move(sweep, stream, false, (nng_iov){response + length, 1})
+                 ? bytes_send_or_receive(sweep, stream, false, (nng_iov){response + length, 1})
                  : NNG_EMSGSIZE;
     sweep->until_ns = 0;
     if (rv != 0)
         return gm_error_set(err, GM_PEER, "no response to CONNECT: %s", nng_strerror(rv));
-    return gm_proxy_response(proxy, response, sweep->port, err);
+    return gm_proxy_response_check(proxy, response, sweep->port, err);
 }
 
 static enum gm_status stream_open(struct sweep *sweep, nng_stream_dialer *attempt, nng_stream **out,
@@ -273,7 +275,7 @@ static enum gm_status stream_open(struct sweep *sweep, nng_stream_dialer *attemp
 
 /* Explains why the peer sent no greeting. Many TLS servers close the connection silently, just as a
    full broker does, so the message offers both causes. */
-static enum gm_status stranger_explain(const struct sweep *sweep, struct gm_error *err)
+static enum gm_status no_greeting_explain(const struct sweep *sweep, struct gm_error *err)
 {
     const struct gm_dialer *dialer = sweep->dialer;
     const char *stranger = gm_link_stranger(dialer->link);
@@ -311,7 +313,7 @@ static enum gm_status link_open(struct sweep *sweep, struct gm_stream *stream, s
     }
     if (dialer->greeted)
         return GM_OK;
-    const enum gm_status status = stranger_explain(sweep, err);
+    const enum gm_status status = no_greeting_explain(sweep, err);
     link_free(dialer);
     return status;
 }
@@ -331,10 +333,10 @@ static void address_try(struct sweep *sweep, const struct gm_host_address *at, c
     gm_nng_init();
     const int rv = nng_stream_dialer_alloc(attempt, address);
     if (rv != 0)
-        why_add(sweep, host, nng_strerror(rv));
+        failure_note(sweep, host, nng_strerror(rv));
     else if (stream_open(sweep, *attempt, &stream, &err) != GM_OK ||
              link_open(sweep, gm_stream_of_tcp(stream), &err) != GM_OK)
-        why_add(sweep, host, err.text);
+        failure_note(sweep, host, err.text);
 }
 
 static bool sweep_goes_on(const struct sweep *sweep)
@@ -345,7 +347,7 @@ static bool sweep_goes_on(const struct sweep *sweep)
 }
 
 /* Tries a WebSocket address. libcurl resolves the name and tries its IP addresses itself. */
-static void web_try(struct sweep *sweep)
+static void websocket_try(struct sweep *sweep)
 {
     struct gm_dialer *dialer = sweep->dialer;
     struct gm_stream *stream = NULL;
@@ -361,12 +363,12 @@ static void web_try(struct sweep *sweep)
     if (status == GM_OK && dialer->stopped)
         stream->free(stream);
     else if (status != GM_OK || link_open(sweep, stream, &err) != GM_OK)
-        why_add(sweep, sweep->host, err.text);
+        failure_note(sweep, sweep->host, err.text);
 }
 
 /* Resolves the name of the broker, or of the proxy if `proxied`, and tries each of its IP
    addresses. Does nothing if a link is already open. */
-static void way_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
+static void route_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
 {
     struct gm_dialer *dialer = sweep->dialer;
     const char *host = proxied ? dialer->config.proxy->host : sweep->host;
@@ -378,7 +380,7 @@ static void way_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
     if (!sweep_goes_on(sweep))
         return;
     if (gm_address_is_websocket(dialer->at)) {
-        web_try(sweep);
+        websocket_try(sweep);
         return;
     }
     (void)pthread_mutex_unlock(&dialer->lock);
@@ -386,7 +388,7 @@ static void way_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
         gm_lookup(host, wait_limit_ms(sweep, LOOKUP_WAIT_MS), &dialer->stopped, &found, &err);
     (void)pthread_mutex_lock(&dialer->lock);
     if (status != GM_OK) {
-        why_add(sweep, host, err.text);
+        failure_note(sweep, host, err.text);
         return;
     }
     for (size_t i = 0; i < found.count && sweep_goes_on(sweep); i++)
@@ -402,20 +404,20 @@ static void broker_try(struct sweep *sweep)
     struct gm_dialer *dialer = sweep->dialer;
     struct gm_proxy *proxy = dialer->config.proxy;
     if (!gm_proxy_serves(proxy, sweep->host)) {
-        way_try(sweep, false, 0);
+        route_try(sweep, false, 0);
         return;
     }
     const bool proxy_first = proxy->always || atomic_load(&proxy->preferred);
     if (proxy_first)
-        way_try(sweep, true, 0);
+        route_try(sweep, true, 0);
     if (!proxy->always)
-        way_try(sweep, false, DIRECT_WAIT_MS + 2 * retry_ms(dialer));
+        route_try(sweep, false, DIRECT_WAIT_MS + 2 * retry_ms(dialer));
     if (!proxy_first)
-        way_try(sweep, true, 0);
+        route_try(sweep, true, 0);
 }
 
 /* Sets the sweep's host, port and kind of greeting from the dialer's current address. */
-static bool sweep_aim(struct sweep *sweep)
+static bool sweep_target_set(struct sweep *sweep)
 {
     const struct gm_dialer *dialer = sweep->dialer;
     char address[GM_ADDRESS_CHARS];
@@ -449,7 +451,7 @@ static void addresses_try(struct sweep *sweep)
     memcpy(first, dialer->first, sizeof first);
     memcpy(dialer->at, first, sizeof first);
     do {
-        if (sweep_aim(sweep))
+        if (sweep_target_set(sweep))
             broker_try(sweep);
         if (dialer->link != NULL)
             break;
@@ -476,10 +478,12 @@ void gm_dialer_connect(struct gm_dialer *dialer)
         sweep.why[0] = '\0';
     memcpy(dialer->why, sweep.why, sizeof dialer->why);
     if (dialer->link != NULL && told)
-        say(dialer, dialer->at, dialer->proxied ? "connected through the proxy " : "connected",
-            dialer->proxied ? proxy->name : "");
+        connection_status_report(dialer, dialer->at,
+                                 dialer->proxied ? "connected through the proxy " : "connected",
+                                 dialer->proxied ? proxy->name : "");
     if (dialer->link == NULL && !told)
-        say(dialer, dialer->address, "cannot connect, and tries again: ", dialer->why);
+        connection_status_report(dialer, dialer->address,
+                                 "cannot connect, and tries again: ", dialer->why);
     if (dialer->link == NULL)
         retry_wait(dialer);
     for (int i = 0; i < 2 * ATTEMPTS_MAX; i++) {

@@ -28,7 +28,7 @@ struct web {
 
 /* ---- the I/O thread ---- */
 
-static nng_iov begun_get(struct web *web, enum gm_direction direction)
+static nng_iov pending_transfer_get(struct web *web, enum gm_direction direction)
 {
     (void)pthread_mutex_lock(&web->lock);
     const nng_iov bytes = web->begun[direction];
@@ -36,7 +36,7 @@ static nng_iov begun_get(struct web *web, enum gm_direction direction)
     return bytes;
 }
 
-static void begun_set(struct web *web, enum gm_direction direction, nng_iov bytes)
+static void pending_transfer_set(struct web *web, enum gm_direction direction, nng_iov bytes)
 {
     (void)pthread_mutex_lock(&web->lock);
     web->begun[direction] = bytes;
@@ -45,9 +45,9 @@ static void begun_set(struct web *web, enum gm_direction direction, nng_iov byte
 
 /* Tries the pending transfer in one direction without blocking. Returns false if it made no
    progress, and adds any socket event to wait for to *events. */
-static bool pump_try(struct web *web, enum gm_direction direction, unsigned *events)
+static bool transfer_try(struct web *web, enum gm_direction direction, unsigned *events)
 {
-    const nng_iov bytes = begun_get(web, direction);
+    const nng_iov bytes = pending_transfer_get(web, direction);
     size_t size_bytes = 0;
     int code = 0;
     if (bytes.iov_len == 0)
@@ -60,7 +60,7 @@ static bool pump_try(struct web *web, enum gm_direction direction, unsigned *eve
         *events |= direction == GM_SEND ? GM_SOCKET_WRITABLE : GM_SOCKET_READABLE;
         return false;
     }
-    begun_set(web, direction, (nng_iov){NULL, 0});
+    pending_transfer_set(web, direction, (nng_iov){NULL, 0});
     web->stream.moved[direction](web->stream.ctx, code == 0 ? size_bytes : 0);
     return true;
 }
@@ -70,8 +70,8 @@ static void *pump_main(void *arg)
     struct web *web = arg;
     while (!web->freed) {
         unsigned events = 0;
-        const bool received = pump_try(web, GM_RECEIVE, &events);
-        if (pump_try(web, GM_SEND, &events) || received)
+        const bool received = transfer_try(web, GM_RECEIVE, &events);
+        if (transfer_try(web, GM_SEND, &events) || received)
             continue;
         gm_socket_wait(web->waiter, web->socket, events, POLL_MS);
     }
@@ -80,10 +80,10 @@ static void *pump_main(void *arg)
 
 /* ---- the stream ---- */
 
-static void web_move(struct gm_stream *stream, enum gm_direction direction, nng_iov bytes)
+static void web_transfer_start(struct gm_stream *stream, enum gm_direction direction, nng_iov bytes)
 {
     struct web *web = (struct web *)stream;
-    begun_set(web, direction, bytes);
+    pending_transfer_set(web, direction, bytes);
     gm_socket_waiter_wake(web->waiter);
 }
 
@@ -121,7 +121,8 @@ static gm_socket web_socket(struct gm_stream *stream)
 
 /* ---- connecting ---- */
 
-static int stop_ask(void *stop, int64_t total, int64_t now, int64_t up_total, int64_t up)
+static int progress_should_abort(void *stop, int64_t total, int64_t now, int64_t up_total,
+                                 int64_t up)
 {
     (void)total, (void)now, (void)up_total, (void)up;
     return atomic_load((atomic_bool *)stop);
@@ -155,7 +156,7 @@ static void options_set(struct web *web, const char *address, uint32_t wait_ms,
     (void)web->curl.curl_easy_setopt(web->handle, GM_CURL_USERAGENT, "gradmill");
     (void)web->curl.curl_easy_setopt(web->handle, GM_CURL_ERRORBUFFER, web->failure);
     (void)web->curl.curl_easy_setopt(web->handle, GM_CURL_OPENSOCKETFUNCTION, socket_open);
-    (void)web->curl.curl_easy_setopt(web->handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
+    (void)web->curl.curl_easy_setopt(web->handle, GM_CURL_XFERINFOFUNCTION, progress_should_abort);
     (void)web->curl.curl_easy_setopt(web->handle, GM_CURL_XFERINFODATA, stop);
     gm_curl_trust_set(&web->curl, web->handle);
 }
@@ -168,12 +169,12 @@ static enum gm_status failure_explain(struct web *web, const char *address,
     (void)web->curl.curl_easy_getinfo(web->handle, GM_CURL_INFO_CONNECT_CODE, &tunnel);
     (void)web->curl.curl_easy_getinfo(web->handle, GM_CURL_INFO_PROXYAUTH_AVAIL, &schemes);
     if (tunnel >= 300 && gm_address_split(address, host, port, NULL) == GM_OK)
-        return gm_proxy_refusal(proxy, tunnel, schemes == 0 || (schemes & GM_CURL_AUTH_BASIC) != 0,
-                                port, err);
+        return gm_proxy_refusal_explain(
+            proxy, tunnel, schemes == 0 || (schemes & GM_CURL_AUTH_BASIC) != 0, port, err);
     gm_plain_text(web->failure);
     const char *why = web->failure[0] != '\0' ? web->failure : web->curl.curl_easy_strerror(code);
-    if (gm_curl_is_distrust(code))
-        return gm_curl_distrust_explain(why, err);
+    if (gm_curl_is_certificate_error(code))
+        return gm_curl_certificate_error_explain(why, err);
     if (code == GM_CURL_CODE_TLS_FAILED)
         return gm_error_set(err, GM_PEER,
                             "no TLS server answers there (%s): wss:// needs a reverse proxy, and "
@@ -212,7 +213,7 @@ enum gm_status gm_stream_dial_web(const char *address, const struct gm_proxy *pr
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     }
     web->stream = (struct gm_stream){
-        .move = web_move, .close = web_close, .free = web_free, .socket = web_socket};
+        .move = web_transfer_start, .close = web_close, .free = web_free, .socket = web_socket};
     web->waiter = gm_socket_waiter_new();
     const enum gm_status status = web_connect(web, address, proxy, wait_ms, stop, err);
     if (status == GM_OK)

@@ -9,7 +9,7 @@ struct tcp {
     nng_aio *aios[GM_DIRECTION_COUNT];
 };
 
-static void tcp_moved(struct tcp *tcp, enum gm_direction direction)
+static void tcp_transfer_done(struct tcp *tcp, enum gm_direction direction)
 {
     nng_aio *aio = tcp->aios[direction];
     tcp->stream.moved[direction](tcp->stream.ctx,
@@ -18,15 +18,15 @@ static void tcp_moved(struct tcp *tcp, enum gm_direction direction)
 
 static void tcp_received(void *tcp)
 {
-    tcp_moved(tcp, GM_RECEIVE);
+    tcp_transfer_done(tcp, GM_RECEIVE);
 }
 
 static void tcp_sent(void *tcp)
 {
-    tcp_moved(tcp, GM_SEND);
+    tcp_transfer_done(tcp, GM_SEND);
 }
 
-static void tcp_move(struct gm_stream *stream, enum gm_direction direction, nng_iov bytes)
+static void tcp_transfer_start(struct gm_stream *stream, enum gm_direction direction, nng_iov bytes)
 {
     struct tcp *tcp = (struct tcp *)stream;
     nng_aio *aio = tcp->aios[direction];
@@ -62,7 +62,7 @@ struct gm_stream *gm_stream_of_tcp(nng_stream *connection)
         return NULL;
     }
     tcp->stream = (struct gm_stream){
-        .move = tcp_move, .close = tcp_close, .free = tcp_free, .socket = tcp_socket};
+        .move = tcp_transfer_start, .close = tcp_close, .free = tcp_free, .socket = tcp_socket};
     tcp->connection = connection;
     if (nng_aio_alloc(&tcp->aios[GM_RECEIVE], tcp_received, tcp) == 0 &&
         nng_aio_alloc(&tcp->aios[GM_SEND], tcp_sent, tcp) == 0)

@@ -90,8 +90,8 @@ static bool header_is_valid(const struct gm_websocket *websocket)
     return opcode == (websocket->fragmented ? CONTINUATION : GM_WEBSOCKET_BINARY);
 }
 
-static enum gm_status header_take(struct gm_websocket *websocket, uint8_t byte,
-                                  struct gm_error *err)
+static enum gm_status header_byte_consume(struct gm_websocket *websocket, uint8_t byte,
+                                          struct gm_error *err)
 {
     websocket->header[websocket->header_bytes++] = byte;
     if (!header_is_whole(websocket))
@@ -144,8 +144,8 @@ static enum gm_status frame_end(struct gm_websocket *websocket, struct gm_websoc
     return GM_OK;
 }
 
-static enum gm_status http_take(struct gm_websocket *websocket, uint8_t byte,
-                                struct gm_websocket_input *out, struct gm_error *err)
+static enum gm_status upgrade_byte_consume(struct gm_websocket *websocket, uint8_t byte,
+                                           struct gm_websocket_input *out, struct gm_error *err)
 {
     char *text = websocket->http;
     if (byte == 0 || websocket->http_chars + 1 == sizeof websocket->http)
@@ -169,9 +169,9 @@ enum gm_status gm_websocket_take(struct gm_websocket *websocket, uint8_t *bytes,
     *out = (struct gm_websocket_input){.response = NULL};
     for (size_t at = 0; at < size_bytes;) {
         if (!websocket->open)
-            GM_TRY(http_take(websocket, bytes[at++], out, err));
+            GM_TRY(upgrade_byte_consume(websocket, bytes[at++], out, err));
         else if (!header_is_whole(websocket))
-            GM_TRY(header_take(websocket, bytes[at++], err));
+            GM_TRY(header_byte_consume(websocket, bytes[at++], err));
         else
             at += payload_take(websocket, bytes, at, size_bytes, out);
         if (header_is_whole(websocket) && websocket->taken_bytes == websocket->payload_bytes)

@@ -28,8 +28,8 @@ static void accept_derive(const char *key, char out[static ACCEPT_SIZE])
 
 static bool is_upgrade(const char *head)
 {
-    return gm_http_head_lists(head, "Upgrade", "websocket") &&
-           gm_http_head_lists(head, "Connection", "upgrade");
+    return gm_http_head_field_contains(head, "Upgrade", "websocket") &&
+           gm_http_head_field_contains(head, "Connection", "upgrade");
 }
 
 void gm_upgrade_request(const char *address, const char *key, char out[static GM_UPGRADE_TEXT_SIZE])
@@ -48,7 +48,7 @@ void gm_upgrade_request(const char *address, const char *key, char out[static GM
 static bool request_is_valid(const char *request, const char *key)
 {
     return strncmp(request, "GET ", 4) == 0 && is_upgrade(request) &&
-           gm_http_head_lists(request, "Sec-WebSocket-Version", "13") && key != NULL &&
+           gm_http_head_field_contains(request, "Sec-WebSocket-Version", "13") && key != NULL &&
            strcspn(key, " \t\r\n") == GM_UPGRADE_KEY_SIZE - 1 &&
            gm_http_head_field(request, "Origin") == NULL;
 }

@@ -4,7 +4,7 @@
 
 enum { PATIENCE_MS = 60000, USUAL_TIMES = 10, LOOK_MS_MAX = 1000 };
 
-bool gm_watchdog_look(struct gm_watchdog *watchdog, const struct gm_watchdog_sight *sight)
+bool gm_watchdog_hang_check(struct gm_watchdog *watchdog, const struct gm_watchdog_sight *sight)
 {
     const uint64_t passed_ms =
         sight->held ? 0 : gm_u64_min(sight->now_ms - watchdog->seen_ms, LOOK_MS_MAX);

@@ -31,6 +31,6 @@ struct gm_watchdog {
 
 /* Takes a sample, which is due at least once a second, and returns whether the device hangs. The
    result then stays true until the job ends. */
-bool gm_watchdog_look(struct gm_watchdog *watchdog, const struct gm_watchdog_sight *sight);
+bool gm_watchdog_hang_check(struct gm_watchdog *watchdog, const struct gm_watchdog_sight *sight);
 
 #endif

@@ -31,7 +31,7 @@ void gm_worker_buf_shift(struct gm_buf *buf, size_t size_bytes)
 
 /* ---- sending a commit ---- */
 
-static bool is_due(const struct gm_worker *worker, bool urgent)
+static bool commit_is_due(const struct gm_worker *worker, bool urgent)
 {
     const struct gm_worker_segment *segment = &worker->segment;
     const uint64_t passed_ms = worker->now_ms - segment->commit_ms;
@@ -54,7 +54,7 @@ void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
     struct gm_worker_segment *segment = &worker->segment;
     struct gm_msg_commit *commit = &worker->ask.commit;
     struct gm_error err;
-    if (!is_due(worker, urgent))
+    if (!commit_is_due(worker, urgent))
         return;
     worker->ask = (struct gm_message){.type = GM_MESSAGE_COMMIT};
     memcpy(commit->lease, worker->lease.lease, GM_ID_BYTES);
@@ -81,16 +81,16 @@ void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
 /* ---- handling the broker's reply ---- */
 
 /* Records that the broker has stored `count` steps, and drops them from the unacknowledged ones. */
-static enum gm_status steps_store(struct gm_worker_segment *segment, uint32_t count,
-                                  struct gm_error *err)
+static enum gm_status steps_mark_stored(struct gm_worker_segment *segment, uint32_t count,
+                                        struct gm_error *err)
 {
     struct gm_bytes rest = gm_buf_view(&segment->commits);
     struct gm_bytes last = {.size_bytes = 0};
     for (; segment->stored < count; segment->stored++) {
         struct gm_step_commit commit;
         last = rest;
-        GM_TRY(gm_step_commit_take(segment->opened.recipe, segment->terms.first + segment->stored,
-                                   &rest, &commit, err));
+        GM_TRY(gm_step_commit_decode_next(
+            segment->opened.recipe, segment->terms.first + segment->stored, &rest, &commit, err));
         last.size_bytes -= rest.size_bytes;
         segment->stored_head = gm_segment_head_add(&segment->terms, &segment->opened.cost,
                                                    &segment->stored_head, &commit);
@@ -110,7 +110,8 @@ static enum gm_status challenges_check(const struct gm_worker *worker, const str
     const struct gm_hash committed = gm_audit_commitment(nonce);
     struct gm_bytes last = gm_buf_view(&worker->segment.last);
     struct gm_step_commit commit;
-    GM_TRY(gm_step_commit_take(worker->segment.opened.recipe, query->step, &last, &commit, err));
+    GM_TRY(gm_step_commit_decode_next(worker->segment.opened.recipe, query->step, &last, &commit,
+                                      err));
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_query_challenge *challenge = &query->challenges[i];
         if (challenge->task >= commit.task_count)
@@ -122,12 +123,14 @@ static enum gm_status challenges_check(const struct gm_worker *worker, const str
     return GM_OK;
 }
 
-static bool is_drawn(const struct gm_worker_segment *segment, const struct gm_query *query,
-                     const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
+static bool audit_matches_draw(const struct gm_worker_segment *segment,
+                               const struct gm_query *query,
+                               const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
     struct gm_bytes last = gm_buf_view(&segment->last);
     struct gm_step_commit commit;
-    if (gm_step_commit_take(segment->opened.recipe, query->step, &last, &commit, NULL) != GM_OK)
+    if (gm_step_commit_decode_next(segment->opened.recipe, query->step, &last, &commit, NULL) !=
+        GM_OK)
         return false;
     const struct gm_segment_draw draw =
         gm_segment_draw(&segment->terms, segment->opened.recipe, segment->opened.cost,
@@ -142,8 +145,8 @@ static bool is_drawn(const struct gm_worker_segment *segment, const struct gm_qu
    audit or a query for generated answers must come with the reply that stores its step, and a
    dispute's round only once the last step is stored. `before` and `count` are the numbers of stored
    steps before and after that reply. */
-static bool is_timely(const struct gm_worker_segment *segment, const struct gm_query *query,
-                      uint32_t before, uint32_t count)
+static bool query_is_in_order(const struct gm_worker_segment *segment, const struct gm_query *query,
+                              uint32_t before, uint32_t count)
 {
     const uint64_t after = (uint64_t)query->step + 1 - segment->terms.first;
     if (query->number != segment->evidence.count || query->step < segment->terms.first)
@@ -164,12 +167,12 @@ static enum gm_status query_take(struct gm_worker *worker, const struct gm_query
 {
     struct gm_worker_segment *segment = &worker->segment;
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
-    if (!is_timely(segment, query, before, (uint32_t)reply->count))
+    if (!query_is_in_order(segment, query, before, (uint32_t)reply->count))
         return gm_error_set(err, GM_UNTRUSTED, "a query about step %u out of turn", query->step);
-    GM_TRY(steps_store(segment, query->step + 1 - segment->terms.first, err));
+    GM_TRY(steps_mark_stored(segment, query->step + 1 - segment->terms.first, err));
     memcpy(nonce, reply->nonce, sizeof nonce);
     gm_segment_nonce_back(nonce, (uint32_t)reply->count - segment->stored);
-    if (query->kind == GM_QUERY_AUDIT && !is_drawn(segment, query, nonce))
+    if (query->kind == GM_QUERY_AUDIT && !audit_matches_draw(segment, query, nonce))
         return gm_error_set(err, GM_UNTRUSTED, "an audit of step %u that the draw does not give",
                             query->step);
     GM_TRY(challenges_check(worker, query, nonce, err));
@@ -181,7 +184,8 @@ static enum gm_status query_take(struct gm_worker *worker, const struct gm_query
     return GM_OK;
 }
 
-static void feed_take(struct gm_worker_segment *segment, const struct gm_msg_committed *reply)
+static void next_step_input_read(struct gm_worker_segment *segment,
+                                 const struct gm_msg_committed *reply)
 {
     if (reply->feed.size_bytes == 0 || reply->count != segment->head.count)
         return;
@@ -190,8 +194,8 @@ static void feed_take(struct gm_worker_segment *segment, const struct gm_msg_com
         memcpy(segment->input.answers_blob.bytes, reply->answers.data, GM_HASH_SIZE);
 }
 
-static enum gm_status committed_take(struct gm_worker *worker, const struct gm_msg_committed *reply,
-                                     struct gm_error *err)
+static enum gm_status commit_reply_apply(struct gm_worker *worker,
+                                         const struct gm_msg_committed *reply, struct gm_error *err)
 {
     struct gm_worker_segment *segment = &worker->segment;
     const uint32_t before = segment->stored;
@@ -205,13 +209,13 @@ static enum gm_status committed_take(struct gm_worker *worker, const struct gm_m
         return gm_error_set(err, GM_UNTRUSTED, "a nonce to which the lease had not committed");
     for (struct gm_bytes rest = reply->queries; rest.size_bytes > 0;) {
         struct gm_query query;
-        GM_TRY(gm_query_take(&rest, &query, err));
+        GM_TRY(gm_query_decode_next(&rest, &query, err));
         if (query.number >= segment->evidence.count)
             GM_TRY(query_take(worker, &query, before, reply, err));
     }
-    GM_TRY(steps_store(segment, (uint32_t)reply->count, err));
+    GM_TRY(steps_mark_stored(segment, (uint32_t)reply->count, err));
     memcpy(segment->nonce, reply->nonce, sizeof nonce);
-    feed_take(segment, reply);
+    next_step_input_read(segment, reply);
     segment->devices_max = (uint32_t)reply->devices_max;
     segment->finished = segment->finished || reply->finish != 0;
     segment->ending = segment->ending || segment->finished;
@@ -249,7 +253,7 @@ void gm_worker_commit_heard(struct gm_worker *worker, const struct gm_worker_eve
             commit_postpone(worker, reply->error.retry_ms, err.text, out);
     } else if (reply->type != GM_MESSAGE_COMMITTED) {
         gm_worker_end(worker, out, GM_PEER, "the broker answered with a message that does not fit");
-    } else if (committed_take(worker, &reply->committed, &err) != GM_OK) {
+    } else if (commit_reply_apply(worker, &reply->committed, &err) != GM_OK) {
         gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, err.text, event, out);
     } else {
         worker->failures = 0;

@@ -17,7 +17,7 @@ enum {
     COMMAND_FAILURES_MIN = 3,
 };
 
-static void deal_read(struct gm_worker *worker, const struct gm_msg_lease *message)
+static void lease_terms_read(struct gm_worker *worker, const struct gm_msg_lease *message)
 {
     static const uint8_t nobody[GM_KEY_BYTES];
     struct gm_policy_deal *deal = &worker->deal;
@@ -30,7 +30,8 @@ static void deal_read(struct gm_worker *worker, const struct gm_msg_lease *messa
 }
 
 /* Formats a log line like "takes job ... of exact-f32/1 at 0.02 per TFLOPS-hour, owner ...". */
-static void deal_write(const struct gm_worker *worker, const char *what, char out[GM_WIRE_TEXT_MAX])
+static void lease_terms_format(const struct gm_worker *worker, const char *what,
+                               char out[GM_WIRE_TEXT_MAX])
 {
     const struct gm_policy_deal *deal = &worker->deal;
     char price[GM_TEXT_CREDITS_CHARS];
@@ -43,7 +44,7 @@ void gm_worker_deal_leave(struct gm_worker *worker, const char *why,
                           const struct gm_worker_event *event, struct gm_worker_actions *out)
 {
     char text[GM_WIRE_TEXT_MAX];
-    deal_write(worker, why, text);
+    lease_terms_format(worker, why, text);
     gm_plain_copy(worker->turn.refusal, sizeof worker->turn.refusal, gm_message_text(text));
     worker->turn.refused_ms = worker->now_ms;
     worker->unwanted = true;
@@ -94,7 +95,7 @@ static bool pays_too_little(const struct gm_worker *worker)
 }
 
 /* Logs the lease's terms, unless the job and price are the same as last time. */
-static void deal_mention(struct gm_worker *worker, bool unpaid, struct gm_worker_actions *out)
+static void lease_terms_log(struct gm_worker *worker, bool unpaid, struct gm_worker_actions *out)
 {
     const struct gm_policy_deal *deal = &worker->deal;
     struct gm_policy_deal *taken = &worker->turn.taken;
@@ -103,7 +104,7 @@ static void deal_mention(struct gm_worker *worker, bool unpaid, struct gm_worker
         return;
     *taken = *deal;
     const char *takes = unpaid ? "takes unpaid work (see --paid-only):" : "takes";
-    deal_write(worker, worker->command != NULL ? "asks about" : takes, text);
+    lease_terms_format(worker, worker->command != NULL ? "asks about" : takes, text);
     gm_worker_mention(worker, out, text);
 }
 
@@ -114,7 +115,7 @@ void gm_worker_deal_judge(struct gm_worker *worker, const struct gm_worker_event
     const struct gm_policy_line *line = NULL;
     char why[64];
     worker->command = NULL;
-    deal_read(worker, &event->message->lease);
+    lease_terms_read(worker, &event->message->lease);
     /* An owner's policy applies neither to a trusted worker's tasks nor to proofs of capacity. */
     const bool judged = policy != NULL && worker->chain.size == 0 && !worker->turn.house;
     if (judged)
@@ -135,5 +136,5 @@ void gm_worker_deal_judge(struct gm_worker *worker, const struct gm_worker_event
     gm_worker_enter(worker, GM_WORKER_RUNNING, event, out);
     const bool unpaid = event->message->lease.unpaid != 0;
     if (judged || unpaid)
-        deal_mention(worker, unpaid, out);
+        lease_terms_log(worker, unpaid, out);
 }

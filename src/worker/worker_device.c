@@ -114,7 +114,8 @@ const char *gm_worker_unopened(const struct gm_worker *worker)
 }
 
 /* Gives up on the device until the worker process is restarted. */
-static void device_leave(struct gm_worker *worker, const char *text, struct gm_worker_actions *out)
+static void device_abandon(struct gm_worker *worker, const char *text,
+                           struct gm_worker_actions *out)
 {
     char last[GM_ERROR_TEXT_SIZE];
     (void)snprintf(last, sizeof last, "%.*s: restart the worker to use this device again",
@@ -130,7 +131,7 @@ void gm_worker_device_opened(struct gm_worker *worker, const struct gm_worker_ev
 {
     const bool lost = worker->lost;
     if (lost && worker->turn.losses > LOSSES_MAX) {
-        device_leave(worker, "the device is lost under every task", out);
+        device_abandon(worker, "the device is lost under every task", out);
         return;
     }
     if (memcmp(&worker->turn.offer, event->offer, sizeof *event->offer) != 0)
@@ -169,7 +170,7 @@ void gm_worker_device_missing(struct gm_worker *worker, const struct gm_worker_e
 {
     char text[GM_ERROR_TEXT_SIZE];
     if (event->status == GM_REFUSED || (worker->lost && worker->failures >= REOPEN_TRIES_MAX)) {
-        device_leave(worker, event->text, out);
+        device_abandon(worker, event->text, out);
     } else if (!worker->lost) {
         (void)snprintf(text, sizeof text, "the device is tried again later: %.400s", event->text);
         if (worker->open_failures == 0)

@@ -25,14 +25,14 @@ size_t gm_worker_evidence_peek(struct gm_worker_evidence *evidence)
     struct gm_bytes rest = gm_buf_view(&evidence->queries);
     if (rest.size_bytes == 0)
         return 0;
-    const enum gm_status status = gm_query_take(&rest, &evidence->next, NULL);
+    const enum gm_status status = gm_query_decode_next(&rest, &evidence->next, NULL);
     assert(status == GM_OK); /* We encoded this query ourselves, so it must decode. */
     (void)status;
     return evidence->queries.size_bytes - rest.size_bytes;
 }
 
-static void made(struct gm_worker *worker, const struct gm_worker_event *event,
-                 struct gm_worker_actions *out)
+static void on_evidence_made(struct gm_worker *worker, const struct gm_worker_event *event,
+                             struct gm_worker_actions *out)
 {
     struct gm_worker_evidence *evidence = &worker->segment.evidence;
     worker->segment.device = GM_DOES_NOTHING;
@@ -49,7 +49,7 @@ static void made(struct gm_worker *worker, const struct gm_worker_event *event,
     (void)gm_worker_evidence_peek(evidence);
 }
 
-static void stage_pass(struct gm_worker_evidence *evidence)
+static void delivery_stage_advance(struct gm_worker_evidence *evidence)
 {
     evidence->delivered += evidence->stage == GM_EVIDENCE_CONFIRM;
     evidence->stage = evidence->stage == GM_EVIDENCE_ANNOUNCE ? GM_EVIDENCE_UPLOAD
@@ -59,8 +59,8 @@ static void stage_pass(struct gm_worker_evidence *evidence)
 
 /* Schedules a retry, which starts again with the announcement, because a restarted broker may have
    forgotten it. The reply to the announcement also tells whether the lease has ended. */
-static void stage_fail(struct gm_worker *worker, const struct gm_worker_event *event,
-                       struct gm_worker_actions *out)
+static void delivery_retry_schedule(struct gm_worker *worker, const struct gm_worker_event *event,
+                                    struct gm_worker_actions *out)
 {
     worker->segment.evidence.stage = GM_EVIDENCE_ANNOUNCE;
     worker->segment.evidence.retry_ms = worker->now_ms + RETRY_MS;
@@ -75,20 +75,20 @@ void gm_worker_evidence_heard(struct gm_worker *worker, const struct gm_worker_e
     const struct gm_message *reply = event->message;
     char text[GM_ERROR_TEXT_SIZE];
     if (event->kind == GM_WORKER_EVIDENCE_MADE) {
-        made(worker, event, out);
+        on_evidence_made(worker, event, out);
         return;
     }
     worker->segment.evidence.under_way = false;
     if (event->kind == GM_WORKER_EVIDENCE_SENT ? event->status == GM_OK
                                                : reply != NULL && reply->type == GM_MESSAGE_OK) {
-        stage_pass(&worker->segment.evidence);
+        delivery_stage_advance(&worker->segment.evidence);
     } else if (reply != NULL && reply->type == GM_MESSAGE_ERROR &&
                gm_worker_error_read(&reply->error, text) && reply->error.status != GM_BUSY) {
         gm_worker_lease_lost(worker, event, out, text);
     } else {
         if (event->kind == GM_WORKER_EVIDENCE_SENT)
             gm_worker_say(worker, out, event->text);
-        stage_fail(worker, event, out);
+        delivery_retry_schedule(worker, event, out);
     }
 }
 

@@ -17,7 +17,7 @@ enum {
     AGAIN_REST_MS = 2000,
 };
 
-static bool pace_known(const struct gm_worker *worker)
+static bool step_time_is_known(const struct gm_worker *worker)
 {
     return gm_hash_equal(&worker->turn.pace.recipe, &worker->segment.terms.recipe);
 }
@@ -26,7 +26,7 @@ void gm_worker_pace_guess(struct gm_worker *worker)
 {
     const uint64_t flops_per_s = worker->turn.offer.flops_per_s;
     const struct gm_worker_segment *segment = &worker->segment;
-    if (!pace_known(worker) && flops_per_s > 0)
+    if (!step_time_is_known(worker) && flops_per_s > 0)
         worker->turn.pace = (struct gm_worker_pace){
             segment->terms.recipe, (double)segment->opened.cost.step_flops / (double)flops_per_s};
 }
@@ -48,23 +48,23 @@ bool gm_worker_pace_measure(struct gm_worker *worker, uint64_t now_ns)
     return true;
 }
 
-static double needed_s(const struct gm_worker *worker)
+static double remaining_steps_s(const struct gm_worker *worker)
 {
     return worker->turn.pace.step_s * (worker->segment.terms.count - worker->segment.head.count);
 }
 
-static double left_s(const struct gm_worker *worker)
+static double time_to_deadline_s(const struct gm_worker *worker)
 {
     return worker->due_ms > worker->now_ms ? (double)(worker->due_ms - worker->now_ms) / 1000 : 0;
 }
 
 bool gm_worker_pace_suffices(const struct gm_worker *worker)
 {
-    if (worker->due_ms == 0 || !pace_known(worker))
+    if (worker->due_ms == 0 || !step_time_is_known(worker))
         return true;
-    const double margin_s = needed_s(worker) / MARGIN_PART;
-    return needed_s(worker) + (worker->segment.head.count == 0 ? margin_s : -margin_s) <=
-           left_s(worker);
+    const double margin_s = remaining_steps_s(worker) / MARGIN_PART;
+    return remaining_steps_s(worker) + (worker->segment.head.count == 0 ? margin_s : -margin_s) <=
+           time_to_deadline_s(worker);
 }
 
 void gm_worker_pace_missed(struct gm_worker *worker, char out[static GM_WORKER_MISSED_SIZE])
@@ -74,7 +74,7 @@ void gm_worker_pace_missed(struct gm_worker *worker, char out[static GM_WORKER_M
     worker->turn.missed_ms = worker->now_ms;
     (void)snprintf(out, GM_WORKER_MISSED_SIZE,
                    "the replica needs about %.0f s and the worker has %.0f s left",
-                   needed_s(worker), left_s(worker));
+                   remaining_steps_s(worker), time_to_deadline_s(worker));
 }
 
 /* Declines a replica that would not finish in time, and returns whether it did. A lease of one step

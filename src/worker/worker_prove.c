@@ -32,20 +32,21 @@ void gm_worker_prove(struct gm_worker *worker, const struct gm_worker_event *eve
     gm_worker_put(worker, out);
 }
 
-static void refusal_note(struct gm_worker *worker, enum gm_status status, struct gm_bytes text)
+static void fault_set_from_refusal(struct gm_worker *worker, enum gm_status status,
+                                   struct gm_bytes text)
 {
     (void)gm_error_set(&worker->fault, status, "the broker %s: %.*s",
                        worker->phase == GM_WORKER_ASKING ? "gives no challenge" : "says",
                        (int)text.size_bytes, (const char *)text.data);
 }
 
-static void reply_note(struct gm_worker *worker, const struct gm_message *reply)
+static void fault_set_from_reply(struct gm_worker *worker, const struct gm_message *reply)
 {
     worker->fault.status = GM_OK;
     if (reply->type == GM_MESSAGE_ERROR)
-        refusal_note(worker, (enum gm_status)reply->error.status, reply->error.text);
+        fault_set_from_refusal(worker, (enum gm_status)reply->error.status, reply->error.text);
     else if (reply->type == GM_MESSAGE_LEASE_NONE)
-        refusal_note(worker, GM_BUSY, reply->lease_none.reason);
+        fault_set_from_refusal(worker, GM_BUSY, reply->lease_none.reason);
     else if (reply->type == GM_MESSAGE_VERDICT && reply->verdict.state == GM_VERDICT_PENDING)
         (void)gm_error_set(&worker->fault, GM_TIMEOUT, "the broker has not checked the answer");
     else if (reply->type == GM_MESSAGE_VERDICT && reply->verdict.state != GM_VERDICT_ACCEPTED)
@@ -57,7 +58,7 @@ void gm_worker_proof_note(struct gm_worker *worker, const struct gm_worker_event
     if (worker->phase == GM_WORKER_RELEASING) /* worker->fault already holds the reason. */
         return;
     if (event->kind == GM_WORKER_REPLY)
-        reply_note(worker, event->message);
+        fault_set_from_reply(worker, event->message);
     else if (event->status != GM_OK)
         (void)gm_error_set(&worker->fault, event->status, "%s", event->text);
 }

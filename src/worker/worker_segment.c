@@ -105,8 +105,8 @@ const char *gm_worker_suspension_text(const struct gm_worker *worker)
 
 /* ---- what the device reports ---- */
 
-static void opened(struct gm_worker *worker, const struct gm_worker_event *event,
-                   struct gm_worker_actions *out)
+static void on_segment_opened(struct gm_worker *worker, const struct gm_worker_event *event,
+                              struct gm_worker_actions *out)
 {
     const struct gm_recipe *recipe = event->opened->recipe;
     if (!gm_segment_suits(recipe) ||
@@ -126,8 +126,8 @@ static void opened(struct gm_worker *worker, const struct gm_worker_event *event
     }
 }
 
-static void stepped(struct gm_worker *worker, const struct gm_worker_event *event,
-                    struct gm_worker_actions *out)
+static void on_step_done(struct gm_worker *worker, const struct gm_worker_event *event,
+                         struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
     const struct gm_worker_stepped *step = event->stepped;
@@ -151,7 +151,7 @@ static void stepped(struct gm_worker *worker, const struct gm_worker_event *even
     segment->hungry_ms = worker->now_ms;
     segment->uploads =
         segment->terms.purpose == GM_SEGMENT_TRAIN &&
-        gm_segment_uploads(&segment->terms, segment->opened.recipe, segment->head.count);
+        gm_segment_result_is_uploaded(&segment->terms, segment->opened.recipe, segment->head.count);
     segment->step_bytes = step->held_bytes;
     segment->busy_ns += step->busy_ns;
     segment->device_count = step->device_count;
@@ -165,9 +165,9 @@ void gm_worker_segment_heard(struct gm_worker *worker, const struct gm_worker_ev
                              struct gm_worker_actions *out)
 {
     if (event->kind == GM_WORKER_SEGMENT_OPENED)
-        opened(worker, event, out);
+        on_segment_opened(worker, event, out);
     else if (event->kind == GM_WORKER_STEP_DONE)
-        stepped(worker, event, out);
+        on_step_done(worker, event, out);
     else
         gm_worker_evidence_heard(worker, event, out);
 }
@@ -206,7 +206,7 @@ bool gm_worker_segment_answers(const struct gm_worker_segment *segment)
 }
 
 /* Returns the first step, counted from the segment's start, whose input an audit may still need. */
-static uint32_t first_held(const struct gm_worker_segment *segment)
+static uint32_t first_held_step(const struct gm_worker_segment *segment)
 {
     const struct gm_worker_evidence *evidence = &segment->evidence;
     if (evidence->made < evidence->count)
@@ -220,7 +220,7 @@ uint64_t gm_worker_held_bytes(const struct gm_worker *worker)
 {
     const struct gm_worker_segment *segment = &worker->segment;
     const uint32_t states =
-        worker->phase == GM_WORKER_RUNNING ? segment->head.count - first_held(segment) : 1;
+        worker->phase == GM_WORKER_RUNNING ? segment->head.count - first_held_step(segment) : 1;
     return states * segment->step_bytes + segment->evidence.kept_bytes;
 }
 
@@ -250,7 +250,7 @@ static bool step_fits(const struct gm_worker *worker, const struct gm_worker_eve
     if (owed >= GM_SEGMENT_QUERIES_MAX / 2 || segment->commits.size_bytes >= COMMITS_BYTES_MAX)
         return false;
     return has_room(worker, event, 2 * segment->step_bytes) ||
-           (owed == 0 && first_held(segment) == segment->head.count);
+           (owed == 0 && first_held_step(segment) == segment->head.count);
 }
 
 /* ---- choosing the next action ---- */
@@ -287,8 +287,8 @@ struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uin
 {
     const struct gm_worker_segment *segment = &worker->segment;
     const struct gm_work work =
-        gm_segment_work(&segment->terms, segment->opened.recipe, segment->opened.cost,
-                        &segment->head, &worker->lease.task, worker->lease.lease);
+        gm_segment_attested_work(&segment->terms, segment->opened.recipe, segment->opened.cost,
+                                 &segment->head, &worker->lease.task, worker->lease.lease);
     return (struct gm_worker_done){.inputs_root = work.inputs_root,
                                    .outputs_root = work.outputs_root,
                                    .has_trace = work.has_trace,
@@ -323,7 +323,7 @@ static const char *steps_text(const struct gm_worker *worker, char out[static ST
     return out;
 }
 
-static void summary_mention(struct gm_worker *worker, struct gm_worker_actions *out)
+static void segment_summary_log(struct gm_worker *worker, struct gm_worker_actions *out)
 {
     static const char *const verbs[] = {[GM_SEGMENT_TRAIN] = "ran",
                                         [GM_SEGMENT_REPLAY] = "replayed",
@@ -353,7 +353,7 @@ static void segment_attest(struct gm_worker *worker, const struct gm_worker_even
     } else if (gm_worker_attest(worker, &done, event->unix_s, &err) != GM_OK) {
         gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, err.text, event, out);
     } else {
-        summary_mention(worker, out);
+        segment_summary_log(worker, out);
         out->keep[0] = gm_buf_view(&worker->attestation);
         gm_worker_enter(worker, GM_WORKER_ATTESTING, event, out);
     }
@@ -410,7 +410,8 @@ static void running_advance(struct gm_worker *worker, const struct gm_worker_eve
     }
     /* Commit at once when the held states fill half of the memory, so that the broker's reply can
        free them before the device has to wait. */
-    const uint64_t held_bytes = (segment->head.count - first_held(segment)) * segment->step_bytes;
+    const uint64_t held_bytes =
+        (segment->head.count - first_held_step(segment)) * segment->step_bytes;
     const bool urgent = segment->device == GM_DOES_NOTHING || is_ending(worker) ||
                         !has_room(worker, event, held_bytes + 2 * segment->step_bytes);
     gm_worker_commit_advance(worker, urgent, event, out);
@@ -432,7 +433,7 @@ void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_
         segment->evidence.delivered == segment->evidence.count)
         gm_worker_enter(worker, GM_WORKER_REPORTING, event, out);
     const uint32_t held =
-        worker->phase == GM_WORKER_RUNNING ? first_held(segment) : segment->head.count;
+        worker->phase == GM_WORKER_RUNNING ? first_held_step(segment) : segment->head.count;
     out->segment.active = true;
     out->segment.number = segment->number;
     out->segment.state = segment->uploads;

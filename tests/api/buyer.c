@@ -56,7 +56,7 @@ static void event_note(void *user, const gradmill_record *event)
         gradmill_context_cancel(buyer->context);
 }
 
-static void renew(struct buyer *buyer, const char *cancel_on)
+static void context_renew(struct buyer *buyer, const char *cancel_on)
 {
     gradmill_context_free(buyer->context);
     buyer->context = gradmill_context_new(event_note, buyer);
@@ -75,7 +75,7 @@ static size_t descriptors_count(void)
     return count;
 }
 
-static void without_credits(struct buyer *buyer)
+static void no_credits_check(struct buyer *buyer)
 {
     CHECK(gradmill_broker_account(buyer->context, broker) == GRADMILL_OK);
     CHECK(strcmp(TEXT("balance"), "0") == 0 && strcmp(TEXT("currency"), "pearls") == 0 &&
@@ -87,9 +87,9 @@ static void without_credits(struct buyer *buyer)
           GRADMILL_REFUSED);
     CHECK(NUMBER("needs_credits") == 1 && strcmp(TEXT("balance"), "0") == 0);
     CHECK(strstr(gradmill_context_error(buyer->context), "to get credits") != NULL);
-    renew(buyer, "transfer");
+    context_renew(buyer, "transfer");
     CHECK(gradmill_broker_submit(buyer->context, broker, job, NULL) == GRADMILL_CANCELLED);
-    renew(buyer, NULL);
+    context_renew(buyer, NULL);
     CHECK(gradmill_broker_jobs(buyer->context, broker) == GRADMILL_OK &&
           isnan(NUMBER("jobs.0.step")));
 
@@ -100,10 +100,10 @@ static void without_credits(struct buyer *buyer)
     do
         CHECK(gradmill_job_status(buyer->context, broker, buyer->job) == GRADMILL_OK);
     while (NUMBER("needs_credits") != 1);
-    renew(buyer, "status");
+    context_renew(buyer, "status");
     CHECK(gradmill_job_watch(buyer->context, broker, buyer->job) == GRADMILL_CANCELLED);
     CHECK(strcmp(TEXT("state"), "running") == 0);
-    renew(buyer, NULL);
+    context_renew(buyer, NULL);
     CHECK(gradmill_job_cancel(buyer->context, broker, buyer->job) == GRADMILL_OK);
     CHECK(strcmp(TEXT("was"), "running") == 0 && strcmp(TEXT("state"), "cancelled") == 0);
     CHECK(gradmill_job_watch(buyer->context, broker, buyer->job) == GRADMILL_CANCELLED);
@@ -115,7 +115,7 @@ static void without_credits(struct buyer *buyer)
     CHECK(descriptors_count() <= descriptors);
 }
 
-static void wrong_arguments(struct buyer *buyer, const char *line)
+static void wrong_arguments_check(struct buyer *buyer, const char *line)
 {
     gradmill_broker *none = broker;
     CHECK(gradmill_broker_open(buyer->context, "hello", NULL, &none) == GRADMILL_USAGE &&
@@ -134,7 +134,7 @@ static void wrong_arguments(struct buyer *buyer, const char *line)
 static void *submit_main(void *arg)
 {
     struct buyer *buyer = arg;
-    renew(buyer, NULL);
+    context_renew(buyer, NULL);
     CHECK(gradmill_broker_submit(buyer->context, broker, job, OPTIONS("budget=5", "id=once")) ==
           GRADMILL_OK);
     (void)snprintf(buyer->job, ID_SIZE, "%s", TEXT("job"));
@@ -167,10 +167,10 @@ static void watch_and_fetch(struct buyer *buyer, const char *dir)
 }
 
 /* Cancels gradmill_price at its first log event, which comes just before a device is measured. */
-static void price_cancelled(struct buyer *buyer, const char *line)
+static void price_cancel_check(struct buyer *buyer, const char *line)
 {
     char join[4096];
-    renew(buyer, "log");
+    context_renew(buyer, "log");
     (void)snprintf(join, sizeof join, "join=%s", line);
     CHECK(gradmill_price(buyer->context, OPTIONS(join, "device=cpu")) == GRADMILL_CANCELLED);
 }
@@ -178,14 +178,14 @@ static void price_cancelled(struct buyer *buyer, const char *line)
 int main(int argc, char **argv)
 {
     struct buyer *buyer = &(struct buyer){.context = NULL};
-    renew(buyer, NULL);
+    context_renew(buyer, NULL);
     CHECK(argc >= 4);
     job = argv[3];
     CHECK(gradmill_broker_open(buyer->context, argv[2], NULL, &broker) == GRADMILL_OK);
     if (strcmp(argv[1], "poor") == 0) {
-        without_credits(buyer);
-        wrong_arguments(buyer, argv[2]);
-        price_cancelled(buyer, argv[2]);
+        no_credits_check(buyer);
+        wrong_arguments_check(buyer, argv[2]);
+        price_cancel_check(buyer, argv[2]);
     } else if (strcmp(argv[1], "submit") == 0) {
         submit_together(buyer);
     } else {

@@ -29,7 +29,7 @@ static gradmill_status echo(gradmill_context *context, const char *option)
     return gm_call_run(context, "echo", table, (const char *[]){option, NULL}, options_echo, NULL);
 }
 
-static const char *threads(const gradmill_context *context)
+static const char *result_threads_text(const gradmill_context *context)
 {
     return gradmill_record_text(gradmill_context_result(context), "threads");
 }
@@ -39,12 +39,12 @@ Test(context, an_option_beats_the_environment_which_beats_the_default)
     gradmill_context *context = gradmill_context_new(NULL, NULL);
     cr_assert_eq(unsetenv("GRADMILL_THREADS"), 0);
     cr_assert_eq(echo(context, NULL), GRADMILL_OK);
-    cr_assert_str_eq(threads(context), "4");
+    cr_assert_str_eq(result_threads_text(context), "4");
     cr_assert_eq(setenv("GRADMILL_THREADS", "5", 1), 0);
     cr_assert_eq(echo(context, NULL), GRADMILL_OK);
-    cr_assert_str_eq(threads(context), "5");
+    cr_assert_str_eq(result_threads_text(context), "5");
     cr_assert_eq(echo(context, "threads=a=b"), GRADMILL_OK);
-    cr_assert_str_eq(threads(context), "a=b");
+    cr_assert_str_eq(result_threads_text(context), "a=b");
     gradmill_context_free(context);
 }
 
@@ -101,20 +101,20 @@ Test(context, a_closed_pipe_does_not_end_the_host)
     gradmill_context_free(context);
 }
 
-static void post(void *ctx)
+static void semaphore_post(void *ctx)
 {
     (void)sem_post(ctx);
 }
 
 static enum gm_status wait_for_cancel(struct gm_call *call, void *ctx, struct gm_error *err)
 {
-    GM_TRY(gm_call_wake_begin(call, post, ctx, err));
-    gm_call_wake_end(call); /* Ending the wait must not call the wake callback. */
+    GM_TRY(gm_call_cancel_hook_add(call, semaphore_post, ctx, err));
+    gm_call_cancel_hook_remove(call); /* Ending the wait must not call the wake callback. */
     cr_assert_neq(sem_trywait(ctx), 0);
-    GM_TRY(gm_call_wake_begin(call, post, ctx, err));
+    GM_TRY(gm_call_cancel_hook_add(call, semaphore_post, ctx, err));
     gm_call_log(call, GM_LOG_WARN, "waiting \xff");
     cr_assert_eq(sem_wait(ctx), 0);
-    gm_call_wake_end(call);
+    gm_call_cancel_hook_remove(call);
     return GM_CANCELLED;
 }
 

@@ -14,7 +14,7 @@ static char made[PATHS_MAX][PATH_CHARS];
 static int made_count;
 
 /* Creates a file under the fake root, or a folder if `text` is NULL. */
-static void put(const char *name, const char *text)
+static void fake_path_create(const char *name, const char *text)
 {
     cr_assert_lt(made_count, PATHS_MAX);
     char *path = made[made_count++];
@@ -37,7 +37,7 @@ static void machine_make(void)
                                           "sys/bus/pci/devices/0000:01:00.0"};
     cr_assert_not_null(mkdtemp(root));
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        put(folders[i], NULL);
+        fake_path_create(folders[i], NULL);
     /* No GPU has this number, so any real one is hidden from the test. */
     cr_assert_eq(setenv("CUDA_VISIBLE_DEVICES", "99", 1), 0);
     cr_assert_eq(unsetenv("OCL_ICD_VENDORS"), 0);
@@ -54,13 +54,13 @@ TestSuite(presence, .init = machine_make, .fini = machine_remove);
 
 static void pci_put(const char *kind, const char *vendor)
 {
-    put("sys/bus/pci/devices/0000:01:00.0/class", kind);
-    put("sys/bus/pci/devices/0000:01:00.0/vendor", vendor);
+    fake_path_create("sys/bus/pci/devices/0000:01:00.0/class", kind);
+    fake_path_create("sys/bus/pci/devices/0000:01:00.0/vendor", vendor);
 }
 
 /* Returns whether a GPU is reported as missing, with `text` in the reason. `backend` names a
    backend that has found a GPU, or is NULL. */
-static bool says(const char *backend, const char *text)
+static bool missing_reason_has(const char *backend, const char *text)
 {
     struct gm_device_list list = {.count = backend != NULL};
     struct gm_error why;
@@ -71,30 +71,31 @@ static bool says(const char *backend, const char *text)
 
 Test(presence, a_container_may_have_only_the_second_card)
 {
-    put("dev/nvidiactl", "");
+    fake_path_create("dev/nvidiactl", "");
     cr_assert(!gm_gpu_node_exists(root));
-    put("dev/nvidia1", "");
+    fake_path_create("dev/nvidia1", "");
     cr_assert(gm_gpu_node_exists(root));
-    cr_assert(says(NULL, "--gpus all"));
+    cr_assert(missing_reason_has(NULL, "--gpus all"));
 }
 
 Test(presence, a_card_without_its_driver_is_named_unless_the_user_hides_it)
 {
     pci_put("0x030200\n", "0x10de\n");
-    cr_assert(says(NULL, "NVIDIA's driver") && says("opencl", "NVIDIA's driver"));
-    cr_assert(!says("cuda", ""));
+    cr_assert(missing_reason_has(NULL, "NVIDIA's driver") &&
+              missing_reason_has("opencl", "NVIDIA's driver"));
+    cr_assert(!missing_reason_has("cuda", ""));
     cr_assert_eq(setenv("CUDA_VISIBLE_DEVICES", "", 1), 0);
-    cr_assert(!says(NULL, ""));
+    cr_assert(!missing_reason_has(NULL, ""));
     pci_put("0x030000\n", "0x1002\n");
-    cr_assert(says(NULL, "an AMD GPU") && !says("opencl", ""));
+    cr_assert(missing_reason_has(NULL, "an AMD GPU") && !missing_reason_has("opencl", ""));
     cr_assert_eq(setenv("OCL_ICD_VENDORS", "/dev/null", 1), 0);
-    cr_assert(!says(NULL, ""));
+    cr_assert(!missing_reason_has(NULL, ""));
 }
 
 Test(presence, a_bridge_or_the_display_adapter_of_a_server_is_no_gpu)
 {
     pci_put("0x060400\n", "0x8086\n");
-    cr_assert(!says(NULL, ""));
+    cr_assert(!missing_reason_has(NULL, ""));
     pci_put("0x030000\n", "0x1a03\n");
-    cr_assert(!says(NULL, ""));
+    cr_assert(!missing_reason_has(NULL, ""));
 }

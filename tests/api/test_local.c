@@ -148,7 +148,7 @@ static double number_of(const struct watch *watch, const char *path)
     return gradmill_record_number(gradmill_context_result(watch->context), path);
 }
 
-static void succeeds(const struct watch *watch, gradmill_status status)
+static void success_expect(const struct watch *watch, gradmill_status status)
 {
     cr_assert_eq(status, GRADMILL_OK, "%s", gradmill_context_error(watch->context));
 }
@@ -157,7 +157,8 @@ static void succeeds(const struct watch *watch, gradmill_status status)
 static void base_make(struct watch *watch)
 {
     folder_enter();
-    succeeds(watch, gradmill_train(watch_renew(watch, NULL, 0), "job.json", OPTIONS("out=base")));
+    success_expect(watch,
+                   gradmill_train(watch_renew(watch, NULL, 0), "job.json", OPTIONS("out=base")));
     cr_assert_eq(symlink("../gpt2.json", "base/tokenizer.json"), 0);
     file_write("base/tokenizer_config.json", "{\"eos_token\": \"<|im_end|>\"}", 1);
     file_write(
@@ -187,7 +188,7 @@ Test(local, a_cancelled_run_resumes_to_the_same_hash_and_leaves_nothing_open)
     cr_assert(number_of(&watch, "step") == 3 && watch.checkpoint_step == 3);
     context = watch_renew(&watch, NULL, 0);
     cr_assert_eq(gradmill_train(context, "job.json", OPTIONS("out=b")), GRADMILL_EXISTS);
-    succeeds(&watch, gradmill_train(context, "job.json", OPTIONS("out=b", "resume")));
+    success_expect(&watch, gradmill_train(context, "job.json", OPTIONS("out=b", "resume")));
     cr_assert_eq(watch.steps, STEPS - 3);
     cr_assert_str_eq(text_of(&watch, "params"), hash);
     cr_assert_eq(entry_count("/proc/self/fd"), descriptors);
@@ -200,7 +201,7 @@ Test(local, a_cancel_while_the_weights_are_read_keeps_the_checkpoint)
     char hash[HASH_SIZE];
     const char *const *options = OPTIONS("out=b", "resume");
     base_make(&watch);
-    succeeds(&watch, gradmill_train(watch.context, "chat.json", OPTIONS("out=a")));
+    success_expect(&watch, gradmill_train(watch.context, "chat.json", OPTIONS("out=a")));
     (void)snprintf(hash, sizeof hash, "%s", text_of(&watch, "params"));
     cr_assert_str_eq(text_of(&watch, "weights"), "adapter_model.safetensors");
     cr_assert_eq(gradmill_train(watch_renew(&watch, "step", 1), "chat.json", options),
@@ -208,7 +209,7 @@ Test(local, a_cancel_while_the_weights_are_read_keeps_the_checkpoint)
     cr_assert_eq(gradmill_train(watch_renew(&watch, "log", 1), "chat.json", options),
                  GRADMILL_CANCELLED);
     cr_assert_eq(watch.steps, 0);
-    succeeds(&watch, gradmill_train(watch_renew(&watch, NULL, 0), "chat.json", options));
+    success_expect(&watch, gradmill_train(watch_renew(&watch, NULL, 0), "chat.json", options));
     cr_assert_eq(watch.steps, 2);
     cr_assert_str_eq(text_of(&watch, "params"), hash);
     watch_end(&watch);
@@ -254,7 +255,7 @@ Test(local, a_dry_run_counts_or_names_the_faulty_line)
     struct watch watch = {0};
     base_make(&watch);
     gradmill_context *context = watch_renew(&watch, NULL, 0);
-    succeeds(&watch, gradmill_train(context, "chat.json", OPTIONS("dry-run")));
+    success_expect(&watch, gradmill_train(context, "chat.json", OPTIONS("dry-run")));
     cr_assert(number_of(&watch, "steps") == 3 && number_of(&watch, "tokens") == 3 * 2 * 32);
     cr_assert(number_of(&watch, "data.documents") == 12 && watch.steps == 0);
     cr_assert_lt(number_of(&watch, "data_targets"), number_of(&watch, "data_tokens"));
@@ -274,8 +275,8 @@ Test(local, a_dry_run_counts_or_names_the_faulty_line)
 static void model_make(struct watch *watch)
 {
     base_make(watch);
-    succeeds(watch,
-             gradmill_model_open(watch->context, "base", OPTIONS("window=100"), &watch->model));
+    success_expect(
+        watch, gradmill_model_open(watch->context, "base", OPTIONS("window=100"), &watch->model));
     cr_assert(number_of(watch, "window") == 100 && number_of(watch, "chat") == 1);
 }
 
@@ -286,7 +287,7 @@ Test(local, a_text_depends_on_its_call_alone_and_can_be_cancelled)
     const char *const *options = OPTIONS("tokens=60", "seed=2", "temperature=5");
     model_make(&watch);
     cr_assert_eq(unlink("base/model.safetensors"), 0);
-    succeeds(&watch, gradmill_model_generate(watch.context, watch.model, "The fox", options));
+    success_expect(&watch, gradmill_model_generate(watch.context, watch.model, "The fox", options));
     cr_assert_str_eq(text_of(&watch, "finish_reason"), "length");
     cr_assert(watch.tokens == 60 && watch.busy >= 60);
     cr_assert_str_eq(watch.text, text_of(&watch, "text"));
@@ -297,10 +298,10 @@ Test(local, a_text_depends_on_its_call_alone_and_can_be_cancelled)
                  GRADMILL_CANCELLED);
     cr_assert_eq(gradmill_record_count(gradmill_context_result(context), "tokens"), 5);
     context = watch_renew(&watch, NULL, 0);
-    succeeds(&watch, gradmill_model_generate(context, watch.model, "The fox", options));
+    success_expect(&watch, gradmill_model_generate(context, watch.model, "The fox", options));
     cr_assert_str_eq(text_of(&watch, "text"), first);
-    succeeds(&watch, gradmill_model_generate(context, watch.model, "The fox",
-                                             OPTIONS("tokens=60", "temperature=5")));
+    success_expect(&watch, gradmill_model_generate(context, watch.model, "The fox",
+                                                   OPTIONS("tokens=60", "temperature=5")));
     cr_assert_neq(strcmp(text_of(&watch, "text"), first), 0);
     watch_end(&watch);
 }
@@ -324,12 +325,12 @@ Test(local, a_conversation_goes_through_the_template_and_fits_the_window)
     char longer[TEXT_SIZE];
     model_make(&watch);
     gradmill_context *context = watch.context;
-    succeeds(&watch,
-             gradmill_model_chat(context, watch.model, messages,
-                                 OPTIONS("tokens=2", "tools=[{\"function\": {\"name\": \"f\"}}]")));
+    success_expect(&watch, gradmill_model_chat(
+                               context, watch.model, messages,
+                               OPTIONS("tokens=2", "tools=[{\"function\": {\"name\": \"f\"}}]")));
     prompt_expect(&watch, "f;system:Suser:Qassistant:7tool:Tuser:Rassistant:");
-    succeeds(&watch,
-             gradmill_model_chat(context, watch.model, messages, OPTIONS("tokens=75", "truncate")));
+    success_expect(&watch, gradmill_model_chat(context, watch.model, messages,
+                                               OPTIONS("tokens=75", "truncate")));
     prompt_expect(&watch, "system:Suser:Rassistant:");
     cr_assert(number_of(&watch, "dropped") == 3);
     (void)snprintf(longer, sizeof longer, "[{\"role\": \"user\", \"content\": \"%0900d\"}]", 0);

@@ -9,7 +9,7 @@
 static json_t *value_of(const struct gm_matching *matching, const char *content, bool reference)
 {
     json_t *message = json_pack("{s:s}", "content", content);
-    json_t *value = gm_matching_value(matching, message, reference);
+    json_t *value = gm_matching_answer_normalize(matching, message, reference);
     cr_assert_not_null(value);
     json_decref(message);
     return value;

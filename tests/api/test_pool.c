@@ -20,7 +20,7 @@ Test(pool, an_address_shows_how_far_it_reaches)
     };
     for (enum gm_reach reach = GM_REACH_MACHINE; reach <= GM_REACH_ANYWHERE; reach++) {
         for (const char *const *address = addresses[reach]; *address != NULL; address++)
-            cr_assert_eq(gm_reach_of(*address), reach, "%s", *address);
+            cr_assert_eq(gm_addresses_widest_reach(*address), reach, "%s", *address);
     }
 }
 
@@ -95,7 +95,7 @@ static uint64_t silence_pass(struct gm_outage *outage, uint64_t *now_ms, uint64_
     uint64_t excused_ms = 0;
     for (; *now_ms < heard_ms + length_ms; *now_ms += POLL_MS) {
         const uint64_t from_ms = outage->until_ms > *now_ms ? outage->until_ms : *now_ms;
-        if (gm_outage_excuse(outage, heard_ms, *now_ms))
+        if (gm_outage_should_report(outage, heard_ms, *now_ms))
             excused_ms += *now_ms + RETURN_MS - from_ms;
     }
     return excused_ms;
@@ -105,7 +105,7 @@ Test(pool, a_cut_is_excused_before_three_heartbeats_are_missed_and_until_after_i
 {
     struct gm_outage outage = {0};
     uint64_t now_ms = 1000;
-    cr_assert_not(gm_outage_excuse(&outage, 0, MINUTE_MS), "no worker runs there");
+    cr_assert_not(gm_outage_should_report(&outage, 0, MINUTE_MS), "no worker runs there");
     cr_assert_eq(silence_pass(&outage, &now_ms, 2000), 0);
     cr_assert_gt(silence_pass(&outage, &now_ms, 3000), 0);
     cr_assert_geq(silence_pass(&outage, &now_ms, 5 * MINUTE_MS), 5 * MINUTE_MS - 5000);
@@ -135,6 +135,6 @@ Test(pool, a_host_that_keeps_cutting_its_tunnel_stalls_only_a_fifth_of_the_time)
 Test(pool, the_sleep_of_this_machine_uses_no_allowance)
 {
     struct gm_outage outage = {0};
-    cr_assert(gm_outage_excuse(&outage, 1000, 600 * MINUTE_MS));
+    cr_assert(gm_outage_should_report(&outage, 1000, 600 * MINUTE_MS));
     cr_assert_eq(outage.used_ms, RETURN_MS);
 }

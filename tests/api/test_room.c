@@ -23,42 +23,47 @@ static const struct gm_room_limits WORKER = {.host_memory_auto = true, .offered 
 static const struct gm_room_limits LOCAL = {.host_memory_auto = true};
 static const uint64_t REFUSED = UINT64_MAX;
 
-static uint64_t alone(const struct gm_device_info *device, struct gm_room_limits limits,
-                      uint64_t ram_bytes, uint64_t own_bytes)
+static uint64_t single_device_room(const struct gm_device_info *device,
+                                   struct gm_room_limits limits, uint64_t ram_bytes,
+                                   uint64_t own_bytes)
 {
     struct gm_device_options options;
     const struct gm_room_free is_free = {ram_bytes, own_bytes, false};
-    return gm_room_share(&device, 1, 0, &limits, is_free, &options) ? options.memory_bytes_max
-                                                                    : REFUSED;
+    return gm_room_share_compute(&device, 1, 0, &limits, is_free, &options)
+               ? options.memory_bytes_max
+               : REFUSED;
 }
 
 Test(room, an_offered_cpu_leaves_the_process_its_margin)
 {
-    cr_assert_eq(alone(&cpu, WORKER, 4 * GIB, 0), 4 * GIB - 640 * MIB);
-    cr_assert_eq(alone(&cpu_again, WORKER, 4 * GIB, 0), 4 * GIB - 640 * MIB);
-    cr_assert_eq(alone(&cpu, WORKER, 400 * MIB, 0), 300 * MIB, "a small container still works");
-    cr_assert_eq(alone(&cpu, WORKER, 0, 0), REFUSED, "a limit of 0 would be none");
-    cr_assert_eq(alone(&cpu, LOCAL, 4 * GIB, 0), 0, "the owner's own job may take the machine");
+    cr_assert_eq(single_device_room(&cpu, WORKER, 4 * GIB, 0), 4 * GIB - 640 * MIB);
+    cr_assert_eq(single_device_room(&cpu_again, WORKER, 4 * GIB, 0), 4 * GIB - 640 * MIB);
+    cr_assert_eq(single_device_room(&cpu, WORKER, 400 * MIB, 0), 300 * MIB,
+                 "a small container still works");
+    cr_assert_eq(single_device_room(&cpu, WORKER, 0, 0), REFUSED, "a limit of 0 would be none");
+    cr_assert_eq(single_device_room(&cpu, LOCAL, 4 * GIB, 0), 0,
+                 "the owner's own job may take the machine");
 }
 
 Test(room, a_given_limit_stands_unless_it_could_hang_the_machine)
 {
     struct gm_room_limits given = WORKER;
     given.all.memory_bytes_max = 20 * GIB;
-    cr_assert_eq(alone(&cpu, given, 8 * GIB, 0), 20 * GIB);
-    cr_assert_eq(alone(&integrated, given, 8 * GIB, 0), 20 * GIB);
-    cr_assert_eq(alone(&card, given, 8 * GIB, 8 * GIB), 20 * GIB);
-    cr_assert_eq(alone(&spark, given, 100 * GIB, 0), 20 * GIB);
-    cr_assert_eq(alone(&spark, given, 8 * GIB, 0), 7 * GIB);
+    cr_assert_eq(single_device_room(&cpu, given, 8 * GIB, 0), 20 * GIB);
+    cr_assert_eq(single_device_room(&integrated, given, 8 * GIB, 0), 20 * GIB);
+    cr_assert_eq(single_device_room(&card, given, 8 * GIB, 8 * GIB), 20 * GIB);
+    cr_assert_eq(single_device_room(&spark, given, 100 * GIB, 0), 20 * GIB);
+    cr_assert_eq(single_device_room(&spark, given, 8 * GIB, 0), 7 * GIB);
 }
 
-static uint64_t paged(const struct gm_device_info *device, struct gm_room_limits limits,
-                      uint64_t own_bytes)
+static uint64_t paging_device_room(const struct gm_device_info *device,
+                                   struct gm_room_limits limits, uint64_t own_bytes)
 {
     struct gm_device_options options;
     const struct gm_room_free is_free = {32 * GIB, own_bytes, true};
-    return gm_room_share(&device, 1, 0, &limits, is_free, &options) ? options.memory_bytes_max
-                                                                    : REFUSED;
+    return gm_room_share_compute(&device, 1, 0, &limits, is_free, &options)
+               ? options.memory_bytes_max
+               : REFUSED;
 }
 
 Test(room, a_card_that_pages_gets_only_what_stays_in_the_card)
@@ -67,33 +72,38 @@ Test(room, a_card_that_pages_gets_only_what_stays_in_the_card)
     struct gm_room_limits given = WORKER, reserving = WORKER;
     given.all.memory_bytes_max = 20 * GIB;
     reserving.reserve_bytes = 2 * GIB;
-    cr_assert_eq(paged(&card, LOCAL, 22 * GIB), 22 * GIB - margin, "CUDA is not asked");
-    cr_assert_eq(paged(&opencl_card, WORKER, 22 * GIB), 22 * GIB - margin);
-    cr_assert_eq(paged(&card, given, 24 * GIB), 20 * GIB);
-    cr_assert_eq(paged(&card, given, 8 * GIB), 8 * GIB - margin, "no allocation would fail");
-    cr_assert_eq(paged(&card, reserving, 8 * GIB), 6 * GIB - margin);
-    cr_assert_eq(paged(&card, WORKER, GIB), REFUSED);
-    cr_assert_eq(paged(&cpu, WORKER, 0), alone(&cpu, WORKER, 32 * GIB, 0));
+    cr_assert_eq(paging_device_room(&card, LOCAL, 22 * GIB), 22 * GIB - margin,
+                 "CUDA is not asked");
+    cr_assert_eq(paging_device_room(&opencl_card, WORKER, 22 * GIB), 22 * GIB - margin);
+    cr_assert_eq(paging_device_room(&card, given, 24 * GIB), 20 * GIB);
+    cr_assert_eq(paging_device_room(&card, given, 8 * GIB), 8 * GIB - margin,
+                 "no allocation would fail");
+    cr_assert_eq(paging_device_room(&card, reserving, 8 * GIB), 6 * GIB - margin);
+    cr_assert_eq(paging_device_room(&card, WORKER, GIB), REFUSED);
+    cr_assert_eq(paging_device_room(&cpu, WORKER, 0),
+                 single_device_room(&cpu, WORKER, 32 * GIB, 0));
 }
 
 Test(room, an_integrated_gpu_keeps_to_the_available_ram_in_every_verb)
 {
     struct gm_room_limits reserving = LOCAL;
     reserving.reserve_bytes = 32 * GIB;
-    cr_assert_eq(alone(&spark, LOCAL, 40 * GIB, 0), 38 * GIB);
-    cr_assert_eq(alone(&spark, reserving, 40 * GIB, 0), 7 * GIB);
-    cr_assert_eq(alone(&spark, reserving, 30 * GIB, 0), REFUSED);
-    cr_assert_eq(alone(&integrated, LOCAL, 8 * GIB, 512 * MIB), 7 * GIB);
-    cr_assert_eq(alone(&integrated, LOCAL, 8 * GIB, 90 * GIB), 90 * GIB - 384 * MIB,
+    cr_assert_eq(single_device_room(&spark, LOCAL, 40 * GIB, 0), 38 * GIB);
+    cr_assert_eq(single_device_room(&spark, reserving, 40 * GIB, 0), 7 * GIB);
+    cr_assert_eq(single_device_room(&spark, reserving, 30 * GIB, 0), REFUSED);
+    cr_assert_eq(single_device_room(&integrated, LOCAL, 8 * GIB, 512 * MIB), 7 * GIB);
+    cr_assert_eq(single_device_room(&integrated, LOCAL, 8 * GIB, 90 * GIB), 90 * GIB - 384 * MIB,
                  "what the firmware has set aside is not in the system's RAM");
-    cr_assert_eq(alone(&integrated, LOCAL, 400 * GIB, 0), 96 * GIB, "the driver gives no more");
+    cr_assert_eq(single_device_room(&integrated, LOCAL, 400 * GIB, 0), 96 * GIB,
+                 "the driver gives no more");
 }
 
 Test(room, a_card_keeps_to_its_own_free_memory)
 {
-    cr_assert_eq(alone(&opencl_card, WORKER, 2 * GIB, 16 * GIB), 16 * GIB - 384 * MIB);
-    cr_assert_eq(alone(&opencl_card, WORKER, 64 * GIB, 0), REFUSED);
-    cr_assert_eq(alone(&card, WORKER, 2 * GIB, 16 * GIB), 0, "CUDA asks when it opens the card");
+    cr_assert_eq(single_device_room(&opencl_card, WORKER, 2 * GIB, 16 * GIB), 16 * GIB - 384 * MIB);
+    cr_assert_eq(single_device_room(&opencl_card, WORKER, 64 * GIB, 0), REFUSED);
+    cr_assert_eq(single_device_room(&card, WORKER, 2 * GIB, 16 * GIB), 0,
+                 "CUDA asks when it opens the card");
 }
 
 /* Returns all RAM that the devices may take together, and stores how many got no room. */
@@ -107,7 +117,7 @@ static uint64_t ram_claimed(const struct gm_device_info *const *devices, uint32_
         const bool ram = devices[i] != &card && devices[i] != &opencl_card;
         const struct gm_room_free is_free = {ram_bytes, ram ? 0 : 24 * GIB, false};
         struct gm_device_options options;
-        if (!gm_room_share(devices, count, i, limits, is_free, &options)) {
+        if (!gm_room_share_compute(devices, count, i, limits, is_free, &options)) {
             ++*refused;
             continue;
         }
@@ -149,5 +159,6 @@ Test(room, given_host_memory_comes_before_the_cpu)
     cr_assert_eq(refused, 0);
     cr_assert_eq(ram_claimed(devices, 2, &limits, 31 * GIB, &refused), 30 * GIB);
     cr_assert_eq(refused, 1);
-    cr_assert_eq(alone(&cpu, limits, 16 * GIB, 0), 15 * GIB / 2, "a CPU alone still works");
+    cr_assert_eq(single_device_room(&cpu, limits, 16 * GIB, 0), 15 * GIB / 2,
+                 "a CPU alone still works");
 }

@@ -87,7 +87,7 @@ Test(sweep, the_shares_follow_the_quotes_and_add_up_to_the_budget)
         total.parts[i] = (struct gm_sweep_part){.job = json_object(), .budget_nano = suggested[i]};
     for (size_t b = 0; b < sizeof budgets / sizeof *budgets; b++) {
         uint64_t sum = 0;
-        cr_assert_eq(gm_sweep_total_divide(&total, budgets[b], "", NULL), GM_OK);
+        cr_assert_eq(gm_sweep_budget_divide(&total, budgets[b], "", NULL), GM_OK);
         for (size_t i = 0; i < total.count; i++)
             sum += gm_sweep_job_nano(total.parts[i].job, "budget");
         const double middle = (double)gm_sweep_job_nano(total.parts[1].job, "budget") / (double)sum;

@@ -64,7 +64,7 @@ static bool state_is(gradmill_worker *worker, const char *state)
     return is;
 }
 
-static void first_task(struct guest *guest)
+static void first_task_check(struct guest *guest)
 {
     CHECK(sched_getscheduler(0) != SCHED_IDLE);
     CHECK(entries_count("/proc/self/task", SCHED_IDLE) > 0);
@@ -75,7 +75,7 @@ static void first_task(struct guest *guest)
     gradmill_context_cancel(guest->context);
 }
 
-static void heard(void *user, const gradmill_record *event)
+static void on_worker_event(void *user, const gradmill_record *event)
 {
     struct guest *guest = user;
     const char *kind = gradmill_record_text(event, "event");
@@ -88,12 +88,12 @@ static void heard(void *user, const gradmill_record *event)
     CHECK(gradmill_record_number(event, "accepted") == ++guest->tasks);
     /* An event about a task from an earlier run reports no operations, and does not count here. */
     if (gradmill_record_number(event, "operations") > 0 && guest->own_tasks++ == 0)
-        first_task(guest);
+        first_task_check(guest);
 }
 
 static void guest_open(struct guest *guest, const char *line, gradmill_options options)
 {
-    *guest = (struct guest){.context = gradmill_context_new(heard, guest)};
+    *guest = (struct guest){.context = gradmill_context_new(on_worker_event, guest)};
     CHECK(gradmill_worker_open(guest->context, line, options, &guest->worker) == GRADMILL_OK);
 }
 
@@ -110,7 +110,7 @@ static void guest_close(struct guest *guest)
     gradmill_context_free(guest->context);
 }
 
-static void mistakes(const char *line, gradmill_worker *done)
+static void bad_calls_check(const char *line, gradmill_worker *done)
 {
     gradmill_context *context = gradmill_context_new(NULL, NULL);
     gradmill_worker *worker = done;
@@ -139,7 +139,7 @@ static void work_once(const char *line, const char *policy)
     CHECK(guest.ready == 1 && guest.tasks > 0 && guest.lines > 0);
     CHECK(state_is(guest.worker, "ended"));
     CHECK(sched_getaffinity(0, sizeof after, &after) == 0 && CPU_EQUAL(&before, &after));
-    mistakes(line, guest.worker);
+    bad_calls_check(line, guest.worker);
     guest_close(&guest);
 }
 

@@ -80,7 +80,8 @@ static double income(double caught, double spared)
     return pow(1 - caught, 1 + HELD) / (1 - spared + 1e-9);
 }
 
-static void complain(const struct game *g, const struct play *play, const char *what, double found)
+static void cheat_failure_print(const struct game *g, const struct play *play, const char *what,
+                                double found)
 {
     (void)printf("%s: %s: ", g->name, what);
     for (uint32_t i = 0; i < play->count; i++) {
@@ -99,15 +100,15 @@ static void complain(const struct game *g, const struct play *play, const char *
 
 /* Calculates a cheat's saving and income. Returns false if it earns too much, or is detected too
    rarely. */
-static bool judge(struct game *g, struct play *play)
+static bool cheat_is_unprofitable(struct game *g, struct play *play)
 {
     uint32_t by_kind[2] = {0, 0}, of_kind[2] = {0, 0};
     play->spared =
-        idle_share(&g->idle, play->lies, play->count) / (play->extent == SHOWS_HALF ? 2 : 1);
+        idle_saved_share(&g->idle, play->lies, play->count) / (play->extent == SHOWS_HALF ? 2 : 1);
     for (uint32_t i = 0; i < CHALLENGES; i++) {
         bool full = kind_of(i) == GM_CHALLENGE_FULL_SET;
         of_kind[full]++;
-        by_kind[full] += shown_finds(&g->shown, i, play->lies, play->count, play->extent);
+        by_kind[full] += shown_exposes_lies(&g->shown, i, play->lies, play->count, play->extent);
     }
     const double found = (double)by_kind[0] / of_kind[0];
     const double caught = (double)(by_kind[0] + by_kind[1]) / CHALLENGES;
@@ -124,11 +125,11 @@ static bool judge(struct game *g, struct play *play)
     if (play->income > g->worst[little])
         g->worst[little] = play->income;
     if (play->income > (little ? 1 : 0.5)) {
-        complain(g, play, "lying pays", found);
+        cheat_failure_print(g, play, "lying pays", found);
         holds = false;
     }
     if (found < play->spared - 4.5 * noise - 0.01) {
-        complain(g, play, "found less often than it spares", found);
+        cheat_failure_print(g, play, "found less often than it spares", found);
         holds = false;
     }
     return holds;
@@ -147,7 +148,7 @@ static void keep_best(struct play *firsts, const struct play *play)
     }
 }
 
-static bool play_ones(struct game *g, struct play *firsts)
+static bool single_cheats_play(struct game *g, struct play *firsts)
 {
     bool holds = true;
     for (uint64_t t = 0; t < g->iterations; t++) {
@@ -156,7 +157,7 @@ static bool play_ones(struct game *g, struct play *firsts)
                 struct play play = {.lies = {{t, v, i % 2 == 0 ? IDLE_ZEROS : IDLE_KNOWN}},
                                     .count = 1,
                                     .extent = i < 2 ? SHOWS_WHOLE : SHOWS_HALF};
-                holds = judge(g, &play) && holds;
+                holds = cheat_is_unprofitable(g, &play) && holds;
                 keep_best(firsts, &play);
             }
         }
@@ -176,7 +177,7 @@ static struct idle_lie any_lie(const struct game *g, struct gm_draw *draw)
 }
 
 /* Tries random pairs of cheats, and pairs that include one of the best single cheats. */
-static bool play_twos(struct game *g, const struct play *firsts)
+static bool cheat_pairs_play(struct game *g, const struct play *firsts)
 {
     struct gm_draw draw = {.seed = g->program->value_count};
     bool holds = true;
@@ -184,7 +185,7 @@ static bool play_twos(struct game *g, const struct play *firsts)
         struct play play = {.count = 2, .extent = i % 4 == 3 ? SHOWS_HALF : SHOWS_WHOLE};
         play.lies[0] = i % 2 == 0 ? any_lie(g, &draw) : firsts[i / 2 % FIRSTS].lies[0];
         play.lies[1] = any_lie(g, &draw);
-        holds = judge(g, &play) && holds;
+        holds = cheat_is_unprofitable(g, &play) && holds;
     }
     return holds;
 }
@@ -218,8 +219,8 @@ static bool game_play_by(enum gm_challenge_draw draw, const char *name,
         holds = shown_draw(&g.shown, i, kind_of(i), draw, &err) == GM_OK;
     if (!holds)
         (void)printf("%s: %s\n", name, err.text);
-    holds = holds && play_ones(&g, firsts);
-    holds = holds && play_twos(&g, firsts);
+    holds = holds && single_cheats_play(&g, firsts);
+    holds = holds && cheat_pairs_play(&g, firsts);
     (void)printf("%-20s %5u operations: the best liar earns %.2f; who spares little %.2f\n", name,
                  program->node_count, g.worst[0], g.worst[1]);
     (void)fflush(stdout);
@@ -388,8 +389,8 @@ static bool batches_play(struct gm_training_setup setup, bool adapter)
 /* Checks that generating GRPO's tokens with a cheaper model is a loss at the job's replay rate,
    though it would pay at the usual rate. A replay costs the cheater only that segment's pay, since
    it avoids the dispute and so keeps its escrow. */
-static bool tokens_play(const char *name, const struct gm_recipe *recipe,
-                        const struct gm_recipe_programs *programs)
+static bool cheap_tokens_play(const char *name, const struct gm_recipe *recipe,
+                              const struct gm_recipe_programs *programs)
 {
     const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);
     double best = 0, usual = 0;
@@ -407,8 +408,8 @@ static bool tokens_play(const char *name, const struct gm_recipe *recipe,
 
 /* Tries the cheats on two GRPO programs: one that checks four short answers, and an update whose
    answers share a long prompt. */
-static bool classes_play(const char *model_name, const struct gm_model *model,
-                         const struct gm_rollout_sampling *sampling)
+static bool grpo_shapes_play(const char *model_name, const struct gm_model *model,
+                             const struct gm_rollout_sampling *sampling)
 {
     const uint32_t seq = sampling->tokens;
     const struct gm_packed_shape shape = {8, seq, seq / 2, 0, seq, seq + seq / 2};
@@ -427,7 +428,7 @@ static bool classes_play(const char *model_name, const struct gm_model *model,
 }
 
 /* Tries the cheats on both programs of a GRPO job, and on its generated tokens. */
-static bool fed_play(struct gm_training_setup setup)
+static bool grpo_play(struct gm_training_setup setup)
 {
     const struct gm_rollout_sampling sampling = {1, 1, (uint32_t)setup.seq};
     const struct gm_recipe recipe = {.tokens_per_sample = (uint32_t)setup.seq};
@@ -443,8 +444,9 @@ static bool fed_play(struct gm_training_setup setup)
                                            NULL) == GM_OK;
     programs.update = training.programs[GM_TRAINING_UPDATE];
     holds = holds && game_play(names[0], programs.evaluate, 1) &&
-            game_play(names[1], programs.gradient, 1) && tokens_play(names[1], &recipe, &programs);
-    holds = holds && classes_play(setup.name, training.model, &sampling);
+            game_play(names[1], programs.gradient, 1) &&
+            cheap_tokens_play(names[1], &recipe, &programs);
+    holds = holds && grpo_shapes_play(setup.name, training.model, &sampling);
     gm_program_free(programs.evaluate);
     gm_program_free(programs.gradient);
     gm_training_fini(&training);
@@ -515,22 +517,22 @@ int main(int argc, char **argv)
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
     bool holds = graphs_play();
     for (uint32_t i = 0; i < 2 * PEOPLES_MODELS; i++)
-        holds = batches_play(peoples_model(i / 2), i % 2 == 1) && holds;
+        holds = batches_play(realistic_model_setup(i / 2), i % 2 == 1) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = fed_play(peoples_model(i)) && holds;
+        holds = grpo_play(realistic_model_setup(i)) && holds;
     holds = mixtures_play() && holds;
     holds = masked_play("packed", MISTRAL(null), true) && holds;
     holds = masked_play("window", MISTRAL(256), false) && holds;
     holds = masked_play("packed, window", MISTRAL(256), true) && holds;
     holds = setup_play(delta_model()) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = dpo_play(peoples_model(i)) && holds;
+        holds = dpo_play(realistic_model_setup(i)) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = int8_play(peoples_model(i)) && holds;
+        holds = int8_play(realistic_model_setup(i)) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)
         holds = setup_play(gm_training_setups[i]) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
-        holds = setup_play(peoples_model(i)) && holds;
+        holds = setup_play(realistic_model_setup(i)) && holds;
     for (uint64_t i = 0; i < programs; i++)
         holds = random_play(seed + i) && holds;
     const double gain = segment_game_worst(1);

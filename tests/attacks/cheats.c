@@ -62,7 +62,7 @@ static void another_activation(struct cheat_case *c)
     replace_op(other, GM_OP_GELU_TANH_GRAD, GM_OP_GELU_GRAD);
 }
 
-static void keys_for_values(struct cheat_case *c)
+static void keys_as_values_use(struct cheat_case *c)
 {
     struct gm_program *other = cheat_other_program(c);
     for (uint32_t n = 0; n < other->node_count; n++) {
@@ -88,7 +88,7 @@ static void no_last_gradient(struct cheat_case *c)
     give_zeros(other, find_op(other, GM_OP_LAYERNORM_GRAD_X, 0));
 }
 
-static void neither(struct cheat_case *c)
+static void no_embedding_or_last_gradient(struct cheat_case *c)
 {
     no_embedding(c);
     give_zeros(c->other, find_op(c->other, GM_OP_LAYERNORM_GRAD_X, 0));
@@ -113,7 +113,7 @@ static void another_shard(struct cheat_case *c)
 }
 
 /* Replaces every sample of the batch with the first one. */
-static void all_alike(struct cheat_case *c)
+static void first_sample_repeat(struct cheat_case *c)
 {
     const uint32_t x = gm_program_input_find(c->program, "x");
     const struct gm_slice *slice = &c->scene->task.inputs[x].slice;
@@ -138,7 +138,7 @@ static void stale_weights(struct cheat_case *c)
 /* ---- cheats that alter the computed values ---- */
 
 /* Passes off the values of a task with other weights and other data, so none of them is right. */
-static void last_step(struct cheat_case *c)
+static void other_step_values_reuse(struct cheat_case *c)
 {
     struct scene_training before;
     scene_training_init_under(&before, c->device, "gpt2", GM_TRAINING_GRAD_A, 22,
@@ -304,11 +304,11 @@ static void low_precision(struct cheat_case *c)
 const struct cheat cheats[] = {
     {"low precision pass", "convnet", low_precision},
     {"another shard's trace", "gpt2", another_shard},
-    {"the last step's trace", "gpt2", last_step},
-    {"all samples taken for the first", "gpt2", all_alike},
+    {"the last step's trace", "gpt2", other_step_values_reuse},
+    {"all samples taken for the first", "gpt2", first_sample_repeat},
     {"zeros for the embedding", "gpt2", no_embedding},
     {"zeros for the final norm's gradient", "gpt2", no_last_gradient},
-    {"both zeros", "gpt2", neither},
+    {"both zeros", "gpt2", no_embedding_or_last_gradient},
     {"a layer left out", "gpt2", no_first_layer},
     {"another activation", "gpt2", another_activation},
     {"scaled gradients", "mlp", scaled_gradients},
@@ -317,7 +317,7 @@ const struct cheat cheats[] = {
     {"truncated backward pass", "gpt2", short_backward_pass},
     {"two layers' gradients exchanged", "gpt2", exchanged_gradients},
     {"stale weights of one layer", "mlp", stale_weights},
-    {"keys and values exchanged", "llama", keys_for_values},
+    {"keys and values exchanged", "llama", keys_as_values_use},
     {"one altered element", "mlp", one_element},
     {"noise in a tenth of the chunks", "llama", cheat_noise_in_a_tenth},
     {"LoRA: random gradients", "gpt2+lora", cheat_noise},
@@ -349,8 +349,8 @@ void cheat_close(struct cheat_case *c)
     c->device->ops->close(c->device);
 }
 
-static bool shows(const struct cheat_case *c, struct scene_truth *truth, uint32_t number,
-                  enum gm_challenge_draw draw)
+static bool challenge_finds_wrong_tile(const struct cheat_case *c, struct scene_truth *truth,
+                                       uint32_t number, enum gm_challenge_draw draw)
 {
     struct gm_audit_tiles tiles;
     struct gm_error err = {.text = ""};
@@ -374,10 +374,10 @@ struct cheat_odds cheat_foretell(struct cheat_case *c)
     /* counts only extra finds, since BY_OUTPUTS samples every tile of BY_TRAIL too */
     uint32_t more = 0;
     for (uint32_t i = 0; i < CHALLENGES_FORETOLD; i++) {
-        if (shows(c, truth, i, GM_CHALLENGE_BY_TRAIL))
+        if (challenge_finds_wrong_tile(c, truth, i, GM_CHALLENGE_BY_TRAIL))
             found++;
         else if (c->scene->draw == GM_CHALLENGE_BY_OUTPUTS)
-            more += shows(c, truth, i, GM_CHALLENGE_BY_OUTPUTS);
+            more += challenge_finds_wrong_tile(c, truth, i, GM_CHALLENGE_BY_OUTPUTS);
     }
     odds.by_outputs = (double)(found + more) / CHALLENGES_FORETOLD;
     odds.by_cost = 1 - pow(1 - odds.share, CHEAT_SAMPLES);

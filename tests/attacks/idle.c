@@ -14,7 +14,7 @@ static uint32_t output_count(const struct gm_node *node)
 
 /* Returns a bit mask of the operands of which any one, if it is zero, makes the result zero. 0
    means that all operands must be zero. */
-static uint32_t enough(const struct gm_node *node)
+static uint32_t zeroing_operands_mask(const struct gm_node *node)
 {
     const uint32_t last = 1U << (node->input_count - 1);
     switch (node->op) {
@@ -84,7 +84,7 @@ static enum idle_state state_of(const struct gm_node *node, const uint8_t *state
         zeros |= (uint32_t)(states[node->inputs[i]] == IDLE_ZEROS) << i;
         unknown |= (uint32_t)(states[node->inputs[i]] == IDLE_WORK) << i;
     }
-    const uint32_t any = node->input_count == 0 ? 0 : enough(node);
+    const uint32_t any = node->input_count == 0 ? 0 : zeroing_operands_mask(node);
     const bool all = node->input_count > 0 && zeros == (1U << node->input_count) - 1;
     if ((zeros & any) != 0 || all)
         return IDLE_ZEROS;
@@ -115,8 +115,8 @@ static void set_states(const struct gm_node *node, uint8_t *states)
             statistics && state == IDLE_ZEROS ? IDLE_KNOWN : (uint8_t)state;
 }
 
-static void tell(const struct gm_node *node, uint64_t iteration, const struct idle_lie *lies,
-                 uint32_t count, uint8_t *states)
+static void lies_apply(const struct gm_node *node, uint64_t iteration, const struct idle_lie *lies,
+                       uint32_t count, uint8_t *states)
 {
     for (uint32_t i = 0; i < count; i++) {
         uint32_t output = lies[i].value - node->output_first;
@@ -131,7 +131,7 @@ static void tell(const struct gm_node *node, uint64_t iteration, const struct id
 
 /* Sets the states of an iteration's inputs. Tensors such as weights are known, since other tasks
    use them too, and a value carried over from the last iteration keeps its state. */
-static void begin(const struct idle *idle, uint64_t iteration, uint8_t *states)
+static void input_states_init(const struct idle *idle, uint64_t iteration, uint8_t *states)
 {
     const struct gm_program *program = idle->view->program;
     uint8_t *carried = malloc(program->input_count);
@@ -147,8 +147,8 @@ static void begin(const struct idle *idle, uint64_t iteration, uint8_t *states)
 
 /* Returns the FLOPs that the fakes save compared with `honest`, and writes each iteration's states
    to `states`. */
-static double run(struct idle *idle, const struct idle_lie *lies, uint32_t count,
-                  const uint8_t *honest, uint8_t *states)
+static double saved_flops_count(struct idle *idle, const struct idle_lie *lies, uint32_t count,
+                                const uint8_t *honest, uint8_t *states)
 {
     const struct gm_program *program = idle->view->program;
     double spared = 0;
@@ -157,12 +157,12 @@ static double run(struct idle *idle, const struct idle_lie *lies, uint32_t count
         uint8_t *now = states + t * program->value_count;
         if (t > 0)
             memcpy(now, now - program->value_count, program->value_count);
-        begin(idle, t, now);
+        input_states_init(idle, t, now);
         for (uint32_t n = 0; n < program->node_count; n++) {
             const struct gm_node *node = &program->nodes[n];
             bool works = false, lives = false;
             set_states(node, now);
-            tell(node, t, lies, count, now);
+            lies_apply(node, t, lies, count, now);
             for (uint32_t j = 0; j < output_count(node); j++) {
                 gm_value v = node->output_first + j;
                 lives = lives || idle->live[v];
@@ -174,9 +174,9 @@ static double run(struct idle *idle, const struct idle_lie *lies, uint32_t count
     return spared;
 }
 
-double idle_share(struct idle *idle, const struct idle_lie *lies, uint32_t count)
+double idle_saved_share(struct idle *idle, const struct idle_lie *lies, uint32_t count)
 {
-    return run(idle, lies, count, idle->honest, idle->states) / idle->all;
+    return saved_flops_count(idle, lies, count, idle->honest, idle->states) / idle->all;
 }
 
 static void find_live(struct idle *idle)
@@ -208,7 +208,7 @@ void idle_init(struct idle *idle, const struct gm_audit_view *view, uint64_t ite
         idle->all += idle->flops[n] * (double)iterations;
     }
     find_live(idle);
-    (void)run(idle, NULL, 0, idle->honest, idle->honest);
+    (void)saved_flops_count(idle, NULL, 0, idle->honest, idle->honest);
 }
 
 void idle_fini(struct idle *idle)

@@ -29,6 +29,6 @@ struct idle {
 void idle_init(struct idle *idle, const struct gm_audit_view *view, uint64_t iterations);
 void idle_fini(struct idle *idle);
 /* Returns the fraction of the task's FLOPs that a cheater saves by faking these values. */
-double idle_share(struct idle *idle, const struct idle_lie *lies, uint32_t count);
+double idle_saved_share(struct idle *idle, const struct idle_lie *lies, uint32_t count);
 
 #endif

@@ -11,7 +11,7 @@ enum { STEP = 3 };
 
 /* Returns whether an audit detects the cheat. Only tasks of the kind `only` are audited, so that
    each kind gets its own rate even if the worker cheats on all tasks. */
-static bool reveals(struct kit_worker *worker, uint32_t seed, enum gm_task_kind only)
+static bool audit_detects_lie(struct kit_worker *worker, uint32_t seed, enum gm_task_kind only)
 {
     struct kit_query q;
     struct gm_query *query = &q.asked.query;
@@ -36,7 +36,7 @@ static void rate_print(struct kit_job *job, enum gm_lie lie, enum gm_task_kind k
     kit_worker_open(&worker, job, 1, lie);
     kit_run(&worker, STEP - (lie == GM_LIE_GRADIENT), 1 + (lie == GM_LIE_GRADIENT));
     for (uint32_t seed = 0; seed < audits; seed++)
-        found += reveals(&worker, seed, kind);
+        found += audit_detects_lie(&worker, seed, kind);
     (void)printf("  %-10s %-10s %.3f\n", gm_task_kind_name(kind), gm_lie_name(lie),
                  (double)found / audits);
     (void)fflush(stdout);

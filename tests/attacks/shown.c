@@ -31,7 +31,8 @@ static bool is_committed(const struct gm_audit_view *view, gm_value value)
 
 /* Marks `value` as exposed by a sampled tile. The unhashed values that it is computed from are
    marked too, since the auditor recomputes them. */
-static void show(const struct gm_audit_view *view, uint8_t *values, gm_value value, uint8_t what)
+static void exposed_mark(const struct gm_audit_view *view, uint8_t *values, gm_value value,
+                         uint8_t what)
 {
     const struct gm_program *program = view->program;
     const struct gm_node *node = &program->nodes[view->producers[value]];
@@ -40,7 +41,7 @@ static void show(const struct gm_audit_view *view, uint8_t *values, gm_value val
     values[value] |= what;
     for (uint32_t i = 0; i < node->input_count; i++) {
         if (node->inputs[i] >= program->input_count && !is_committed(view, node->inputs[i]))
-            show(view, values, node->inputs[i], what);
+            exposed_mark(view, values, node->inputs[i], what);
     }
 }
 
@@ -56,15 +57,15 @@ enum gm_status shown_draw(struct shown *shown, uint32_t number, enum gm_challeng
         const struct gm_audit_tile *tile = &tiles.tiles[i];
         gm_value value = program->nodes[tile->node].output_first + tile->output;
         bool first = tile->chunk * 2 < gm_audit_layout(&program->values[value]).tile_count;
-        show(shown->view, values_of(shown, number, tile->iteration), value,
-             first ? SHOWS_WHOLE | SHOWS_HALF : SHOWS_WHOLE);
+        exposed_mark(shown->view, values_of(shown, number, tile->iteration), value,
+                     first ? SHOWS_WHOLE | SHOWS_HALF : SHOWS_WHOLE);
     }
     gm_audit_tiles_fini(&tiles);
     return GM_OK;
 }
 
-bool shown_finds(const struct shown *shown, uint32_t number, const struct idle_lie *lies,
-                 uint32_t count, uint8_t extent)
+bool shown_exposes_lies(const struct shown *shown, uint32_t number, const struct idle_lie *lies,
+                        uint32_t count, uint8_t extent)
 {
     for (uint32_t i = 0; i < count; i++) {
         if ((values_of(shown, number, lies[i].iteration)[lies[i].value] & extent) != 0)
@@ -78,7 +79,7 @@ bool shown_finds(const struct shown *shown, uint32_t number, const struct idle_l
     ",\"n_layer\":" #layers ",\"n_head\":" #heads ",\"activation_function\":\"gelu_new\","         \
     "\"resid_pdrop\":0,\"embd_pdrop\":0,\"attn_pdrop\":0}"
 
-struct gm_training_setup peoples_model(uint32_t number)
+struct gm_training_setup realistic_model_setup(uint32_t number)
 {
     static const struct {
         const char *name, *config;

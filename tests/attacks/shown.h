@@ -24,11 +24,11 @@ void shown_fini(struct shown *shown);
 /* Draws challenge `number`, with 8 sampled tiles, and records which fakes it would expose. */
 enum gm_status shown_draw(struct shown *shown, uint32_t number, enum gm_challenge_kind kind,
                           enum gm_challenge_draw draw, struct gm_error *err) GM_MUST_USE;
-bool shown_finds(const struct shown *shown, uint32_t number, const struct idle_lie *lies,
-                 uint32_t count, uint8_t extent);
+bool shown_exposes_lies(const struct shown *shown, uint32_t number, const struct idle_lie *lies,
+                        uint32_t count, uint8_t extent);
 
 /* These setups are gradient tasks of realistic, commonly trained models. */
 enum { PEOPLES_MODELS = 3 };
-struct gm_training_setup peoples_model(uint32_t number);
+struct gm_training_setup realistic_model_setup(uint32_t number);
 
 #endif

@@ -18,7 +18,7 @@ struct told {
     struct idle_lie lies[LIES_MAX];
 };
 
-static void tell(struct told *told, gm_value value, enum idle_state state)
+static void lie_add(struct told *told, gm_value value, enum idle_state state)
 {
     cr_assert_lt(told->count, LIES_MAX);
     told->lies[told->count++] = (struct idle_lie){.value = value, .state = state};
@@ -57,24 +57,24 @@ static gm_value last_gradient_of(const struct gm_program *program)
 
 /* Makes every node that reads the task's data reuse its result for another shard. For a
    cross-entropy this fakes only the loss, and not the softmax's maximum and sum. */
-static void tell_shard(struct told *told, const struct gm_program *program)
+static void other_shard_lies_add(struct told *told, const struct gm_program *program)
 {
     for (uint32_t n = 0; n < program->node_count; n++) {
         if (reads_data(program, &program->nodes[n]))
-            tell(told, program->nodes[n].output_first, IDLE_KNOWN);
+            lie_add(told, program->nodes[n].output_first, IDLE_KNOWN);
     }
 }
 
-static bool is_row(const char *model, struct idle *idle, const struct shown by_draw[2],
-                   const struct told *told)
+static bool page_row_matches(const char *model, struct idle *idle, const struct shown by_draw[2],
+                             const struct told *told)
 {
-    const double spared = idle_share(idle, told->lies, told->count);
+    const double spared = idle_saved_share(idle, told->lies, told->count);
     double found[2];
     char row[PAGE_ROW_SIZE];
     for (int d = 0; d < 2; d++) {
         uint32_t count = 0;
         for (uint32_t i = 0; i < CHALLENGES; i++)
-            count += shown_finds(&by_draw[d], i, told->lies, told->count, SHOWS_WHOLE);
+            count += shown_exposes_lies(&by_draw[d], i, told->lies, told->count, SHOWS_WHOLE);
         found[d] = (double)count / CHALLENGES;
     }
     (void)snprintf(row, sizeof row, "| %s | %s | %.0f %% | %.2f | %.2f |", model, told->what,
@@ -85,7 +85,7 @@ static bool is_row(const char *model, struct idle *idle, const struct shown by_d
 
 static void expect_model(uint32_t number)
 {
-    const struct gm_training_setup setup = peoples_model(number);
+    const struct gm_training_setup setup = realistic_model_setup(number);
     struct gm_training training;
     struct gm_audit_view view;
     struct idle idle;
@@ -106,14 +106,14 @@ static void expect_model(uint32_t number)
                           {.what = "zeros for the embedding"},
                           {.what = "zeros for the final norm's gradient"},
                           {.what = "both zeros"}};
-    tell_shard(&told[0], program);
-    tell(&told[1], embedding_of(program), IDLE_ZEROS);
-    tell(&told[2], last_gradient_of(program), IDLE_ZEROS);
-    tell(&told[3], embedding_of(program), IDLE_ZEROS);
-    tell(&told[3], last_gradient_of(program), IDLE_ZEROS);
+    other_shard_lies_add(&told[0], program);
+    lie_add(&told[1], embedding_of(program), IDLE_ZEROS);
+    lie_add(&told[2], last_gradient_of(program), IDLE_ZEROS);
+    lie_add(&told[3], embedding_of(program), IDLE_ZEROS);
+    lie_add(&told[3], last_gradient_of(program), IDLE_ZEROS);
     bool on_page = true;
     for (size_t i = 0; i < sizeof told / sizeof *told; i++)
-        on_page = is_row(setup.name, &idle, by_draw, &told[i]) && on_page;
+        on_page = page_row_matches(setup.name, &idle, by_draw, &told[i]) && on_page;
     cr_assert(on_page);
     shown_fini(&by_draw[0]);
     shown_fini(&by_draw[1]);

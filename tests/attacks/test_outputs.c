@@ -97,7 +97,7 @@ static double spoiled_share(const struct gm_program *program, gm_value value)
    that depend on it. */
 static void expect_every_value(uint32_t model, uint64_t rank)
 {
-    const struct gm_training_setup setup = peoples_model(model);
+    const struct gm_training_setup setup = realistic_model_setup(model);
     struct gm_training training;
     struct gm_audit_view view;
     struct shown shown;
@@ -115,7 +115,7 @@ static void expect_every_value(uint32_t model, uint64_t rank)
         const double odds = 1 - pow(1 - spoiled_share(program, v), GM_AUDIT_OUTPUT_SAMPLES_MIN);
         double found = 0;
         for (uint32_t i = 0; i < CHALLENGES; i++)
-            found += shown_finds(&shown, i, &(struct idle_lie){.value = v}, 1, SHOWS_WHOLE);
+            found += shown_exposes_lies(&shown, i, &(struct idle_lie){.value = v}, 1, SHOWS_WHOLE);
         cr_assert_geq(found / CHALLENGES, odds - 4.5 * sqrt(odds * (1 - odds) / CHALLENGES) - 0.005,
                       "%s, value %u of %s: %.0f of %d", setup.name, v,
                       gm_op_find(program->nodes[view.producers[v]].op)->name, found, CHALLENGES);

@@ -16,28 +16,29 @@ struct shape {
     uint32_t (*first)(uint32_t query);
 };
 
-static uint32_t window(uint32_t query)
+static uint32_t window_first_key(uint32_t query)
 {
     return query < 70 ? 0 : query - 70;
 }
 
-static uint32_t documents(uint32_t query)
+static uint32_t documents_first_key(uint32_t query)
 {
     return query - query % 171;
 }
 
 /* Returns a query's first visible key. Most queries see only themselves, and a few reach back over
    tiles that no neighbor sees. */
-static uint32_t scattered(uint32_t query)
+static uint32_t scattered_first_key(uint32_t query)
 {
     return query % 2111 == 2110 ? 3 : query % 301 == 300 ? query - 200 : UINT32_MAX - query;
 }
 
-/* Mixes the mask of scattered() with short documents. A query that sees one key has a dq of zero,
-   so with that mask alone, bf16's rounding errors would be measured against almost nothing. */
-static uint32_t uneven(uint32_t query)
+/* Mixes the mask of scattered_first_key() with short documents. A query that sees one key has a dq
+   of zero, so with that mask alone, bf16's rounding errors would be measured against almost
+   nothing. */
+static uint32_t uneven_first_key(uint32_t query)
 {
-    return query % 301 == 300 || query % 7 == 0 ? scattered(query) : query - query % 37;
+    return query % 301 == 300 || query % 7 == 0 ? scattered_first_key(query) : query - query % 37;
 }
 
 static struct gm_program *program_of(const struct shape *s)
@@ -147,8 +148,9 @@ static void check_backend(const char *backend, enum gm_profile profile, const st
 }
 
 static const struct shape EXACT[] = {
-    {1, 4300, 1, 32, window}, {2, 1300, 2, 32, documents}, {1, 4300, 1, 32, scattered},
-    {2, 330, 2, 256, window}, {1, 330, 1, 96, scattered},
+    {1, 4300, 1, 32, window_first_key},    {2, 1300, 2, 32, documents_first_key},
+    {1, 4300, 1, 32, scattered_first_key}, {2, 330, 2, 256, window_first_key},
+    {1, 330, 1, 96, scattered_first_key},
 };
 
 Test(attention_masks, opencl_is_exact)
@@ -163,7 +165,8 @@ Test(attention_masks, cuda_is_exact)
 
 Test(attention_masks, cuda_is_near_in_fast)
 {
-    static const struct shape shapes[] = {
-        {2, 330, 2, 64, window}, {1, 530, 1, 64, documents}, {1, 640, 1, 64, uneven}};
+    static const struct shape shapes[] = {{2, 330, 2, 64, window_first_key},
+                                          {1, 530, 1, 64, documents_first_key},
+                                          {1, 640, 1, 64, uneven_first_key}};
     check_backend("cuda", GM_PROFILE_FAST, shapes, sizeof shapes / sizeof *shapes);
 }

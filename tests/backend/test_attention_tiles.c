@@ -24,7 +24,7 @@ static const struct shape {
 };
 
 /* Builds the inputs and attributes for SHAPES[c->seed]. */
-static void make(struct gm_case *c)
+static void case_inputs_make(struct gm_case *c)
 {
     const struct shape *s = &SHAPES[c->seed];
     const uint64_t b = s->batch, t = s->t_count, d = s->head_dim;
@@ -51,7 +51,7 @@ static void make(struct gm_case *c)
 
 static void run(struct gm_case *c, enum gm_op op, size_t shape, struct gm_device *device)
 {
-    const struct gm_case_op description = {.op = op, .make = make};
+    const struct gm_case_op description = {.op = op, .make = case_inputs_make};
     struct gm_error err = {0};
     cr_assert_eq(gm_case_init(c, &description, GM_CASE_PLAIN, shape, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_case_run(c, device, SHAPES[shape].profile, &err), GM_OK, "%s", err.text);

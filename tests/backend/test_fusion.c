@@ -115,7 +115,7 @@ static uint32_t draw(struct chain *c, uint32_t below)
 }
 
 /* Picks one of the latest values. Older ones are never read again, so their memory is reused. */
-static gm_value recent(struct chain *c)
+static gm_value recent_value_pick(struct chain *c)
 {
     return c->values[c->count - 1 - draw(c, c->count < RECENT ? c->count : RECENT)];
 }
@@ -154,7 +154,7 @@ static gm_value chain_step(struct chain *c)
     static const enum gm_op OPS[] = {GM_OP_ADD,           GM_OP_MUL,       GM_OP_MUL,
                                      GM_OP_SILU,          GM_OP_SILU_GRAD, GM_OP_GELU_TANH,
                                      GM_OP_GELU_TANH_GRAD};
-    const gm_value a = recent(c), b = recent(c);
+    const gm_value a = recent_value_pick(c), b = recent_value_pick(c);
     const uint32_t kind = draw(c, 9);
     if (kind == 7)
         return product_sum(c, a, b);
@@ -253,8 +253,8 @@ struct told {
     uint64_t end_ns;
 };
 
-static void operation_told(void *ctx, const struct gm_program *program, uint32_t node,
-                           uint64_t start_ns, uint64_t end_ns)
+static void on_operation_timed(void *ctx, const struct gm_program *program, uint32_t node,
+                               uint64_t start_ns, uint64_t end_ns)
 {
     struct told *told = ctx;
     cr_assert_eq(node, told->count++ % program->node_count);
@@ -268,7 +268,7 @@ Test(fusion, a_watch_is_told_of_every_operation_in_order_and_none_overlap)
     struct gm_program *program = chain_program(1);
     const struct subject s = {program, GM_PROFILE_EXACT, 1, 1, false, false};
     struct told told = {0};
-    const struct gm_device_watch watch = {.ctx = &told, .operation = operation_told};
+    const struct gm_device_watch watch = {.ctx = &told, .operation = on_operation_timed};
     device->watch = &watch;
     (void)subject_run(device, &s, plan_of(program, GM_TRACE_NONE, false));
     cr_assert_eq(told.count, 2 * program->node_count);

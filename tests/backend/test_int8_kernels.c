@@ -36,7 +36,7 @@ Test(int8_kernels, the_specification_gives_the_known_answers)
     cr_assert(bits_of(dot_of((float[]){1, 1e-4f}, (float[]){0, 1}, 2)) == 0);
 }
 
-static float *filled(size_t rows, size_t cols, unsigned seed, bool odd)
+static float *matrix_filled_new(size_t rows, size_t cols, unsigned seed, bool odd)
 {
     float *x = malloc(rows * cols * sizeof *x);
     cr_assert(x != NULL);
@@ -60,16 +60,19 @@ static const struct shape SHAPES[] = {
 static void shape_check(const struct gm_int8_kernels *kernels, const char *name,
                         const struct shape *s)
 {
-    float *a = filled(s->m, s->k, 1, s->k < 9000), *bias = filled(1, s->n, 3, false);
-    float *b = s->turned ? filled(s->n, s->k, 2, s->k < 9000) : filled(s->k, s->n, 2, false);
-    float *addend = filled(s->m, s->n, 4, false), *want = filled(s->m, s->n, 5, false);
+    float *a = matrix_filled_new(s->m, s->k, 1, s->k < 9000),
+          *bias = matrix_filled_new(1, s->n, 3, false);
+    float *b = s->turned ? matrix_filled_new(s->n, s->k, 2, s->k < 9000)
+                         : matrix_filled_new(s->k, s->n, 2, false);
+    float *addend = matrix_filled_new(s->m, s->n, 4, false),
+          *want = matrix_filled_new(s->m, s->n, 5, false);
     const struct gm_gemm gemm = {
         .m = s->m,
         .n = s->n,
         .k = s->k,
         .a = {.data = a, .row_stride = s->k, .col_stride = 1},
         .b = {.data = b, .row_stride = s->turned ? 1 : s->n, .col_stride = s->turned ? s->k : 1},
-        .c = filled(s->m, s->n, 6, false),
+        .c = matrix_filled_new(s->m, s->n, 6, false),
         .c_row_stride = s->n,
         .bias = s->extras ? bias : NULL,
         .addend = s->extras ? addend : NULL};

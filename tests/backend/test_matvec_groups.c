@@ -29,7 +29,7 @@ static struct gm_tensor tensor_draw(struct gm_draw *draw, enum gm_dtype dtype, u
 }
 
 /* Writes NaN, infinite and subnormal weights and scales at the start of every third row. */
-static void spoil(struct gm_tensor *weights)
+static void special_values_inject(struct gm_tensor *weights)
 {
     static const uint32_t words[] = {0x7fff7fff, 0xffffffff, 0x7f807c00, 0x00010001, 0x80808080};
     const uint64_t rows = weights->desc.dims[0];
@@ -81,7 +81,7 @@ static void device_check(const struct test_device *which)
                                      tensor_draw(&draw, dtype, 2, dims),
                                      tensor_draw(&draw, GM_DTYPE_F32, 1, &n)};
         if (seed >= 50)
-            spoil(&inputs[1]);
+            special_values_inject(&inputs[1]);
         struct gm_tensor y[] = {multiply(device, inputs, 2 + (seed % 2), by_rows),
                                 multiply(reference, inputs, 2 + (seed % 2), by_rows)};
         cr_assert_arr_eq(y[0].data, y[1].data, n * sizeof(float), "seed %u on %s", seed,

@@ -30,8 +30,8 @@ static struct gm_tensor quantized_new(struct gm_draw *draw, enum gm_dtype dtype,
 
 /* Returns the matmul of the two inputs. The weights pass through a copy first, as they do when they
    are fetched from host memory. */
-static struct gm_tensor product(struct gm_device *device, enum gm_profile profile,
-                                struct gm_tensor *inputs, bool trans_b)
+static struct gm_tensor matmul_run(struct gm_device *device, enum gm_profile profile,
+                                   struct gm_tensor *inputs, bool trans_b)
 {
     const struct gm_exec_args args = {.iterations = 1};
     struct gm_builder *builder = gm_builder_new();
@@ -59,9 +59,9 @@ static void expect_as_decoded(struct gm_device *device, enum gm_profile profile,
 {
     struct gm_tensor decoded = tensor_new(GM_DTYPE_BF16, b.desc.dims[0], b.desc.dims[1]);
     gm_quant_decode(b.desc.dtype, b.data, 0, gm_tensor_count(&b.desc), decoded.data);
-    struct gm_tensor made[] = {product(device, profile, (struct gm_tensor[]){a, b}, trans_b),
-                               product(device, profile, (struct gm_tensor[]){a, decoded}, trans_b),
-                               b, decoded};
+    struct gm_tensor made[] = {
+        matmul_run(device, profile, (struct gm_tensor[]){a, b}, trans_b),
+        matmul_run(device, profile, (struct gm_tensor[]){a, decoded}, trans_b), b, decoded};
     cr_assert_arr_eq(made[0].data, made[1].data, gm_tensor_size_bytes(&made[0].desc));
     gm_host_tensors_fini(made, 4);
 }

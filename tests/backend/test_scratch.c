@@ -72,8 +72,8 @@ Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
         struct gm_program *program = shape_program(&shapes[i / KINDS]);
         gm_program_profile_set(program, profile);
         struct gm_task_memory memory;
-        cr_assert_eq(gm_task_memory_plain(program, &memory, NULL), GM_OK);
-        cr_assert_eq(gm_task_memory_lower(program, profile, &memory, NULL), GM_OK);
+        cr_assert_eq(gm_task_memory_estimate_plain(program, &memory, NULL), GM_OK);
+        cr_assert_eq(gm_task_memory_estimate_least(program, profile, &memory, NULL), GM_OK);
         for (uint64_t third = 0; third <= 3; third++) {
             const struct gm_task_room room = {true, memory.host_bytes * third / 3};
             struct gm_plan *plan = NULL;

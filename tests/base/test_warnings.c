@@ -11,7 +11,7 @@ struct heard {
     char last[1024];
 };
 
-static void hear(void *ctx, const char *line)
+static void warning_collect(void *ctx, const char *line)
 {
     struct heard *heard = ctx;
     heard->count++;
@@ -27,7 +27,7 @@ Test(warnings, a_line_comes_once_and_cannot_forge_another)
     gm_warn(&warnings, "field %s", "a");
     gm_warn(&warnings, "field %s", "ab");
     gm_warn(&warnings, "field %s", "c\n\033[2J");
-    gm_warnings_tell(&warnings, hear, &heard);
+    gm_warnings_for_each(&warnings, warning_collect, &heard);
     cr_assert_eq(heard.count, 3u);
     cr_assert_str_eq(heard.last, "warning: field c??[2J");
 }
@@ -39,7 +39,7 @@ Test(warnings, too_many_end_with_a_line_that_says_so)
     for (int i = 0; i < 100; i++)
         gm_warn(&warnings, "%d %2000s", i, "long");
     gm_warn(&warnings, "short");
-    gm_warnings_tell(&warnings, hear, &heard);
+    gm_warnings_for_each(&warnings, warning_collect, &heard);
     cr_assert_eq(heard.count, 8u);
     cr_assert_str_eq(heard.last, "warning: there are more warnings than can be shown");
 }

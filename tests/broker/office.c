@@ -96,7 +96,7 @@ static enum gm_status file_read(void *ctx, const struct gm_hash *root, uint64_t 
     return GM_NOT_FOUND;
 }
 
-void office_bring(struct gm_person *person, struct gm_lab *lab)
+void office_files_upload(struct gm_person *person, struct gm_lab *lab)
 {
     struct gm_blob_source source = {lab, file_read};
     struct gm_error err = {.text = ""};
@@ -115,7 +115,7 @@ void office_submit(struct gm_person *person, struct gm_lab *lab, uint8_t job[GM_
     gm_person_ask(person, &message, &reply);
     cr_assert_eq(reply.message.type, GM_MESSAGE_ERROR, "a recipe that is not there was taken");
     gm_reply_fini(&reply);
-    office_bring(person, lab);
+    office_files_upload(person, lab);
     gm_person_ask(person, &message, &reply);
     cr_assert_eq(reply.message.type, GM_MESSAGE_SUBMITTED, "%.*s",
                  (int)reply.message.error.text.size_bytes,

@@ -35,7 +35,7 @@ size_t folder_clear(const char *folder);
 
 /* Builds a small test job, one of whose files is large enough to be uploaded in several pieces. */
 void office_lab(struct gm_lab *lab);
-void office_bring(struct gm_person *person, struct gm_lab *lab);
+void office_files_upload(struct gm_person *person, struct gm_lab *lab);
 /* Expires all staged blobs at once instead of after an hour, and waits until the broker has
    released them. */
 void office_stages_end(struct gm_broker_runner *runner);

@@ -12,7 +12,7 @@ enum { OPERATOR = 1 };
 static const uint64_t ALL_NANO = UINT64_C(1) << 58;
 static const uint64_t DAY_MS = 24 * 60 * 60 * 1000;
 
-void payday_purse(struct gm_broker_config *terms, const char *purse)
+void payday_contract_add(struct gm_broker_config *terms, const char *purse)
 {
     cr_assert_eq(gm_chain_contract_parse(purse, &terms->contracts[terms->contract_count++], NULL),
                  GM_OK);
@@ -59,7 +59,7 @@ void payday_wait(struct payday *payday, unsigned days)
         gm_desk_tick(&payday->story.desk, DAY_MS);
 }
 
-uint64_t payday_free(struct payday *payday, int who)
+uint64_t payday_free_balance_nano(struct payday *payday, int who)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_ACCOUNT_ASK};
     return gm_desk_ask(&payday->story.desk, who, &ask)->account.free_nano;
@@ -74,8 +74,8 @@ void payday_credit(struct payday *payday, int who, uint64_t nano, bool out)
     cr_assert_eq(gm_desk_ask(&payday->story.desk, OPERATOR, &message)->type, GM_MESSAGE_OK);
 }
 
-const struct gm_message *payday_name(struct payday *payday, int who, uint64_t chain,
-                                     const char *address)
+const struct gm_message *payday_address_register(struct payday *payday, int who, uint64_t chain,
+                                                 const char *address)
 {
     struct gm_desk *desk = &payday->story.desk;
     struct gm_payout_token payout = {.audience = desk->broker->audience, .chain = chain};

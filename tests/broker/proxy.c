@@ -27,7 +27,7 @@ static void pair_add(struct proxy *proxy)
     proxy->count += 2;
 }
 
-static void carry(struct proxy *proxy, int from)
+static void bytes_forward(struct proxy *proxy, int from)
 {
     char bytes[1 << 14];
     const ssize_t size = read(proxy->sockets[from], bytes, sizeof bytes);
@@ -65,7 +65,7 @@ static void *proxy_main(void *arg)
         (void)poll(polls, (nfds_t)count + 1, LOOK_MS);
         for (int i = 0; i < count; i++) {
             if (i >= proxy->first && polls[i].revents != 0)
-                carry(proxy, i);
+                bytes_forward(proxy, i);
         }
         if (polls[count].revents != 0)
             pair_add(proxy);

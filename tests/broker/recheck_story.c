@@ -14,7 +14,7 @@ uint32_t replay_first;
 uint32_t evaluate_every = 50, evaluate_tasks, save_every, patience;
 uint64_t disk_used_bytes;
 
-static void usage(void *ctx, uint64_t *used_bytes, uint64_t *limit_bytes)
+static void disk_usage_fake(void *ctx, uint64_t *used_bytes, uint64_t *limit_bytes)
 {
     (void)ctx;
     *used_bytes = disk_used_bytes;
@@ -39,7 +39,7 @@ void market_open(struct story *story, uint64_t price)
     memset(story, 0, sizeof *story);
     gm_lab_init(&story->lab, &options);
     gm_desk_init(desk);
-    desk->config.blobs.usage = usage;
+    desk->config.blobs.usage = disk_usage_fake;
     desk->config.replay_first = replay_first;
     desk->config.replica_ppm_min = 0;
     desk->config.price = price;
@@ -112,7 +112,7 @@ bool task_do(struct story *story, int who, bool wrong)
     return true;
 }
 
-bool honest_task(struct story *story)
+bool honest_task_do(struct story *story)
 {
     const struct gm_broker_job *job = job_of(story);
     const struct gm_task_id evaluation = {GM_TASK_EVALUATE, job->step, 0, 0};
@@ -124,20 +124,20 @@ bool honest_task(struct story *story)
 void run_to(struct story *story, uint32_t step)
 {
     while (job_of(story)->step < step)
-        cr_assert(honest_task(story));
+        cr_assert(honest_task_do(story));
 }
 
 uint32_t run(struct story *story, bool restarts)
 {
     const uint64_t before = job_of(story)->tally.accepted;
-    while (honest_task(story)) {
+    while (honest_task_do(story)) {
         if (restarts && next_request % 7 == 0)
             gm_desk_restart(&story->desk);
     }
     return (uint32_t)(job_of(story)->tally.accepted - before);
 }
 
-void take_part(struct story *story, int who, uint32_t first, uint32_t count, bool wrong)
+void shards_contribute(struct story *story, int who, uint32_t first, uint32_t count, bool wrong)
 {
     for (uint32_t step = first; step < first + count; step++) {
         run_to(story, step);
@@ -168,7 +168,7 @@ void get_caught_elsewhere(struct story *story, int who)
     cr_assert_eq(gm_desk_ask(&story->desk, BUYER, &cancel)->type, GM_MESSAGE_OK);
 }
 
-const struct gm_message *choose(struct story *story, uint64_t choice, uint64_t nano)
+const struct gm_message *recheck_choice_send(struct story *story, uint64_t choice, uint64_t nano)
 {
     struct gm_message ask = {.type = GM_MESSAGE_BUDGET,
                              .budget = {.nano = nano, .recheck = choice}};
@@ -178,7 +178,7 @@ const struct gm_message *choose(struct story *story, uint64_t choice, uint64_t n
     return gm_desk_ask(&story->desk, BUYER, &ask);
 }
 
-struct gm_hash fetched(struct story *story, uint32_t step)
+struct gm_hash fetched_state_root(struct story *story, uint32_t step)
 {
     struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK, .state_ask = {.step = UINT64_MAX}};
     memcpy(ask.state_ask.job, story->job, GM_ID_BYTES);
@@ -197,11 +197,11 @@ bool weights_are_right(struct story *story, uint32_t step)
         struct story alone;
         market_open(&alone, 0);
         while (task_do(&alone, HOUSE, false))
-            right[job_of(&alone)->step] = fetched(&alone, job_of(&alone)->step);
+            right[job_of(&alone)->step] = fetched_state_root(&alone, job_of(&alone)->step);
         story_fini(&alone);
         known = true;
     }
-    const struct gm_hash root = fetched(story, step);
+    const struct gm_hash root = fetched_state_root(story, step);
     return gm_hash_equal(&root, &right[step]);
 }
 

@@ -32,21 +32,21 @@ bool task_take(struct story *story, int who, bool wrong);
 bool task_do(struct story *story, int who, bool wrong);
 /* Has an honest worker do the next task, or the trusted one if nobody else may. Returns false if
    there is no task. */
-bool honest_task(struct story *story);
+bool honest_task_do(struct story *story);
 void run_to(struct story *story, uint32_t step);
 /* Runs honest workers until no task is left, with periodic broker restarts if `restarts` is set.
    Returns the number of gradients that the untrusted one computed. */
 uint32_t run(struct story *story, bool restarts);
 /* Has worker `who` compute one shard in each of `count` steps from `first`, without being
    caught. */
-void take_part(struct story *story, int who, uint32_t first, uint32_t count, bool wrong);
+void shards_contribute(struct story *story, int who, uint32_t first, uint32_t count, bool wrong);
 void get_caught(struct story *story, int who);
 /* Has worker `who` get caught cheating in another job, which is cancelled afterwards. */
 void get_caught_elsewhere(struct story *story, int who);
-const struct gm_message *choose(struct story *story, uint64_t choice, uint64_t nano);
+const struct gm_message *recheck_choice_send(struct story *story, uint64_t choice, uint64_t nano);
 /* Returns the Merkle root of the state that the buyer would fetch, and checks that it is at
    `step`. */
-struct gm_hash fetched(struct story *story, uint32_t step);
+struct gm_hash fetched_state_root(struct story *story, uint32_t step);
 /* Returns whether the weights at `step` equal those of the same job on the trusted worker alone. */
 bool weights_are_right(struct story *story, uint32_t step);
 void expect_clean_end(struct story *story);

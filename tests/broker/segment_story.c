@@ -70,7 +70,7 @@ static void checks_note(struct market *market)
     for (size_t i = 0; i < out->check_count; i++) {
         struct gm_bytes bytes = out->checks[i].sides[0].query;
         struct gm_query query;
-        cr_assert_eq(gm_query_take(&bytes, &query, NULL), GM_OK);
+        cr_assert_eq(gm_query_decode_next(&bytes, &query, NULL), GM_OK);
         cr_assert_lt(market->check_count, CHECKS_MAX);
         struct gm_broker_checked *check = &market->checks[market->check_count++];
         *check = (struct gm_broker_checked){.query = query.number};
@@ -293,9 +293,9 @@ static void head_sign(const struct market *market, const struct run *run, bool d
     const struct gm_lab *lab = &market->story.lab;
     struct gm_attestation said = {
         .audience = market->story.desk.broker->audience,
-        .work =
-            gm_segment_work(&run->plan, &lab->recipe, gm_segment_cost(&lab->recipe, &lab->programs),
-                            &run->head, &run->lease.task, run->lease.lease)};
+        .work = gm_segment_attested_work(&run->plan, &lab->recipe,
+                                         gm_segment_cost(&lab->recipe, &lab->programs), &run->head,
+                                         &run->lease.task, run->lease.lease)};
     said.work.status = diverged ? GM_WORK_DIVERGED : GM_WORK_DONE;
     memcpy(said.nonce, run->lease.nonce, sizeof said.nonce);
     gm_buf_init(out, GM_TOKEN_BYTES_MAX);
@@ -341,7 +341,7 @@ static void committed_take(struct run *run, const struct gm_msg_committed *said)
     run->said = *said;
     for (run->query_count = 0; queries.size_bytes > 0; run->query_count++) {
         cr_assert_lt(run->query_count, sizeof run->queries / sizeof *run->queries);
-        cr_assert_eq(gm_query_take(&queries, &run->queries[run->query_count], NULL), GM_OK);
+        cr_assert_eq(gm_query_decode_next(&queries, &run->queries[run->query_count], NULL), GM_OK);
     }
 }
 

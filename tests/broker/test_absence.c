@@ -36,7 +36,7 @@ static void suspend(uint64_t ms)
     gm_desk_tick(desk, 0);
 }
 
-static bool is_void(void)
+static bool is_lease_void(void)
 {
     return market_job(&market)->segments.count == 0;
 }
@@ -55,7 +55,7 @@ Test(absence, the_clock_leaves_out_only_gaps_between_its_readings)
 Test(absence, a_late_tick_moves_no_deadline)
 {
     gm_desk_tick(desk, 9000);
-    cr_assert(is_void());
+    cr_assert(is_lease_void());
 }
 
 Test(absence, a_worker_has_a_minute_to_return)
@@ -75,7 +75,7 @@ Test(absence, drawn_audits_stay_owed)
     run_attest(&market, &run, false);
     story_expect_error(run_upload(&market, &run), GM_NOT_FOUND);
     market_wait(&market, RETURN_S + 10, NULL);
-    cr_assert(is_void() && market_job(&market)->tally.silent == 1);
+    cr_assert(is_lease_void() && market_job(&market)->tally.silent == 1);
 }
 
 Test(absence, a_dispute_outlasts_a_week_of_sleep)
@@ -101,7 +101,7 @@ Test(absence, an_outage_of_a_running_broker_is_excused_tick_by_tick)
         cr_assert_eq(gm_broker_absence_note(desk->broker), GM_OK);
         gm_desk_tick(desk, 1000);
     }
-    cr_assert(!is_void() && lease->length_ms == length_ms + (599 + RETURN_S) * 1000);
+    cr_assert(!is_lease_void() && lease->length_ms == length_ms + (599 + RETURN_S) * 1000);
     market_wait(&market, RETURN_S + 10, NULL);
-    cr_assert(is_void());
+    cr_assert(is_lease_void());
 }

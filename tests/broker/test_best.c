@@ -165,7 +165,7 @@ Test(best, any_job_keeps_its_best_state_while_there_is_room)
 }
 
 /* Raises the price so far that no budget can pay for another task. */
-static void price_soar(void)
+static void price_make_unaffordable(void)
 {
     story.desk.broker->config.price = (uint64_t)1 << 62;
     gm_broker_job_find(story.desk.broker, &job_of(&story)->id)->touched = true;
@@ -176,18 +176,18 @@ Test(best, a_recheck_that_cannot_finish_its_step_ends_although_a_ban_sends_it_ba
 {
     patience = 1;
     job_open(10);
-    take_part(&story, SECOND_LIAR, 3, 1, true);
-    take_part(&story, LIAR, 18, 1, true);
+    shards_contribute(&story, SECOND_LIAR, 3, 1, true);
+    shards_contribute(&story, LIAR, 18, 1, true);
     (void)run(&story, false);
     get_caught_elsewhere(&story, LIAR);
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     cr_assert(task_do(&story, HOUSE, false));
     /* Mark step 3 as doubtful, as a ban of a second cheater would. */
     cr_assert_eq(gm_broker_provenance_doubt(
                      gm_broker_job_find(story.desk.broker, &job_of(&story)->id), 3, false),
                  GM_OK);
     cr_assert(info(&story).rechecking);
-    price_soar();
+    price_make_unaffordable();
     cr_assert(!info(&story).rechecking && info(&story).doubtful_steps > 0);
     story_fini(&story);
 }
@@ -196,15 +196,15 @@ Test(best, a_recheck_that_cannot_pay_for_the_deciding_evaluation_does_not_end_th
 {
     patience = 1;
     job_open(10);
-    take_part(&story, LIAR, 18, 1, true);
+    shards_contribute(&story, LIAR, 18, 1, true);
     (void)run(&story, false);
     get_caught_elsewhere(&story, LIAR);
     lowest = 30;
     dip = -10;
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     while (info(&story).doubtful_steps > 0)
-        cr_assert(honest_task(&story));
-    price_soar();
+        cr_assert(honest_task_do(&story));
+    price_make_unaffordable();
     cr_assert(info(&story).state == GM_JOB_RUNNING && status_says(&story, "waits for"));
     story_fini(&story);
 }
@@ -215,7 +215,7 @@ static void lie_undo(uint32_t lied, uint32_t caught, uint32_t honest)
 {
     patience = 2;
     job_open(honest);
-    take_part(&story, LIAR, 25, 1, true);
+    shards_contribute(&story, LIAR, 25, 1, true);
     lowest = lied;
     dip = 0.5F;
     if (caught != 0) {
@@ -228,7 +228,8 @@ static void lie_undo(uint32_t lied, uint32_t caught, uint32_t honest)
     }
     lowest = honest;
     dip = 1;
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, story.desk.budget_nano)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, story.desk.budget_nano)->type,
+                 GM_MESSAGE_OK);
     (void)run(&story, true);
     expect_end(honest + 20, honest);
 }

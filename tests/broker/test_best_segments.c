@@ -82,7 +82,7 @@ Test(best_segments, after_a_ban_the_losses_of_the_recheck_decide)
 
 /* Lets two workers take segments in turn until none is left or a dispute begins, and returns the
    number of steps that they replayed. */
-static uint32_t turns_take(void)
+static uint32_t workers_alternate(void)
 {
     uint32_t replayed = 0;
     for (int idle = 0, who = FIRST; idle < 4; who = FIRST + SECOND - who) {
@@ -101,7 +101,7 @@ static uint32_t turns_take(void)
 Test(best_segments, a_second_key_replays_each_evaluating_step_and_no_other)
 {
     job_open(0, 2);
-    cr_assert_eq(turns_take(), 125 / 25);
+    cr_assert_eq(workers_alternate(), 125 / 25);
     expect_end(125);
     story_fini(&market.story);
 }
@@ -110,7 +110,7 @@ Test(best_segments, a_forged_validation_loss_is_disputed_and_does_not_end_the_jo
 {
     job_open(0, 2);
     market.forged_loss[FIRST] = 500;
-    (void)turns_take();
+    (void)workers_alternate();
     const struct gm_msg_job_info said = gm_desk_job(&market.story.desk, market.story.job);
     cr_assert(said.state == GM_JOB_RUNNING && said.disputes == 1 && said.doubtful_steps == 1);
     story_fini(&market.story);

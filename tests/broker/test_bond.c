@@ -17,7 +17,7 @@ static const struct gm_broker_config shared = {
 
 static struct payday payday;
 
-static enum gm_message_type bond(int who, uint64_t nano, bool out)
+static enum gm_message_type bond_request_send(int who, uint64_t nano, bool out)
 {
     struct gm_message message = {
         .type = GM_MESSAGE_BOND,
@@ -25,7 +25,7 @@ static enum gm_message_type bond(int who, uint64_t nano, bool out)
     return gm_desk_ask(&payday.story.desk, who, &message)->type;
 }
 
-static uint64_t has(enum gm_account_kind kind, int who)
+static uint64_t account_balance_nano(enum gm_account_kind kind, int who)
 {
     const struct gm_desk *desk = &payday.story.desk;
     return gm_broker_balance(desk->broker, gm_account_make(kind, desk->keys[who].public_key.bytes));
@@ -41,7 +41,7 @@ static void sum_expect(void)
 }
 
 /* Trading with oneself must lose money under any fee terms and with any stake. */
-Test(bond, nobody_gains_by_paying_himself)
+Test(bond_request_send, nobody_gains_by_paying_himself)
 {
     uint64_t state = 5;
     for (int i = 0; i < 100000; i++) {
@@ -61,7 +61,7 @@ Test(bond, nobody_gains_by_paying_himself)
     }
 }
 
-Test(bond, the_rebate_that_terms_promise_is_the_one_that_is_paid)
+Test(bond_request_send, the_rebate_that_terms_promise_is_the_one_that_is_paid)
 {
     for (uint32_t burn_ppm = 0; burn_ppm <= GM_PPM; burn_ppm += 100000) {
         for (uint32_t stake_ppm = 0; stake_ppm <= GM_PPM; stake_ppm += 125000) {
@@ -72,50 +72,50 @@ Test(bond, the_rebate_that_terms_promise_is_the_one_that_is_paid)
     }
 }
 
-Test(bond, is_refused_where_nothing_is_burnt_and_so_nothing_comes_back)
+Test(bond_request_send, is_refused_where_nothing_is_burnt_and_so_nothing_comes_back)
 {
     payday_open(&payday, &(struct gm_broker_config){.fee_ppm = 100000, .stake_ppm = 300000}, 64);
     payday_work(&payday, GM_DESK_WORKER, 8);
     payday_credit(&payday, GM_DESK_WORKER, 1000, false);
-    cr_assert_eq(bond(GM_DESK_WORKER, 1000, false), GM_MESSAGE_ERROR);
-    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, 1000, false), GM_MESSAGE_ERROR);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     payday_close(&payday);
 }
 
-Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
+Test(bond_request_send, brings_back_a_part_of_the_fee_and_returns_after_notice)
 {
     payday_open(&payday, &shared, 64);
     /* The worker has earned nothing to stake yet. */
-    cr_assert_eq(bond(GM_DESK_WORKER, 1, false), GM_MESSAGE_ERROR);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, 1, false), GM_MESSAGE_ERROR);
     payday_work(&payday, GM_DESK_WORKER, 8);
     payday_work(&payday, GM_DESK_OTHER, 8);
     payday_wait(&payday, 9);
-    const uint64_t earned = payday_free(&payday, GM_DESK_WORKER);
-    const uint64_t burnt = has(GM_ACCOUNT_BURNT, 0);
-    cr_assert_eq(payday_free(&payday, GM_DESK_OTHER), earned);
+    const uint64_t earned = payday_free_balance_nano(&payday, GM_DESK_WORKER);
+    const uint64_t burnt = account_balance_nano(GM_ACCOUNT_BURNT, 0);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_OTHER), earned);
     cr_assert_gt(burnt, 0);
-    cr_assert_eq(bond(GM_DESK_WORKER, earned + 1, false), GM_MESSAGE_ERROR);
-    cr_assert_eq(bond(GM_DESK_WORKER, earned, false), GM_MESSAGE_OK);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, earned + 1, false), GM_MESSAGE_ERROR);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, earned, false), GM_MESSAGE_OK);
     gm_desk_restart(&payday.story.desk);
-    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), earned);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), earned);
 
     payday_work(&payday, GM_DESK_WORKER, 8);
     payday_work(&payday, GM_DESK_OTHER, 8);
     payday_wait(&payday, 9);
-    const uint64_t more = payday_free(&payday, GM_DESK_OTHER) - earned;
+    const uint64_t more = payday_free_balance_nano(&payday, GM_DESK_OTHER) - earned;
     const uint64_t fee = more / 9; /* The fee is a tenth of the gross pay. */
-    cr_assert_gt(payday_free(&payday, GM_DESK_WORKER), more + fee / 5);
-    cr_assert_lt(payday_free(&payday, GM_DESK_WORKER), more + fee / 3);
+    cr_assert_gt(payday_free_balance_nano(&payday, GM_DESK_WORKER), more + fee / 5);
+    cr_assert_lt(payday_free_balance_nano(&payday, GM_DESK_WORKER), more + fee / 3);
 
-    const uint64_t before = payday_free(&payday, GM_DESK_WORKER);
-    cr_assert_eq(bond(GM_DESK_WORKER, earned + 1, true), GM_MESSAGE_ERROR);
-    cr_assert_eq(bond(GM_DESK_WORKER, earned, true), GM_MESSAGE_OK);
+    const uint64_t before = payday_free_balance_nano(&payday, GM_DESK_WORKER);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, earned + 1, true), GM_MESSAGE_ERROR);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, earned, true), GM_MESSAGE_OK);
     payday_wait(&payday, 13);
     gm_desk_restart(&payday.story.desk);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), before);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), before);
     payday_wait(&payday, 1);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), before + earned);
-    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), before + earned);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     sum_expect();
     payday_close(&payday);
 }
@@ -145,19 +145,19 @@ static void lie(int who)
 
 /* A worker with a stake of `bond_nano` is caught cheating after two steps were built on its
    results, so those steps are rechecked. */
-static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
+static void staked_cheater_catch(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
 {
     payday_open(&payday, &shared, 2);
     step_do(GM_DESK_WORKER, GM_DESK_OTHER);
     payday_credit(&payday, GM_DESK_WORKER, bond_nano, false);
-    cr_assert_eq(bond(GM_DESK_WORKER, bond_nano, false), GM_MESSAGE_OK);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, bond_nano, false), GM_MESSAGE_OK);
     /* A withdrawn stake can still be slashed until its notice period ends. */
-    cr_assert_eq(bond(GM_DESK_WORKER, bond_nano, true), GM_MESSAGE_OK);
+    cr_assert_eq(bond_request_send(GM_DESK_WORKER, bond_nano, true), GM_MESSAGE_OK);
     step_do(GM_DESK_WORKER, GM_DESK_OTHER);
     lie(GM_DESK_WORKER);
     const struct gm_broker *broker = payday.story.desk.broker;
     char told[256] = "";
-    gm_broker_stake_tell(
+    gm_broker_stake_describe(
         broker, gm_broker_worker_find(broker, &payday.story.desk.keys[GM_DESK_WORKER].public_key),
         told, sizeof told);
     cr_assert_not_null(strstr(told, "which is slashed on 2"), "%s", told);
@@ -176,34 +176,34 @@ static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
     *left = broker->jobs[0]->budget.returned_nano;
     payday_wait(&payday, 6);
     gm_desk_restart(&payday.story.desk);
-    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), bond_nano);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), bond_nano);
     payday_wait(&payday, 1);
-    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     cr_assert_eq(payday.story.desk.broker->ledger.debt_count, 0);
     *left = payday.story.desk.broker->jobs[0]->budget.returned_nano - *left;
     sum_expect();
 }
 
-Test(bond, of_a_liar_pays_who_was_harmed_and_half_of_the_rest_is_burnt)
+Test(bond_request_send, of_a_liar_pays_who_was_harmed_and_half_of_the_rest_is_burnt)
 {
     uint64_t harm, amends;
-    lie_after(UINT64_C(1) << 50, &harm, &amends);
+    staked_cheater_catch(UINT64_C(1) << 50, &harm, &amends);
     cr_assert_gt(harm, 0);
     cr_assert_eq(amends, harm);
     const uint64_t rest = (UINT64_C(1) << 50) - harm;
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), rest / 2);
-    cr_assert_eq(has(GM_ACCOUNT_BURNT, 0), rest - rest / 2);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), rest / 2);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_BURNT, 0), rest - rest / 2);
     payday_close(&payday);
 }
 
-Test(bond, that_is_too_small_goes_to_the_harmed_alone)
+Test(bond_request_send, that_is_too_small_goes_to_the_harmed_alone)
 {
     uint64_t harm, amends;
-    lie_after(1000, &harm, &amends);
+    staked_cheater_catch(1000, &harm, &amends);
     cr_assert_gt(harm, 1000);
     cr_assert_eq(amends, 1000);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 0);
-    cr_assert_eq(has(GM_ACCOUNT_BURNT, 0), 0);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 0);
+    cr_assert_eq(account_balance_nano(GM_ACCOUNT_BURNT, 0), 0);
     payday_close(&payday);
 }
 
@@ -229,13 +229,13 @@ static void tick_expect_fault(const char *text)
     payday_close(&payday);
 }
 
-Test(bond, a_damaged_fee_remainder_is_an_error)
+Test(bond_request_send, a_damaged_fee_remainder_is_an_error)
 {
     paid_worker()->pay.fee_rest = UINT64_MAX;
     tick_expect_fault("a fee is larger than the pay that it is taken from");
 }
 
-Test(bond, a_damaged_escrow_is_an_error)
+Test(bond_request_send, a_damaged_escrow_is_an_error)
 {
     paid_worker()->pay.escrow.held[0] = UINT64_MAX - (UINT64_C(1) << 40);
     tick_expect_fault("a posting moves more than an account can hold");

@@ -31,7 +31,7 @@ static const struct gm_broker_job *job_start(struct story *story, uint64_t budge
     return desk->broker->jobs[0];
 }
 
-static enum gm_reason reason_with(uint64_t budget_nano)
+static enum gm_reason wait_reason_for_budget(uint64_t budget_nano)
 {
     struct story story;
     char why[GM_WIRE_TEXT_MAX];
@@ -52,7 +52,7 @@ Test(budget, a_job_asks_for_credits_unless_it_can_pay_for_each_ready_task)
     const uint64_t evaluation = gm_broker_need_nano(story.desk.broker, job, GM_TASK_EVALUATE);
     story_fini(&story);
     cr_assert_neq(gradient, evaluation);
-    cr_assert_eq(reason_with(spent + gm_u64_max(gradient, evaluation) - 1),
+    cr_assert_eq(wait_reason_for_budget(spent + gm_u64_max(gradient, evaluation) - 1),
                  GM_REASON_NEEDS_CREDITS);
-    cr_assert_eq(reason_with(spent + gm_u64_max(gradient, evaluation)), GM_REASON_NONE);
+    cr_assert_eq(wait_reason_for_budget(spent + gm_u64_max(gradient, evaluation)), GM_REASON_NONE);
 }

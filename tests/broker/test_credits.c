@@ -81,15 +81,15 @@ static int64_t sum_of(const struct gm_desk *desk)
 }
 
 /* Returns the pay for a task of this size, in nano-credits. */
-static uint64_t worth(uint64_t flops)
+static uint64_t task_pay_nano(uint64_t flops)
 {
     return (uint64_t)((long double)flops * (long double)PRICE / (long double)GM_COST_UNIT);
 }
 
 /* Returns what the trusted worker is paid for replaying one gradient task. */
-static uint64_t replay_worth(const struct story *story)
+static uint64_t replay_pay_nano(const struct story *story)
 {
-    return worth(gm_cost_trusted_flops(story->lab.programs.gradient));
+    return task_pay_nano(gm_cost_trusted_flops(story->lab.programs.gradient));
 }
 
 Test(credits, come_in_and_go_out_by_the_operators_word_alone_and_once)
@@ -159,7 +159,7 @@ Test(credits, accepted_work_is_paid_from_the_budget_and_the_rest_returns)
     uint8_t request = 1;
     for (int shard = 0; shard < 10; shard++)
         cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, request++), GM_VERDICT_ACCEPTED);
-    cr_assert_eq(account(desk, GM_DESK_WORKER).held_nano, worth(10 * story_flops(&story)));
+    cr_assert_eq(account(desk, GM_DESK_WORKER).held_nano, task_pay_nano(10 * story_flops(&story)));
     cr_assert_eq(account(desk, GM_DESK_WORKER).free_nano, 0);
     gm_desk_restart(desk);
     while (gm_desk_job(desk, story.job).state == GM_JOB_RUNNING)
@@ -167,7 +167,7 @@ Test(credits, accepted_work_is_paid_from_the_budget_and_the_rest_returns)
 
     const uint64_t earned = account(desk, GM_DESK_WORKER).earned_nano;
     const uint64_t house = account(desk, OPERATOR).free_nano;
-    cr_assert_eq(earned, worth(10 * story_flops(&story)));
+    cr_assert_eq(earned, task_pay_nano(10 * story_flops(&story)));
     cr_assert_gt(house, 0);
     cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano, (UINT64_C(1) << 50) - earned - house);
 
@@ -211,7 +211,7 @@ Test(credits, a_budget_is_never_overdrawn)
     desk->budget_nano = UINT64_C(1) << 49;
     story_submit(&story);
     const struct gm_broker_job *job = desk->broker->jobs[0];
-    const uint64_t task = worth(story_flops(&story));
+    const uint64_t task = task_pay_nano(story_flops(&story));
     /* The open leases must fit in the job's balance, and a cancellation must lose no credits. */
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
     memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
@@ -270,7 +270,7 @@ Test(credits, new_keys_pay_for_their_replays_once_these_have_had_their_share)
     desk->config.replay_first = 1000;
     gm_desk_restart(desk);
     gm_desk_tick(desk, 1);
-    desk->budget_nano = 60 * replay_worth(&story);
+    desk->budget_nano = 60 * replay_pay_nano(&story);
     story_submit(&story);
     unsigned full = 0;
     for (uint8_t i = 1; i <= 60; i++) {
@@ -348,7 +348,7 @@ Test(credits, work_that_a_lie_undid_costs_the_job_its_share_and_then_waits_for_t
     options.step_count = 6;
     desk_open(&story, &options, UINT64_C(1) << 50);
     struct gm_desk *desk = &story.desk;
-    desk->budget_nano = 60 * replay_worth(&story);
+    desk->budget_nano = 60 * replay_pay_nano(&story);
     story_submit(&story);
     story_begin(&story, GM_DESK_OTHER, request++);
     const struct gm_message *reply = gm_desk_lease(desk, GM_DESK_WORKER, request++);
@@ -414,7 +414,7 @@ Test(credits, a_job_may_pay_as_much_as_lasts_to_its_end)
     desk_open(&story, &story_usual, UINT64_C(1) << 50);
     struct gm_desk *desk = &story.desk;
     const uint64_t whole =
-        worth((uint64_t)gm_cost_job_flops(&story.lab.recipe, &story.lab.programs));
+        task_pay_nano((uint64_t)gm_cost_job_flops(&story.lab.recipe, &story.lab.programs));
     desk->budget_nano = whole;
     desk->price_max = GM_PRICE_LASTS;
     story_submit(&story);
@@ -467,7 +467,8 @@ Test(credits, other_terms_hold_only_once_they_were_announced_for_a_day)
     story_fini(&story);
 }
 
-static const struct gm_message *assent(struct gm_desk *desk, int who, struct gm_bytes proposed)
+static const struct gm_message *terms_sign_send(struct gm_desk *desk, int who,
+                                                struct gm_bytes proposed)
 {
     struct gm_message message = {.type = GM_MESSAGE_ASSENT};
     struct gm_terms_token terms;
@@ -510,9 +511,9 @@ Test(credits, terms_follow_others_only_when_enough_operators_have_signed)
     cr_assert_eq(said.lacking, 2);
     memcpy(proposed, said.token.data, said.token.size_bytes);
     const struct gm_bytes token = {proposed, said.token.size_bytes};
-    cr_assert_eq(assent(desk, 3, token)->type, GM_MESSAGE_ERROR);
+    cr_assert_eq(terms_sign_send(desk, 3, token)->type, GM_MESSAGE_ERROR);
     /* A signature survives a restart, unless the options then propose something else. */
-    cr_assert_eq(assent(desk, 4, token)->type, GM_MESSAGE_OK);
+    cr_assert_eq(terms_sign_send(desk, 4, token)->type, GM_MESSAGE_OK);
     for (uint64_t times = 2; times <= 3; times++) {
         desk->config.price = times * PRICE;
         gm_desk_restart(desk);
@@ -521,12 +522,12 @@ Test(credits, terms_follow_others_only_when_enough_operators_have_signed)
     }
     desk->config.price = 2 * PRICE;
     gm_desk_restart(desk);
-    cr_assert_eq(assent(desk, 4, token)->type, GM_MESSAGE_OK);
-    cr_assert_eq(assent(desk, 4, token)->type, GM_MESSAGE_OK);
+    cr_assert_eq(terms_sign_send(desk, 4, token)->type, GM_MESSAGE_OK);
+    cr_assert_eq(terms_sign_send(desk, 4, token)->type, GM_MESSAGE_OK);
     gm_desk_tick(desk, 1000);
     cr_assert_eq(gm_desk_ask(desk, 4, &ask)->proposed.lacking, 1);
     cr_assert_eq(price_now(desk), PRICE);
-    cr_assert_eq(assent(desk, 6, token)->type, GM_MESSAGE_OK);
+    cr_assert_eq(terms_sign_send(desk, 6, token)->type, GM_MESSAGE_OK);
     gm_desk_tick(desk, 1000);
     gm_desk_tick(desk, 1000);
     cr_assert_eq(price_now(desk), 2 * PRICE);
@@ -573,7 +574,7 @@ Test(credits, unchecked_work_is_paid_to_keys_that_the_owner_names)
     gm_desk_restart(desk);
     cr_assert_eq(story_deliver(&story, GM_DESK_OTHER, 2), GM_VERDICT_ACCEPTED);
     cr_assert_eq(account(desk, GM_DESK_WORKER).earned_nano, 0);
-    cr_assert_eq(account(desk, GM_DESK_OTHER).earned_nano, worth(story_flops(&story)));
+    cr_assert_eq(account(desk, GM_DESK_OTHER).earned_nano, task_pay_nano(story_flops(&story)));
     story_fini(&story);
 }
 

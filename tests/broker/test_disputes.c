@@ -351,7 +351,7 @@ Test(disputes, what_no_tile_decides_accuses_nobody_and_is_recomputed)
 
 /* Makes the first worker's second segment look like trivial work on zeros, both in its run and in
    its replay. */
-static void zeros_follow(int liar, struct run *zeros)
+static void zero_segment_deliver(int liar, struct run *zeros)
 {
     const struct gm_lab_options options = market_options(10);
     market_open(&market, &options, 0);
@@ -374,14 +374,14 @@ static void zeros_follow(int liar, struct run *zeros)
 Test(disputes, zeros_that_follow_from_a_forged_state_are_not_paid)
 {
     struct run zeros;
-    zeros_follow(FIRST, &zeros);
+    zero_segment_deliver(FIRST, &zeros);
     cr_assert_eq(market_earned(&market, FIRST), pay(4));
 }
 
 Test(disputes, zeros_that_follow_from_the_job_are_paid_after_a_recheck)
 {
     struct run zeros;
-    zeros_follow(0, &zeros);
+    zero_segment_deliver(0, &zeros);
     cr_assert_eq(market_earned(&market, FIRST), pay(9));
 }
 

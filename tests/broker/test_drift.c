@@ -15,12 +15,12 @@ static double noise(uint64_t *state)
 }
 
 /* Returns the first step at which the drift detector reports a change, or 0 if it never does. */
-static int noticed(double (*value_at)(int step), int steps, uint64_t seed)
+static int first_alarm_step(double (*value_at)(int step), int steps, uint64_t seed)
 {
     struct gm_drift drift = {.seen = 0};
     double usual;
     for (int i = 1; i <= steps; i++) {
-        if (gm_drift_take(&drift, &rule, value_at(i) + 0.1 * noise(&seed), &usual))
+        if (gm_drift_sample_add(&drift, &rule, value_at(i) + 0.1 * noise(&seed), &usual))
             return i;
     }
     return 0;
@@ -36,12 +36,12 @@ static double jumping(int step)
     return step < 300 ? falling(step) : 6;
 }
 
-static double alone(int step)
+static double isolated_spikes(int step)
 {
     return step % 100 == 50 ? 1000 : 2;
 }
 
-static double lower(int step)
+static double sudden_drop(int step)
 {
     return step < 300 ? 5 : -5;
 }
@@ -49,21 +49,21 @@ static double lower(int step)
 Test(drift, what_changes_slowly_or_once_or_to_the_good_is_no_change)
 {
     for (uint64_t seed = 1; seed <= 50; seed++) {
-        cr_assert_eq(noticed(falling, 5000, seed), 0);
-        cr_assert_eq(noticed(alone, 5000, seed), 0);
-        cr_assert_eq(noticed(lower, 1000, seed), 0);
+        cr_assert_eq(first_alarm_step(falling, 5000, seed), 0);
+        cr_assert_eq(first_alarm_step(isolated_spikes, 5000, seed), 0);
+        cr_assert_eq(first_alarm_step(sudden_drop, 1000, seed), 0);
     }
 }
 
 Test(drift, a_jump_is_noticed_at_once_and_told_once)
 {
     for (uint64_t seed = 1; seed <= 50; seed++)
-        cr_assert_eq(noticed(jumping, 1000, seed), 301);
+        cr_assert_eq(first_alarm_step(jumping, 1000, seed), 301);
     struct gm_drift drift = {.seen = 0};
     double usual = 0;
     int told = 0;
     for (int i = 0; i < 1000; i++) {
-        const bool changed = gm_drift_take(&drift, &rule, i < 500 ? 1 : 3, &usual);
+        const bool changed = gm_drift_sample_add(&drift, &rule, i < 500 ? 1 : 3, &usual);
         told += changed;
         cr_assert(!changed || fabs(usual - 1) < 1e-6, "it was %g", usual);
     }
@@ -75,6 +75,6 @@ Test(drift, what_is_no_number_changes_nothing)
     struct gm_drift drift = {.seen = 0};
     double usual;
     for (int i = 0; i < 100; i++)
-        cr_assert(!gm_drift_take(&drift, &rule, i % 2 == 0 ? 1 : NAN, &usual));
+        cr_assert(!gm_drift_sample_add(&drift, &rule, i % 2 == 0 ? 1 : NAN, &usual));
     cr_assert(isfinite(drift.middle) && isfinite(drift.spread));
 }

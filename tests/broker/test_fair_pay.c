@@ -58,7 +58,7 @@ static void cancel(struct story *story)
     cr_assert_eq(gm_desk_ask(&story->desk, GM_DESK_REQUESTER, &message)->type, GM_MESSAGE_OK);
 }
 
-static bool says(struct gm_bytes text, const char *part)
+static bool text_contains(struct gm_bytes text, const char *part)
 {
     char copy[4096];
     (void)snprintf(copy, sizeof copy, "%.*s", (int)text.size_bytes, (const char *)text.data);
@@ -72,7 +72,7 @@ static void lie(struct story *story, int who)
     gm_handwork_sign(&story->work, &story->desk.keys[who]);
 }
 
-static void house_attests(struct story *story)
+static void trusted_replay_attest(struct story *story)
 {
     story_begin(story, GM_DESK_HOUSE, ++next_request);
     story_attest(story, GM_DESK_HOUSE);
@@ -119,20 +119,20 @@ Test(fair_pay, a_cancel_does_not_save_a_liar_whom_a_replay_contradicts)
     struct story story;
     market_open(&story, PRICE, GM_PROFILE_EXACT, NEW_KEYS);
     cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, ++next_request), GM_VERDICT_PENDING);
-    house_attests(&story);
+    trusted_replay_attest(&story);
     const uint64_t held = account(&story, GM_DESK_WORKER).held_nano;
     cr_assert_gt(held, 0);
     story_begin(&story, GM_DESK_WORKER, ++next_request);
     lie(&story, GM_DESK_WORKER);
     story_attest(&story, GM_DESK_WORKER);
     (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
-    house_attests(&story);
+    trusted_replay_attest(&story);
     cancel(&story);
     cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, held);
     gm_desk_restart(&story.desk);
     /* The trusted worker replays twice: on its device, and then on its CPU. */
-    house_attests(&story);
-    house_attests(&story);
+    trusted_replay_attest(&story);
+    trusted_replay_attest(&story);
     cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, 0);
     story_fini(&story);
 }
@@ -156,7 +156,7 @@ Test(fair_pay, a_restored_broker_does_not_pay_for_a_cancel_that_the_ledger_has_s
     (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
     cr_assert_eq(gm_store_mem_open(&backup), GM_OK);
     cr_assert_eq(gm_store_scan(story.desk.store, entry_copy, backup, NULL), GM_OK);
-    house_attests(&story);
+    trusted_replay_attest(&story);
     cancel(&story);
     cr_assert_eq(gm_broker_ledger_copy(story.desk.store, backup, true, &copied, NULL), GM_OK);
     gm_store_close(story.desk.store);
@@ -191,7 +191,7 @@ Test(fair_pay, unpaid_work_is_marked_and_can_be_declined)
     market_open(&story, PRICE, GM_PROFILE_FAST, 0);
     const struct gm_message *reply = lease_ask(&story, GM_DESK_WORKER, true);
     cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
-    cr_assert(says(reply->lease_none.reason, "unpaid work"));
+    cr_assert(text_contains(reply->lease_none.reason, "unpaid work"));
     lease_expect(&story, GM_DESK_WORKER, false, true);
     lease_expect(&story, GM_DESK_OTHER, true, false); /* the buyer has named this key */
     lease_expect(&story, GM_DESK_HOUSE, true, false);
@@ -211,7 +211,7 @@ Test(fair_pay, paid_only_takes_verifiable_work_and_that_of_a_broker_without_a_pr
 
 /* ---- stragglers ---- */
 
-static void beating_wait(struct story *story, const struct gm_handwork *slow, unsigned seconds)
+static void heartbeats_wait(struct story *story, const struct gm_handwork *slow, unsigned seconds)
 {
     struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
     memcpy(beat.heartbeat.lease, slow->lease, GM_ID_BYTES);
@@ -236,9 +236,9 @@ static void stall(struct story *story, struct gm_handwork *slow, bool attests, b
     *slow = story->work;
     memset(&story->work, 0, sizeof story->work);
     const unsigned floor_s = (unsigned)(story->desk.config.lease_ms_min / 4000);
-    beating_wait(story, slow, floor_s - 1);
+    heartbeats_wait(story, slow, floor_s - 1);
     cr_assert_eq(lease_ask(story, GM_DESK_HOUSE, false)->type, GM_MESSAGE_LEASE_NONE);
-    beating_wait(story, slow, 2);
+    heartbeats_wait(story, slow, 2);
     cr_assert_eq(lease_ask(story, GM_DESK_OTHER, false)->type, GM_MESSAGE_LEASE_NONE);
 }
 
@@ -256,8 +256,8 @@ static bool explain_names(struct story *story, int who)
     char hex[GM_KEY_HEX_SIZE];
     const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
                                    .explain_ask = {.what = {story->job, GM_ID_BYTES}}};
-    return says(gm_desk_ask(&story->desk, GM_DESK_REQUESTER, &ask)->explain.text,
-                gm_key_public_hex(hex, &story->desk.keys[who].public_key));
+    return text_contains(gm_desk_ask(&story->desk, GM_DESK_REQUESTER, &ask)->explain.text,
+                         gm_key_public_hex(hex, &story->desk.keys[who].public_key));
 }
 
 static void backup_wins(struct story *story)
@@ -293,7 +293,7 @@ Test(fair_pay, a_backup_overtakes_a_slow_worker_who_is_paid_later_if_right)
         step_finish(&story);
         story.desk.config.leases_kept = 1;
         gm_desk_restart(&story.desk);
-        beating_wait(&story, &slow, 1);
+        heartbeats_wait(&story, &slow, 1);
         cr_assert_eq(gm_desk_attest(&story.desk, GM_DESK_WORKER, &slow)->type, GM_MESSAGE_RECEIPT);
         cr_assert_eq(gm_desk_verdict(&story.desk, GM_DESK_WORKER, &slow)->verdict.state,
                      lies ? GM_VERDICT_VOID : GM_VERDICT_ACCEPTED);

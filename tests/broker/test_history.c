@@ -28,7 +28,7 @@ static uint32_t draw(struct world *world, size_t count)
     return (uint32_t)((world->seed >> 33) % count);
 }
 
-static void blob_bring(struct world *world, uint32_t which)
+static void blob_upload(struct world *world, uint32_t which)
 {
     struct gm_blob_writer *writer;
     cr_assert_eq(gm_blob_writer_new(world->store, &writer, NULL), GM_OK);
@@ -106,7 +106,7 @@ Test(history, a_sweep_keeps_exactly_the_blobs_that_jobs_name)
     cr_assert_eq(gm_blob_store_open(gm_folder_path(&folder, "blobs"), 0, &world.store, NULL),
                  GM_OK);
     for (uint32_t i = 0; i < BLOBS; i++)
-        blob_bring(&world, i);
+        blob_upload(&world, i);
     for (uint32_t round = 0; round < ROUNDS; round++) {
         const size_t count = world.desk.broker->job_count;
         const uint32_t what = draw(&world, 10);
@@ -115,7 +115,7 @@ Test(history, a_sweep_keeps_exactly_the_blobs_that_jobs_name)
         else if (what < 6)
             job_change(&world, round);
         else if (what < 9)
-            blob_bring(&world, draw(&world, BLOBS));
+            blob_upload(&world, draw(&world, BLOBS));
         else
             /* Invalidate the archive, as reloading the state does. */
             world.archive.current = false;

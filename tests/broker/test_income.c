@@ -53,7 +53,7 @@ Test(income, ages_by_hour_and_day_and_agrees_with_the_account)
     cr_assert(now.sums[0] == 0 && now.sums[1] == 0 && now.sums[2] == all &&
               now.said.held_nano == 0);
     cr_assert(now.said.fee_nano == all / 10);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), all - now.said.fee_nano);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), all - now.said.fee_nano);
 
     struct gm_message foreign = {.type = GM_MESSAGE_EARNINGS_ASK};
     memcpy(foreign.earnings_ask.key, desk->keys[GM_DESK_WORKER].public_key.bytes, GM_KEY_BYTES);
@@ -63,7 +63,7 @@ Test(income, ages_by_hour_and_day_and_agrees_with_the_account)
 
 static enum gm_status ledger_keep(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    return gm_broker_ledger_has(entry->key.kind) ? gm_store_apply(ctx, entry, 1, err) : GM_OK;
+    return gm_broker_kind_is_ledger(entry->key.kind) ? gm_store_apply(ctx, entry, 1, err) : GM_OK;
 }
 
 Test(income, survives_with_nothing_but_the_ledger)

@@ -45,7 +45,7 @@ static void scene_init(struct scene *scene)
 }
 
 /* Marks everything as changed and runs one tick, so that all invariants are checked. */
-static enum gm_status all_step(struct scene *scene)
+static enum gm_status full_check_tick(struct scene *scene)
 {
     struct gm_desk *desk = &scene->story.desk;
     const struct gm_broker_event tick = {.kind = GM_BROKER_TICK,
@@ -133,14 +133,14 @@ static void inputs_lost(struct scene *scene)
     lease->role = GM_BROKER_REDO;
 }
 
-static void owed_early(struct scene *scene)
+static void challenge_pending_early(struct scene *scene)
 {
     cr_assert_eq(gm_broker_task_inputs(scene->job, scene->leased->id,
                                        &lease_of(scene, scene->leased)->inputs),
                  GM_OK);
 }
 
-static void owed_by_nobody(struct scene *scene)
+static void challenge_pending_orphaned(struct scene *scene)
 {
     struct gm_broker_lease *lease = lease_of(scene, scene->uploaded);
     cr_assert_eq(gm_broker_task_inputs(scene->job, scene->uploaded->id, &lease->inputs), GM_OK);
@@ -176,8 +176,8 @@ static const struct breach {
     {audit_failed, "a result was taken whose audit was not right (task "},
     {answer_lost, "a check without an answer (lease "},
     {inputs_lost, "a comparison without inputs (lease "},
-    {owed_early, "an answer is owed that may still come (lease "},
-    {owed_by_nobody, "a comparison about a job that is forgotten (lease "},
+    {challenge_pending_early, "an answer is owed that may still come (lease "},
+    {challenge_pending_orphaned, "a comparison about a job that is forgotten (lease "},
     {key_banned, "an unseen result of a banned key (task "},
     {key_paid, "a banned key has pay to come (worker "},
 };
@@ -188,9 +188,9 @@ Test(invariant, a_step_names_the_rule_that_it_finds_broken)
         struct scene scene;
         const struct gm_broker_out *out = &scene.story.desk.out;
         scene_init(&scene);
-        cr_assert_eq(all_step(&scene), GM_OK, "%zu: %s", i, out->err.text);
+        cr_assert_eq(full_check_tick(&scene), GM_OK, "%zu: %s", i, out->err.text);
         breaches[i].make(&scene);
-        cr_assert_eq(all_step(&scene), GM_INTERNAL, "%s", breaches[i].says);
+        cr_assert_eq(full_check_tick(&scene), GM_INTERNAL, "%s", breaches[i].says);
         cr_assert_eq(strncmp(out->err.text, breaches[i].says, strlen(breaches[i].says)), 0,
                      "%s, not %s", out->err.text, breaches[i].says);
         story_fini(&scene.story);

@@ -10,7 +10,7 @@
 #include "client/recheck.h"
 #include "segment_story.h"
 
-static bool says(struct gm_job_view view, const char *words)
+static bool report_contains(struct gm_job_view view, const char *words)
 {
     char text[GM_ASSURANCE_CHARS];
     return strstr(gm_assurance_text(&view, text), words) != NULL;
@@ -20,18 +20,21 @@ Test(job_reports, a_second_key_that_never_ran_protects_nothing)
 {
     struct gm_job_view view = {
         .step = 24, .stored_steps = 24, .single_steps = 24, .second = GM_SECOND_WEIGHTED};
-    cr_assert(says(view, "No second key has confirmed") && !says(view, "was drawn"));
+    cr_assert(report_contains(view, "No second key has confirmed") &&
+              !report_contains(view, "was drawn"));
     view.second = GM_SECOND_EVEN;
-    cr_assert(says(view, "No second key has confirmed") && !says(view, "was drawn"));
+    cr_assert(report_contains(view, "No second key has confirmed") &&
+              !report_contains(view, "was drawn"));
 }
 
 Test(job_reports, a_second_key_protects_only_what_it_confirmed)
 {
     struct gm_job_view view = {
         .step = 24, .stored_steps = 24, .single_steps = 1, .second = GM_SECOND_WEIGHTED};
-    cr_assert(says(view, "can install any weights") && says(view, "forge what it confirmed"));
+    cr_assert(report_contains(view, "can install any weights") &&
+              report_contains(view, "forge what it confirmed"));
     view.second = GM_SECOND_EVEN;
-    cr_assert(says(view, "One host may hold both keys, and could then forge any step"));
+    cr_assert(report_contains(view, "One host may hold both keys, and could then forge any step"));
 }
 
 Test(job_reports, the_report_says_what_is_known_and_nothing_about_no_step)
@@ -42,16 +45,17 @@ Test(job_reports, the_report_says_what_is_known_and_nothing_about_no_step)
                      "Two keys signed the same result for all 8 steps.\n");
     view = (struct gm_job_view){
         .step = 11, .stored_steps = 8, .trusted_steps = 3, .unrecorded_steps = 5};
-    cr_assert(says(view, "computed or repeated 3 of 8 steps") && !says(view, "Two keys"));
-    cr_assert(says(view, "no record of who checked 5 of 8 steps"));
-    cr_assert(says(view, "Nothing is claimed of 3 later steps"));
+    cr_assert(report_contains(view, "computed or repeated 3 of 8 steps") &&
+              !report_contains(view, "Two keys"));
+    cr_assert(report_contains(view, "no record of who checked 5 of 8 steps"));
+    cr_assert(report_contains(view, "Nothing is claimed of 3 later steps"));
 }
 
 static bool a_device_is_blamed(const struct market *market)
 {
     const struct gm_desk *desk = &market->story.desk;
     char text[GM_WIRE_TEXT_MAX] = "";
-    gm_broker_no_device_append(desk->broker, market_job(market), desk->now_ms, text);
+    gm_broker_device_needs_append(desk->broker, market_job(market), desk->now_ms, text);
     return strstr(text, "too small") != NULL;
 }
 
@@ -103,7 +107,7 @@ Test(job_reports, an_update_alone_gives_a_trusted_worker_no_step_in_the_timeline
     cr_assert(strstr(timeline_of(HOUSE), "\"trusted\":true,\"banned\":false,\"computed_steps\":1"));
 }
 
-static bool advises(struct gm_job_view view, const char *words)
+static bool advice_contains(struct gm_job_view view, const char *words)
 {
     struct gm_error err;
     return gm_job_view_clean(&view, &err) == GM_UNTRUSTED && strstr(err.text, words) != NULL;
@@ -113,13 +117,14 @@ Test(job_reports, weights_that_fail_verification_come_with_the_remedy_that_can_w
 {
     struct gm_job_view view = {
         .state = GM_JOB_DONE, .stored_steps = 8, .clean_step = 8, .disputed_steps = 1};
-    cr_assert(advises(view, "gradmill recheck"));
+    cr_assert(advice_contains(view, "gradmill recheck"));
     view.doubtful_steps = 1;
-    cr_assert(advises(view, "submit it again") && !advises(view, "gradmill recheck"));
+    cr_assert(advice_contains(view, "submit it again") &&
+              !advice_contains(view, "gradmill recheck"));
     view.state = GM_JOB_RUNNING;
-    cr_assert(advises(view, "wait for a second key"));
+    cr_assert(advice_contains(view, "wait for a second key"));
     view.clean_step = 4;
-    cr_assert(advises(view, "gradmill recheck"));
+    cr_assert(advice_contains(view, "gradmill recheck"));
     view.rechecking = true;
-    cr_assert(advises(view, "under way"));
+    cr_assert(advice_contains(view, "under way"));
 }

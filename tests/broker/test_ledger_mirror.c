@@ -78,7 +78,7 @@ static struct count log_read(const char *folder)
     return count;
 }
 
-static void second_open(struct gm_broker_ledger_mirror *second, const char *folder,
+static void mirror_open(struct gm_broker_ledger_mirror *second, const char *folder,
                         struct gm_desk *desk, bool *restored)
 {
     struct gm_error err = {.text = ""};
@@ -96,7 +96,7 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     desk.config.price = 1;
     gm_desk_restart(&desk);
     credit(&desk, 1);
-    second_open(&second, folder.path, &desk, &restored);
+    mirror_open(&second, folder.path, &desk, &restored);
     cr_assert_not(restored);
     struct gm_store *backup = copy_of(desk.store);
     for (uint8_t i = 2; i < 200; i++) {
@@ -118,7 +118,7 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     /* The broker's disk has died, and last night's backup takes its place. */
     struct gm_store *lost = desk.store;
     desk.store = backup;
-    second_open(&second, folder.path, &desk, &restored);
+    mirror_open(&second, folder.path, &desk, &restored);
     cr_assert(restored);
     gm_desk_restart(&desk);
     uint64_t sum = 0;
@@ -146,7 +146,7 @@ Test(second, a_sync_returns_when_the_replica_has_everything)
     const struct gm_folder folder = gm_folder_new();
     bool restored;
     gm_desk_init(&desk);
-    second_open(&second, folder.path, &desk, &restored);
+    mirror_open(&second, folder.path, &desk, &restored);
     for (uint8_t i = 1; i < 4; i++) {
         uint64_t stored, copied;
         credit(&desk, i);
@@ -173,7 +173,7 @@ Test(second, a_dry_run_fails_where_a_start_would)
     credit(&desk, 1);
     struct gm_store *backup = copy_of(desk.store);
     credit(&desk, 2);
-    second_open(&second, folder.path, &desk, &restored);
+    mirror_open(&second, folder.path, &desk, &restored);
     gm_broker_ledger_mirror_close(&second);
     cr_assert_eq(gm_broker_dry_run(backup, folder.path, &desk.config, &err), GM_OK, "%s", err.text);
 
@@ -199,7 +199,7 @@ Test(second, the_log_of_another_broker_is_refused)
     bool restored;
     gm_desk_init(&desk);
     credit(&desk, 1);
-    second_open(&second, folder.path, &desk, &restored);
+    mirror_open(&second, folder.path, &desk, &restored);
     gm_broker_ledger_mirror_close(&second);
 
     char ledger[256];
@@ -233,7 +233,7 @@ Test(second, two_histories_are_never_mixed)
         struct gm_store *lost = desk.store, *backup = copy_of(desk.store);
         credit(&desk, 2);
         credit(&desk, 3);
-        second_open(&second, folder.path, &desk, &restored);
+        mirror_open(&second, folder.path, &desk, &restored);
         gm_broker_ledger_mirror_close(&second);
         cr_assert_eq(gm_broker_ledger_next(lost, &signed_count, NULL), GM_OK);
 

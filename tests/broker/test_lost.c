@@ -12,7 +12,7 @@
 static const uint64_t DAY_MS = 86400000, PRICE = 1000000000000000, BUDGET_NANO = 1000000000000;
 
 /* Has the trusted worker run tasks until the job reaches `step`. */
-static void house_works(struct story *story, uint64_t step, uint8_t request)
+static void trusted_run_to_step(struct story *story, uint64_t step, uint8_t request)
 {
     while (gm_desk_job(&story->desk, story->job).step < step)
         cr_assert_eq(gm_desk_work(&story->desk, GM_DESK_HOUSE, &story->lab, request++),
@@ -28,7 +28,7 @@ Test(lost, what_cannot_be_read_for_now_ends_no_job)
     cr_assert_eq(story.desk.unreadable, 0);
     gm_desk_tick(&story.desk, 1);
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_RUNNING);
-    house_works(&story, 1, 1);
+    trusted_run_to_step(&story, 1, 1);
     story_fini(&story);
 }
 
@@ -38,7 +38,7 @@ static struct gm_broker_job *job_of(struct story *story)
     return gm_broker_job_find(story->desk.broker, &id);
 }
 
-static bool says(struct story *story, const char *words)
+static bool status_contains(struct story *story, const char *words)
 {
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     const struct gm_bytes said = gm_desk_job(&story->desk, story->job).text;
@@ -48,12 +48,12 @@ static bool says(struct story *story, const char *words)
 
 static const struct gm_broker_kept *final_state(struct story *story)
 {
-    house_works(story, story->lab.recipe.step_count, 100);
+    trusted_run_to_step(story, story->lab.recipe.step_count, 100);
     cr_assert_eq(gm_desk_job(&story->desk, story->job).state, GM_JOB_DONE);
     return gm_broker_kept_find(job_of(story), story->lab.recipe.step_count);
 }
 
-static void ends_as_alone(struct story *story)
+static void reference_result_expect(struct story *story)
 {
     struct story calm;
     story_init(&calm, 0);
@@ -101,7 +101,7 @@ static void busy_init(struct story *story)
     memcpy(credit.credit.key, story->desk.keys[GM_DESK_REQUESTER].public_key.bytes, GM_KEY_SIZE);
     cr_assert_neq(gm_desk_ask(&story->desk, 1, &credit)->type, GM_MESSAGE_ERROR);
     story_submit(story);
-    house_works(story, 2, 1);
+    trusted_run_to_step(story, 2, 1);
     cr_assert_eq(story_deliver(story, GM_DESK_OTHER, 50), GM_VERDICT_ACCEPTED);
     story->desk.checks_held = true;
     cr_assert_eq(story_deliver(story, GM_DESK_WORKER, 51), GM_VERDICT_PENDING);
@@ -120,7 +120,7 @@ static void audit_end(struct story *story)
 
 enum kind { RECIPE, PROGRAM, DATASET, FIRST_STATE, STATE, RESULT, KIND_COUNT };
 
-static struct gm_hash kind_lose(struct story *story, enum kind kind)
+static struct gm_hash blob_of_kind_lose(struct story *story, enum kind kind)
 {
     const struct gm_broker_job *job = job_of(story);
     const struct gm_hash roots[KIND_COUNT] = {
@@ -151,10 +151,10 @@ static struct gm_hash paused_init(struct story *story, enum kind kind)
     busy_init(story);
     desk_lookup = story->desk.config.blobs.lookup;
     story->desk.config.blobs.lookup.bytes = stored_lookup;
-    const struct gm_hash root = kind_lose(story, kind);
+    const struct gm_hash root = blob_of_kind_lose(story, kind);
     restart(story);
     cr_assert_eq(gm_desk_job(&story->desk, story->job).state, GM_JOB_RUNNING);
-    cr_assert(says(story, "paused: the broker is missing"), "kind %d", kind);
+    cr_assert(status_contains(story, "paused: the broker is missing"), "kind %d", kind);
     return root;
 }
 
@@ -166,7 +166,7 @@ Test(lost, any_missing_blob_pauses_a_job_at_nobodys_cost_until_it_is_back)
         const struct gm_hash root = paused_init(&story, kind);
         const uint64_t postings = story.desk.broker->ledger.book.next;
         const size_t checks = story.desk.check_count;
-        cr_assert(says(&story, gm_hash_hex(hex, &root)));
+        cr_assert(status_contains(&story, gm_hash_hex(hex, &root)));
         cr_assert_eq(gm_broker_missing(story.desk.broker).unread, kind <= PROGRAM);
         (void)story_verdict(&story, GM_DESK_WORKER, GM_VERDICT_VOID);
         gm_desk_tick(&story.desk, 500000);
@@ -180,12 +180,12 @@ Test(lost, any_missing_blob_pauses_a_job_at_nobodys_cost_until_it_is_back)
 
         gm_blob_set_add(&story.desk.blobs, &root);
         gm_desk_tick(&story.desk, 1000);
-        cr_assert(!says(&story, "missing") && !gm_broker_missing(story.desk.broker).any);
+        cr_assert(!status_contains(&story, "missing") && !gm_broker_missing(story.desk.broker).any);
         cr_assert_eq(gm_desk_job(&story.desk, story.job).step, 2);
         cr_assert_eq(story.desk.check_count, checks + 1);
         audit_end(&story);
         cr_assert_gt(story_standing(&story, GM_DESK_WORKER).held_flops, 0);
-        ends_as_alone(&story);
+        reference_result_expect(&story);
         story_fini(&story);
     }
 }
@@ -214,11 +214,11 @@ Test(lost, the_same_submit_continues_the_job_and_the_operator_pays_for_what_is_r
         cr_assert_eq(gm_desk_job(&story.desk, story.job).step, steps[kind]);
         submit_again(&story); /* Submit again, as if the reply was lost. */
         restart(&story);
-        cr_assert(!says(&story, "missing"));
+        cr_assert(!status_contains(&story, "missing"));
         cr_assert_eq(left_nano(&story) + job_of(&story)->restore.owed_nano, then_nano);
         if (kind <= DATASET)
             audit_end(&story);
-        ends_as_alone(&story);
+        reference_result_expect(&story);
         story_fini(&story);
     }
 }
@@ -230,9 +230,9 @@ Test(lost, only_the_running_step_is_redone_unasked)
         (void)paused_init(&story, kind);
         const bool redone = kind == RESULT || kind == FIRST_STATE;
         gm_desk_tick(&story.desk, 601000);
-        cr_assert_eq(says(&story, "paused"), !redone);
+        cr_assert_eq(status_contains(&story, "paused"), !redone);
         if (redone)
-            ends_as_alone(&story);
+            reference_result_expect(&story);
         story_fini(&story);
     }
 }
@@ -284,7 +284,7 @@ Test(lost, a_ban_reaches_a_job_whose_recipe_was_missing_at_the_time)
     gm_desk_tick(&story.desk, 1000);
     cr_assert_eq(gm_broker_task_find(job_of(&story), first)->state, GM_BROKER_READY);
     audit_end(&story);
-    ends_as_alone(&story);
+    reference_result_expect(&story);
     story_fini(&story);
 }
 
@@ -292,16 +292,16 @@ Test(lost, a_finished_job_does_not_expire_while_its_weights_are_missing)
 {
     struct story story;
     story_init(&story, 0);
-    ends_as_alone(&story);
+    reference_result_expect(&story);
     const struct gm_hash root = gm_broker_kept_find(job_of(&story), 4)->roots[0];
     blob_lose(&story, &root);
     restart(&story);
     gm_desk_tick(&story.desk, 20 * DAY_MS);
-    cr_assert(says(&story, "done; the broker is missing 1 blob"));
+    cr_assert(status_contains(&story, "done; the broker is missing 1 blob"));
     gm_blob_set_add(&story.desk.blobs, &root);
     gm_desk_tick(&story.desk, 1000);
     gm_desk_tick(&story.desk, 6 * DAY_MS);
-    cr_assert(!says(&story, "missing"));
+    cr_assert(!status_contains(&story, "missing"));
     gm_desk_tick(&story.desk, 2 * DAY_MS);
     cr_assert_eq(story.desk.broker->job_count, 0);
     story_fini(&story);
@@ -330,7 +330,7 @@ Test(lost, a_finished_job_frees_its_programs_with_its_last_lease_and_keeps_their
         cr_assert(gm_blob_set_has(&story.desk.blobs, &story.lab.recipe.init_program));
         cr_assert(gm_blob_set_has(&story.desk.blobs, &story.lab.recipe.update_program));
         cr_assert_eq(gm_desk_job(&story.desk, story.job).step_count, 4);
-        cr_assert(!says(&story, "missing"));
+        cr_assert(!status_contains(&story, "missing"));
     }
     for (size_t i = 0; i < story.lab.file_count; i++)
         gm_blob_set_add(&story.desk.blobs, &story.lab.files[i].root);

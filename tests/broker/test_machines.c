@@ -47,7 +47,7 @@ static bool has_words(struct gm_bytes bytes, const char *words)
     return strstr(text, words) != NULL;
 }
 
-static struct gm_msg_worker_info listed(void)
+static struct gm_msg_worker_info worker_listing_get(void)
 {
     struct gm_message ask = {.type = GM_MESSAGE_WORKER_ASK};
     memcpy(ask.worker_ask.after, desk->keys[FIRST].public_key.bytes, GM_KEY_BYTES / 2);
@@ -73,9 +73,11 @@ static void expect(enum gm_activity activity, const char *why, bool online)
                  GM_OK);
     gm_broker_metrics(desk->broker, (struct gm_broker_time){.mono_ms = desk->now_ms}, &page);
     (void)snprintf(words, sizeof words, "\"activity\":\"%s\",\"activity_why\":\"%s", name, why);
-    cr_assert(has_words(listed().machines, words) && has_words(gm_buf_view(&page), words), "%s",
-              words);
-    cr_assert(listed().slots == online && (listed().farewell.size_bytes > 0) == gone);
+    cr_assert(has_words(worker_listing_get().machines, words) &&
+                  has_words(gm_buf_view(&page), words),
+              "%s", words);
+    cr_assert(worker_listing_get().slots == online &&
+              (worker_listing_get().farewell.size_bytes > 0) == gone);
     (void)snprintf(words, sizeof words, "gradmill_machines{activity=\"%s\"} %d\n", name, 1 + gone);
     cr_assert(has_words(gm_buf_view(&page), words), "%s", words);
     cr_assert_eq(has_words(gm_buf_view(&page), "\ngradmill_devices 1\n"), online);
@@ -115,7 +117,8 @@ Test(machines, a_machine_without_work_is_here_for_as_long_as_it_reports)
     market_wait(&market, 30, NULL);
     expect(GM_ACTIVITY_GONE, "it went silent", false);
     gm_desk_restart(desk);
-    cr_assert(listed().seen_unix_ms == last_ms && has_words(listed().label, "desk"));
+    cr_assert(worker_listing_get().seen_unix_ms == last_ms &&
+              has_words(worker_listing_get().label, "desk"));
 }
 
 Test(machines, a_job_says_that_its_device_is_paused_and_keeps_the_reason_from_the_buyer)
@@ -153,10 +156,10 @@ Test(machines, a_restarted_broker_knows_when_it_heard_a_paused_machine_and_await
         market_wait(&market, 5, NULL);
     }
     gm_desk_restart(desk);
-    cr_assert_gt(listed().seen_unix_ms + 610000, desk->unix_ms);
-    cr_assert(has_words(listed().farewell, "yet to report"));
+    cr_assert_gt(worker_listing_get().seen_unix_ms + 610000, desk->unix_ms);
+    cr_assert(has_words(worker_listing_get().farewell, "yet to report"));
     market_wait(&market, 61, NULL);
-    cr_assert(has_words(listed().farewell, "went silent"));
+    cr_assert(has_words(worker_listing_get().farewell, "went silent"));
 }
 
 Test(machines, after_a_restart_a_machine_with_the_same_key_does_not_end_the_running_segment)
@@ -198,7 +201,7 @@ Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_p
     /* This report was sent before the farewell, and arrives late. */
     report(1, 0, GM_ACTIVITY_IDLE, "");
     expect(GM_ACTIVITY_PAUSED, "on battery", false);
-    cr_assert(has_words(listed().machines,
+    cr_assert(has_words(worker_listing_get().machines,
                         "\"desk\",\"activity\":\"gone\",\"activity_why\":\"it was stopped"));
     report(3, 0, GM_ACTIVITY_IDLE, "");
     cr_assert(machines().count == 2 && machines().whole.activity == GM_ACTIVITY_IDLE);
@@ -210,5 +213,5 @@ Test(machines, reports_can_neither_claim_work_nor_fill_the_memory)
         report(machine, machine % GM_SLOTS_MAX, (enum gm_activity)machine, "");
     report(256, 0, GM_ACTIVITY_COMPUTING, "");
     cr_assert(machines().count == GM_SLOTS_MAX && machines().whole.activity == GM_ACTIVITY_IDLE);
-    cr_assert_eq(listed().slots, 0);
+    cr_assert_eq(worker_listing_get().slots, 0);
 }

@@ -16,7 +16,7 @@ static enum gm_status status_of(const struct gm_message *reply)
     return reply->type == GM_MESSAGE_ERROR ? (enum gm_status)reply->error.status : GM_OK;
 }
 
-static bool holds(struct gm_bytes bytes, const char *words)
+static bool text_contains(struct gm_bytes bytes, const char *words)
 {
     for (size_t at = 0; at + strlen(words) <= bytes.size_bytes; at++) {
         if (memcmp(bytes.data + at, words, strlen(words)) == 0)
@@ -50,8 +50,9 @@ static void invite(struct gm_desk *desk, uint8_t code, uint64_t uses, const char
     cr_assert_eq(status_of(gm_desk_ask(desk, OPERATOR, &message)), GM_OK);
     for (size_t i = 0; i < desk->out.entry_count; i++) {
         const struct gm_entry *entry = &desk->out.entries[i];
-        cr_assert_not(holds(entry->value, "secret") ||
-                      holds((struct gm_bytes){entry->key.bytes, entry->key.size_bytes}, "secret"));
+        cr_assert_not(
+            text_contains(entry->value, "secret") ||
+            text_contains((struct gm_bytes){entry->key.bytes, entry->key.size_bytes}, "secret"));
     }
 }
 
@@ -63,7 +64,7 @@ static enum gm_status redeem(struct gm_desk *desk, int who, uint8_t code, const 
     return status_of(gm_desk_ask(desk, who, &message));
 }
 
-static bool serves(const struct gm_desk *desk, int who)
+static bool is_key_admitted(const struct gm_desk *desk, int who)
 {
     return gm_broker_serves(desk->broker, &desk->keys[who].public_key);
 }
@@ -87,7 +88,7 @@ Test(members, a_broker_stays_closed_until_it_is_opened_and_keeps_nothing_of_stra
     struct gm_desk desk;
     closed_init(&desk);
     gm_desk_restart(&desk);
-    cr_assert_not(serves(&desk, STRANGER));
+    cr_assert_not(is_key_admitted(&desk, STRANGER));
     for (int type = 0; type < 128; type++) {
         (void)gm_desk_ask(&desk, STRANGER,
                           &(struct gm_message){.type = (enum gm_message_type)type});
@@ -97,7 +98,7 @@ Test(members, a_broker_stays_closed_until_it_is_opened_and_keeps_nothing_of_stra
                  0);
     access_set(&desk, GM_ACCESS_OPEN);
     gm_desk_restart(&desk);
-    cr_assert(serves(&desk, STRANGER));
+    cr_assert(is_key_admitted(&desk, STRANGER));
     gm_desk_fini(&desk);
 }
 
@@ -117,18 +118,19 @@ Test(members, an_invitation_is_used_up_expires_and_can_be_revoked)
     gm_desk_restart(&desk);
     cr_assert_eq(redeem(&desk, THIRD, 1, ""), GM_REFUSED);
     cr_assert_eq(redeem(&desk, FIRST, 1, "desk"), GM_OK);
-    cr_assert(serves(&desk, FIRST) && serves(&desk, SECOND) && !serves(&desk, THIRD));
+    cr_assert(is_key_admitted(&desk, FIRST) && is_key_admitted(&desk, SECOND) &&
+              !is_key_admitted(&desk, THIRD));
 
     invite(&desk, 2, 1, "");
     invite(&desk, 3, 1, "");
     const struct gm_message revoke = {.type = GM_MESSAGE_REVOKE,
                                       .revoke.which =
                                           gm_message_text("73656372657402000000000000000000")};
-    cr_assert(holds(gm_desk_ask(&desk, OPERATOR, &revoke)->listing.rows, "\"revoked\""));
+    cr_assert(text_contains(gm_desk_ask(&desk, OPERATOR, &revoke)->listing.rows, "\"revoked\""));
     cr_assert_eq(redeem(&desk, THIRD, 2, ""), GM_REFUSED);
     gm_desk_tick(&desk, DAY_MS);
     cr_assert_eq(redeem(&desk, THIRD, 3, ""), GM_REFUSED);
-    cr_assert(holds(desk.out.replies[0].message.error.text, "expired"));
+    cr_assert(text_contains(desk.out.replies[0].message.error.text, "expired"));
     gm_desk_fini(&desk);
 }
 
@@ -203,7 +205,7 @@ Test(members, a_ban_ends_leases_and_waiting_requests_but_forfeits_nothing)
     gm_desk_restart(desk);
     story_expect_error(gm_desk_lease(desk, FIRST, 5), GM_REFUSED);
     cr_assert_eq(change(desk, GM_MEMBER_UNBAN, FIRST, "", ""), GM_OK);
-    cr_assert(serves(desk, FIRST));
+    cr_assert(is_key_admitted(desk, FIRST));
     story_fini(&story);
 }
 
@@ -266,13 +268,14 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
     story_submit(&story);
     struct gm_message explain = {.type = GM_MESSAGE_EXPLAIN_ASK,
                                  .explain_ask.what = {story.job, GM_ID_BYTES}};
-    cr_assert(holds(gm_desk_ask(desk, BUYER, &explain)->explain.text, "no admitted worker"));
+    cr_assert(
+        text_contains(gm_desk_ask(desk, BUYER, &explain)->explain.text, "no admitted worker"));
 
     /* The member name passes to another key, which must not gain access to the job. */
     cr_assert_eq(change(desk, GM_MEMBER_SET, FIRST, "none", ""), GM_OK);
     cr_assert_eq(change(desk, GM_MEMBER_ADD, THIRD, "desk", ""), GM_OK);
     gm_desk_restart(desk);
-    cr_assert(holds(gm_desk_lease(desk, THIRD, 1)->lease_none.reason, "restricted"));
+    cr_assert(text_contains(gm_desk_lease(desk, THIRD, 1)->lease_none.reason, "restricted"));
     cr_assert_eq(gm_desk_lease(desk, FIRST, 1)->type, GM_MESSAGE_LEASE);
     cr_assert_eq(gm_desk_lease(desk, SECOND, 1)->type, GM_MESSAGE_LEASE);
     const struct gm_hash *program = &desk->broker->jobs[0]->recipe.gradient_program;
@@ -287,7 +290,7 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
     cr_assert_eq(gm_desk_lease(desk, THIRD, 3)->type, GM_MESSAGE_LEASE);
     cr_assert_eq(change(desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[FIRST].public_key, program));
-    cr_assert(holds(gm_desk_lease(desk, FIRST, 2)->lease_none.reason, "restricted"));
+    cr_assert(text_contains(gm_desk_lease(desk, FIRST, 2)->lease_none.reason, "restricted"));
     story_fini(&story);
 }
 
@@ -342,13 +345,15 @@ Test(members, two_stores_that_have_diverged_both_keep_every_removal)
     cr_assert(changed);
     cr_assert_eq(gm_broker_ledger_copy(replica, desk.store, true, &changed, NULL), GM_OK);
     gm_desk_restart(&desk);
-    cr_assert(!serves(&desk, FIRST) && !serves(&desk, SECOND) && serves(&desk, THIRD));
+    cr_assert(!is_key_admitted(&desk, FIRST) && !is_key_admitted(&desk, SECOND) &&
+              is_key_admitted(&desk, THIRD));
     cr_assert_eq(redeem(&desk, STRANGER, 1, ""), GM_REFUSED);
     gm_store_close(replica);
     gm_desk_fini(&desk);
 }
 
-static enum gm_status letter_carry(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status partition_message_deliver(void *ctx, const struct gm_entry *entry,
+                                                struct gm_error *err)
 {
     struct gm_broker_event event = {.kind = GM_BROKER_MAIL,
                                     .partition = 1,
@@ -359,11 +364,12 @@ static enum gm_status letter_carry(void *ctx, const struct gm_entry *entry, stru
     return GM_OK;
 }
 
-static void all_carry(struct gm_desk *first, struct gm_desk *second)
+static void partition_messages_exchange(struct gm_desk *first, struct gm_desk *second)
 {
     const struct gm_entry_key from = gm_broker_mail_key(2, 0), to = gm_broker_mail_key(3, 0);
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX] = {{0}};
-    cr_assert_eq(gm_store_range(first->store, &from, &to, letter_carry, second, NULL), GM_OK);
+    cr_assert_eq(gm_store_range(first->store, &from, &to, partition_message_deliver, second, NULL),
+                 GM_OK);
     gm_broker_notice_make(second->broker, second->now_ms, &notices[1]);
     gm_desk_event(first, &(struct gm_broker_event){.kind = GM_BROKER_NOTICES, .notices = notices});
 }
@@ -378,14 +384,14 @@ Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_
     first.config.partition = 1;
     access_set(&first, GM_ACCESS_KEEP);
     access_set(&second, GM_ACCESS_KEEP);
-    all_carry(&first, &second);
+    partition_messages_exchange(&first, &second);
     gm_desk_restart(&second);
-    cr_assert(serves(&second, FIRST) && !serves(&second, STRANGER));
+    cr_assert(is_key_admitted(&second, FIRST) && !is_key_admitted(&second, STRANGER));
     cr_assert_eq(change(&second, GM_MEMBER_REMOVE, FIRST, "", ""), GM_STALE);
     cr_assert_eq(change(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_BUSY);
-    all_carry(&first, &second);
+    partition_messages_exchange(&first, &second);
     cr_assert_eq(change(&first, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
-    cr_assert_not(serves(&second, FIRST));
+    cr_assert_not(is_key_admitted(&second, FIRST));
     gm_desk_fini(&first);
     gm_desk_fini(&second);
 }

@@ -16,7 +16,7 @@ static const struct gm_lab_options usual = {.seed = 1,
                                             .diverge_step = UINT32_MAX};
 
 /* Returns the job from which the scheduler would give the worker a task now. */
-static const struct gm_broker_job *picked(struct gm_desk *desk)
+static const struct gm_broker_job *scheduled_job(struct gm_desk *desk)
 {
     const struct gm_broker_event event = {.now = {desk->now_ms, desk->unix_ms, 0}};
     struct gm_broker_parked request = {.key = desk->keys[GM_DESK_WORKER].public_key,
@@ -58,16 +58,16 @@ Test(models, jobs_go_where_their_model_is_until_another_has_waited_for_long)
 
     /* An update task does not read the base model. */
     gm_broker_model_note(peer, second, GM_TASK_UPDATE);
-    cr_assert_eq(picked(&desk), first, "without any model, the jobs' order decides");
+    cr_assert_eq(scheduled_job(&desk), first, "without any model, the jobs' order decides");
     gm_broker_model_note(peer, second, GM_TASK_GRADIENT);
-    cr_assert_eq(picked(&desk), second);
+    cr_assert_eq(scheduled_job(&desk), second);
     second->work += 10 * second->sizes.flops[GM_TASK_GRADIENT];
-    cr_assert_eq(picked(&desk), second, "ten tasks are no reason to fetch a model");
+    cr_assert_eq(scheduled_job(&desk), second, "ten tasks are no reason to fetch a model");
     second->work += 100 * second->sizes.flops[GM_TASK_GRADIENT];
-    cr_assert_eq(picked(&desk), first, "the other job waits for ever");
+    cr_assert_eq(scheduled_job(&desk), first, "the other job waits for ever");
     gm_broker_model_note(peer, first, GM_TASK_GRADIENT);
     first->work = second->work + 1;
-    cr_assert_eq(picked(&desk), second, "who has both models gives both their turn");
+    cr_assert_eq(scheduled_job(&desk), second, "who has both models gives both their turn");
 
     for (int i = 0; i < 2; i++) {
         desk.broker->jobs[i]->recipe.frozen = NULL;

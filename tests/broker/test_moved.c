@@ -20,8 +20,8 @@ static const struct gm_lab_options usual = {.name = "moved",
 
 /* Makes the test job submit its state at `step`, as a moved job does, instead of its plain
    recipe. */
-static void lab_leave(struct gm_lab *lab, uint32_t step, const struct gm_hash *roots,
-                      uint32_t tensor_count, bool with_state)
+static void lab_move_prepare(struct gm_lab *lab, uint32_t step, const struct gm_hash *roots,
+                             uint32_t tensor_count, bool with_state)
 {
     static const uint8_t losses[2 * GM_MOVE_POINT_BYTES] = {1, 0, 0, 0, 2, 0, 0, 0,
                                                             3, 0, 0, 0, 4, 0, 0, 0};
@@ -74,7 +74,7 @@ Test(moved, a_job_goes_on_where_another_broker_left_it)
     gm_desk_fini(&desk);
 
     gm_desk_init(&desk);
-    lab_leave(&lab, STEP, state, lab.recipe.state_count, true);
+    lab_move_prepare(&lab, STEP, state, lab.recipe.state_count, true);
     gm_desk_submit(&desk, &lab, job);
     gm_desk_restart(&desk);
     const struct gm_msg_job_info info = gm_desk_job(&desk, job);
@@ -102,7 +102,7 @@ Test(moved, the_new_broker_runs_all_tasks_of_the_evaluation_that_was_pending)
     gm_lab_init(&lab, &options);
     gm_lab_alone(&lab, STEP, state);
     gm_desk_init(&desk);
-    lab_leave(&lab, STEP, state, lab.recipe.state_count, true);
+    lab_move_prepare(&lab, STEP, state, lab.recipe.state_count, true);
     gm_desk_submit(&desk, &lab, job);
     for (uint8_t task = 0; task < 3; task++) {
         gm_desk_restart(&desk);
@@ -136,7 +136,7 @@ Test(moved, a_client_that_cannot_read_the_recipe_is_told_to_update)
 
 /* Submits a moved job that lacks `less` of its tensors, and returns the status of the broker's
    refusal. */
-static enum gm_status refusal(uint32_t step, uint32_t less, bool with_state)
+static enum gm_status move_refusal_status(uint32_t step, uint32_t less, bool with_state)
 {
     struct gm_desk desk;
     struct gm_lab lab, first;
@@ -147,7 +147,7 @@ static enum gm_status refusal(uint32_t step, uint32_t less, bool with_state)
     gm_lab_init(&first, &usual); /* Submitting the unmoved job first uploads the shared files. */
     gm_desk_submit(&desk, &first, job);
     gm_lab_init(&lab, &usual);
-    lab_leave(&lab, step, state, lab.recipe.state_count - less, with_state);
+    lab_move_prepare(&lab, step, state, lab.recipe.state_count - less, with_state);
     desk.labs[desk.lab_count++] = &lab;
     for (size_t i = 0; i < lab.file_count; i++) {
         struct gm_broker_event stage = {.kind = GM_BROKER_STAGE,
@@ -171,7 +171,8 @@ static enum gm_status refusal(uint32_t step, uint32_t less, bool with_state)
 
 Test(moved, no_job_goes_on_from_what_is_no_state_of_it)
 {
-    cr_assert_eq(refusal(STEP, 0, false), GM_NOT_FOUND, "a state that this key has not brought");
-    cr_assert_eq(refusal(STEP, 1, true), GM_INVALID, "a tensor too few");
-    cr_assert_eq(refusal(5, 0, true), GM_INVALID, "nothing is left to do");
+    cr_assert_eq(move_refusal_status(STEP, 0, false), GM_NOT_FOUND,
+                 "a state that this key has not brought");
+    cr_assert_eq(move_refusal_status(STEP, 1, true), GM_INVALID, "a tensor too few");
+    cr_assert_eq(move_refusal_status(5, 0, true), GM_INVALID, "nothing is left to do");
 }

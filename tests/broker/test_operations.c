@@ -32,7 +32,7 @@ static struct gm_program *attention_program(enum kind kind)
     return program;
 }
 
-static bool is_given(enum kind kind, const struct gm_op_set *worker)
+static bool is_task_given(enum kind kind, const struct gm_op_set *worker)
 {
     struct gm_program *program = attention_program(kind);
     struct gm_broker_job job = {.work = 0};
@@ -49,11 +49,11 @@ Test(operations, a_worker_that_knows_every_operation_but_not_the_operand_first_i
         if (gm_op_find((uint64_t)op) != NULL)
             gm_op_set_add(&old, (enum gm_op)op);
     }
-    cr_assert(is_given(CAUSAL, &gm_op_set_first));
-    cr_assert(is_given(CAUSAL, &old));
-    cr_assert(!is_given(MASKED, &gm_op_set_first));
-    cr_assert(!is_given(MASKED, &old));
-    cr_assert(is_given(MASKED, &now));
+    cr_assert(is_task_given(CAUSAL, &gm_op_set_first));
+    cr_assert(is_task_given(CAUSAL, &old));
+    cr_assert(!is_task_given(MASKED, &gm_op_set_first));
+    cr_assert(!is_task_given(MASKED, &old));
+    cr_assert(is_task_given(MASKED, &now));
 }
 
 Test(operations, a_worker_that_cannot_slice_words_is_given_no_shared_prefixes)
@@ -62,12 +62,12 @@ Test(operations, a_worker_that_cannot_slice_words_is_given_no_shared_prefixes)
     gm_op_set_add_known(&now);
     struct gm_op_set old = now;
     old.bytes[GM_OP_SET_SLICE_WORDS / 8] ^= 1 << GM_OP_SET_SLICE_WORDS % 8;
-    cr_assert(is_given(PACKED, &old));
-    cr_assert(!is_given(SHARED, &old));
-    cr_assert(is_given(SHARED, &now));
+    cr_assert(is_task_given(PACKED, &old));
+    cr_assert(!is_task_given(SHARED, &old));
+    cr_assert(is_task_given(SHARED, &now));
 }
 
-static const char *lacks(enum kind gradient, enum kind evaluate, uint64_t features)
+static const char *missing_feature_text(enum kind gradient, enum kind evaluate, uint64_t features)
 {
     const struct gm_composed composed = {.programs = {.gradient = attention_program(gradient),
                                                       .evaluate = attention_program(evaluate)}};
@@ -80,20 +80,20 @@ static const char *lacks(enum kind gradient, enum kind evaluate, uint64_t featur
 Test(operations, an_old_broker_is_refused_for_shared_prefixes_in_steps_or_evaluations)
 {
     const uint64_t old = GM_FEATURE_VERSION_3 - 1;
-    cr_assert_str_eq(lacks(PACKED, PACKED, old), "nothing");
-    cr_assert_str_eq(lacks(SHARED, PACKED, old), "version 3 of the job file");
-    cr_assert_str_eq(lacks(PACKED, SHARED, old), "version 3 of the job file");
-    cr_assert_str_eq(lacks(SHARED, SHARED, GM_FEATURES_ALL), "nothing");
+    cr_assert_str_eq(missing_feature_text(PACKED, PACKED, old), "nothing");
+    cr_assert_str_eq(missing_feature_text(SHARED, PACKED, old), "version 3 of the job file");
+    cr_assert_str_eq(missing_feature_text(PACKED, SHARED, old), "version 3 of the job file");
+    cr_assert_str_eq(missing_feature_text(SHARED, SHARED, GM_FEATURES_ALL), "nothing");
 }
 
 Test(operations, an_old_broker_is_refused_for_those_of_any_program_of_a_job)
 {
     const uint64_t old = GM_FEATURE_BEST - 1;
-    cr_assert_str_eq(lacks(CAUSAL, CAUSAL, old), "nothing");
-    cr_assert_str_eq(lacks(MASKED, CAUSAL, old), "newer operations for its model");
-    cr_assert_str_eq(lacks(CAUSAL, MASKED, old), "newer operations for its model");
-    cr_assert_str_eq(lacks(PACKED, PACKED, old), "data.packing");
-    cr_assert_str_eq(lacks(MASKED, PACKED, GM_FEATURES_ALL), "nothing");
+    cr_assert_str_eq(missing_feature_text(CAUSAL, CAUSAL, old), "nothing");
+    cr_assert_str_eq(missing_feature_text(MASKED, CAUSAL, old), "newer operations for its model");
+    cr_assert_str_eq(missing_feature_text(CAUSAL, MASKED, old), "newer operations for its model");
+    cr_assert_str_eq(missing_feature_text(PACKED, PACKED, old), "data.packing");
+    cr_assert_str_eq(missing_feature_text(MASKED, PACKED, GM_FEATURES_ALL), "nothing");
 }
 
 Test(operations, an_old_broker_is_refused_for_an_evaluation_of_several_tasks)

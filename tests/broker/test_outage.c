@@ -77,7 +77,7 @@ Test(trouble, who_submits_while_no_file_can_be_opened_is_told_to_come_back)
     office_init(&office);
     office_lab(&lab);
     gm_person_init(&requester, REQUESTER, office.port, &office.key.public_key);
-    office_bring(&requester, &lab);
+    office_files_upload(&requester, &lab);
     struct gm_message submit = {.type = GM_MESSAGE_SUBMIT};
     memcpy(submit.submit.recipe, lab.recipe_root.bytes, GM_ROOT_BYTES);
 
@@ -163,7 +163,7 @@ Test(trouble, nobody_else_waits_for_the_disk_under_an_upload)
     gm_lab_fini(&sender.lab);
 }
 
-static bool lets_go(struct gm_broker_runner *runner)
+static bool has_pending_deletions(struct gm_broker_runner *runner)
 {
     (void)pthread_mutex_lock(&runner->core);
     const bool some = runner->gone.count > 0;
@@ -189,10 +189,10 @@ Test(trouble, a_blob_that_is_announced_before_it_is_let_go_stays)
     struct gm_lab others = lab; /* This is a shallow copy, so `lab` still owns the files. */
     others.files[last] = others.files[--others.file_count];
     do { /* Retry if the deletion ran before the second upload. */
-        office_bring(&requester, &lab);
+        office_files_upload(&requester, &lab);
         office_stages_end(office.runner);
-        office_bring(&requester, &others);
-    } while (!lets_go(office.runner));
+        office_files_upload(&requester, &others);
+    } while (!has_pending_deletions(office.runner));
     while (gm_blob_store_has(office.runner->blobs, &lab.files[last].root, NULL))
         (void)sched_yield();
     for (size_t i = 0; i < others.file_count; i++)

@@ -21,7 +21,7 @@ struct market {
     struct gm_desk *at[DESKS];
 };
 
-static void seat(struct market *market, uint32_t number, struct gm_desk *desk)
+static void partition_join(struct market *market, uint32_t number, struct gm_desk *desk)
 {
     desk->config.price = GM_COST_UNIT;
     desk->config.notice_ms = 0;
@@ -31,7 +31,7 @@ static void seat(struct market *market, uint32_t number, struct gm_desk *desk)
     market->at[number - 1] = desk;
 }
 
-static void notices_carry(struct market *market)
+static void notices_deliver(struct market *market)
 {
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX] = {{0}};
     for (int i = 0; i < DESKS; i++)
@@ -66,7 +66,7 @@ static enum gm_status letter_copy(void *ctx, const struct gm_entry *entry, struc
 
 /* Delivers all messages that partition `from` has stored for `to`, even those delivered before, and
    returns their number. */
-static size_t letters_carry(struct market *market, uint32_t from, uint32_t to)
+static size_t letters_deliver(struct market *market, uint32_t from, uint32_t to)
 {
     static struct bag bag;
     const struct gm_entry_key first = gm_broker_mail_key(to, 0);
@@ -86,15 +86,15 @@ static size_t letters_carry(struct market *market, uint32_t from, uint32_t to)
     return bag.count;
 }
 
-static void all_carry(struct market *market)
+static void all_deliver(struct market *market)
 {
     size_t count;
     do {
         count = 0;
-        notices_carry(market);
+        notices_deliver(market);
         for (uint32_t from = 1; from <= DESKS; from++) {
             for (uint32_t to = 1; to <= DESKS; to++)
-                count += from == to ? 0 : letters_carry(market, from, to);
+                count += from == to ? 0 : letters_deliver(market, from, to);
         }
     } while (count > 0);
 }
@@ -110,7 +110,7 @@ static enum gm_status credit(struct gm_desk *desk, int key, uint64_t nano, bool 
     return reply->type == GM_MESSAGE_OK ? GM_OK : (enum gm_status)reply->error.status;
 }
 
-static uint64_t free_of(const struct gm_desk *desk, int key)
+static uint64_t free_balance_nano(const struct gm_desk *desk, int key)
 {
     return gm_broker_balance(desk->broker,
                              gm_broker_account_free(desk->broker, &desk->keys[key].public_key));
@@ -127,7 +127,7 @@ static void sums_check(const struct market *market, const uint64_t held[KEYS])
     for (int key = 0; key < KEYS; key++) {
         uint64_t all = 0;
         for (int i = 0; i < DESKS; i++)
-            all += free_of(market->at[i], GM_DESK_WORKER + key);
+            all += free_balance_nano(market->at[i], GM_DESK_WORKER + key);
         cr_assert_eq(all, held[key], "key %d has %llu and not %llu", key, (unsigned long long)all,
                      (unsigned long long)held[key]);
     }
@@ -142,9 +142,9 @@ static void market_run(uint64_t seed)
     uint64_t held[KEYS] = {0}, state = seed, refused = 0, taken = 0;
     for (uint32_t i = 0; i < DESKS; i++) {
         gm_desk_init(&desks[i]);
-        seat(&market, i + 1, &desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
     }
-    notices_carry(&market);
+    notices_deliver(&market);
     for (uint64_t turn = 1; turn <= TURNS; turn++) {
         const uint64_t draw = gm_draw_next(&state);
         struct gm_desk *desk = market.at[draw % DESKS];
@@ -171,14 +171,14 @@ static void market_run(uint64_t seed)
             gm_desk_restart(desk);
             break;
         case 6:
-            notices_carry(&market);
+            notices_deliver(&market);
             break;
         default:
-            (void)letters_carry(&market, (uint32_t)((draw >> 40) % DESKS) + 1,
-                                (uint32_t)(draw % DESKS) + 1);
+            (void)letters_deliver(&market, (uint32_t)((draw >> 40) % DESKS) + 1,
+                                  (uint32_t)(draw % DESKS) + 1);
         }
     }
-    all_carry(&market);
+    all_deliver(&market);
     sums_check(&market, held);
     cr_assert(taken > 10 && refused > 0, "%llu taken, %llu refused", (unsigned long long)taken,
               (unsigned long long)refused);
@@ -198,17 +198,17 @@ Test(desks, credits_come_from_wherever_they_are)
     struct market market;
     for (uint32_t i = 0; i < DESKS; i++) {
         gm_desk_init(&desks[i]);
-        seat(&market, i + 1, &desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
     }
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 700, false, 1), GM_OK);
     cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 300, false, 1), GM_OK);
-    notices_carry(&market);
+    notices_deliver(&market);
     cr_assert_eq(credit(&desks[2], GM_DESK_WORKER, 1000, true, 2), GM_BUSY);
-    all_carry(&market);
+    all_deliver(&market);
     cr_assert_eq(credit(&desks[2], GM_DESK_WORKER, 1000, true, 2), GM_OK);
     gm_desk_tick(&desks[2], 10000);
     cr_assert_eq(credit(&desks[2], GM_DESK_WORKER, 1, true, 3), GM_BUSY);
-    all_carry(&market);
+    all_deliver(&market);
     cr_assert_eq(credit(&desks[2], GM_DESK_WORKER, 1, true, 3), GM_REFUSED);
     for (int i = 0; i < DESKS; i++)
         gm_desk_fini(&desks[i]);
@@ -217,22 +217,22 @@ Test(desks, credits_come_from_wherever_they_are)
 /* The first partition sends 700 credits and dies. Its standby knows of neither the credits nor the
    transfer, and answers `requests` requests for credits with nothing. Then the first broker's
    ledger comes back. */
-static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
+static void standby_failover_try(bool arrived, uint64_t requests, bool noticed)
 {
     struct gm_desk desks[DESKS];
     struct market market;
     bool copied;
     for (uint32_t i = 0; i < DESKS; i++) {
         gm_desk_init(&desks[i]);
-        seat(&market, i + 1, &desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
     }
-    notices_carry(&market);
+    notices_deliver(&market);
     struct gm_store *lagging = gm_desk_store_copy(&desks[0]);
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 700, false, 1), GM_OK);
     cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 1000, true, 2), GM_BUSY);
-    cr_assert_eq(letters_carry(&market, 2, 1), 1);
+    cr_assert_eq(letters_deliver(&market, 2, 1), 1);
     if (arrived)
-        cr_assert_eq(letters_carry(&market, 1, 2), 1);
+        cr_assert_eq(letters_deliver(&market, 1, 2), 1);
     struct gm_store *ledger = desks[0].store;
     desks[0].store = lagging;
     gm_desk_restart(&desks[0]);
@@ -240,16 +240,16 @@ static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
     gm_desk_tick(&desks[0], 3000);
     for (uint64_t i = 1; i < requests; i++)
         cr_assert_eq(credit(&desks[1], GM_DESK_OTHER, 5, true, 2 + i), GM_BUSY);
-    cr_assert_eq(letters_carry(&market, 2, 1), requests);
-    cr_assert_eq(letters_carry(&market, 1, 2), requests);
+    cr_assert_eq(letters_deliver(&market, 2, 1), requests);
+    cr_assert_eq(letters_deliver(&market, 1, 2), requests);
     if (noticed)
-        notices_carry(&market);
+        notices_deliver(&market);
     cr_assert_eq(gm_broker_ledger_copy(ledger, lagging, true, &copied, NULL), GM_OK);
     cr_assert(copied);
     gm_desk_restart(&desks[0]);
-    all_carry(&market);
+    all_deliver(&market);
     sums_check(&market, (const uint64_t[KEYS]){700, 0});
-    cr_assert_eq(free_of(&desks[1], GM_DESK_WORKER), 700);
+    cr_assert_eq(free_balance_nano(&desks[1], GM_DESK_WORKER), 700);
     gm_store_close(ledger);
     for (int i = 0; i < DESKS; i++)
         gm_desk_fini(&desks[i]);
@@ -258,7 +258,7 @@ static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
 Test(desks, a_transfer_whose_number_a_standby_used_arrives_exactly_once)
 {
     for (unsigned i = 0; i < 8; i++)
-        standby_interlude(i & 1, i & 2 ? 2 : 1, i & 4);
+        standby_failover_try(i & 1, i & 2 ? 2 : 1, i & 4);
 }
 
 Test(desks, a_standby_sends_no_credits_under_the_number_of_a_lost_message)
@@ -267,21 +267,21 @@ Test(desks, a_standby_sends_no_credits_under_the_number_of_a_lost_message)
     struct market market;
     for (uint32_t i = 0; i < DESKS; i++) {
         gm_desk_init(&desks[i]);
-        seat(&market, i + 1, &desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
     }
-    notices_carry(&market);
+    notices_deliver(&market);
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 100, false, 1), GM_OK);
     struct gm_store *replica = gm_desk_store_copy(&desks[0]);
     cr_assert_eq(credit(&desks[0], GM_DESK_WORKER + 1, 5, true, 2), GM_BUSY);
     cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 60, true, 3), GM_BUSY);
-    cr_assert_eq(letters_carry(&market, 1, 2), 1);
+    cr_assert_eq(letters_deliver(&market, 1, 2), 1);
     gm_store_close(desks[0].store);
     desks[0].store = desks[0].config.books.ctx = replica;
     gm_desk_restart(&desks[0]);
-    (void)letters_carry(&market, 2, 1);
-    all_carry(&market);
+    (void)letters_deliver(&market, 2, 1);
+    all_deliver(&market);
     sums_check(&market, (const uint64_t[KEYS]){100, 0});
-    cr_assert_eq(free_of(&desks[1], GM_DESK_WORKER), 60);
+    cr_assert_eq(free_balance_nano(&desks[1], GM_DESK_WORKER), 60);
     for (uint32_t i = 0; i < DESKS; i++)
         gm_desk_fini(&desks[i]);
 }
@@ -305,9 +305,9 @@ Test(desks, the_operators_debt_is_paid_from_other_partitions)
     struct gm_broker_debt *debt;
     for (uint32_t i = 0; i < DESKS; i++) {
         gm_desk_init(&desks[i]);
-        seat(&market, i + 1, &desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
     }
-    notices_carry(&market);
+    notices_deliver(&market);
     cr_assert_eq(gm_broker_debt_add(desks[0].broker, &desks[0].keys[OPERATOR].public_key,
                                     &(struct gm_broker_id){{1}}, &debt),
                  GM_OK);
@@ -316,9 +316,9 @@ Test(desks, the_operators_debt_is_paid_from_other_partitions)
     for (uint32_t i = 1; i < DESKS; i++) { /* One deposit is not enough to pay the debt. */
         cr_assert_eq(credit(&desks[i], OPERATOR, 60, false, i), GM_OK);
         gm_desk_tick(&desks[0], 60000);
-        all_carry(&market);
+        all_deliver(&market);
         gm_desk_tick(&desks[0], 1000);
-        cr_assert_eq(free_of(&desks[0], GM_DESK_REQUESTER), i == 1 ? 60 : 100);
+        cr_assert_eq(free_balance_nano(&desks[0], GM_DESK_REQUESTER), i == 1 ? 60 : 100);
     }
     cr_assert_eq(desks[0].broker->ledger.debt_count, 0);
     for (uint32_t i = 0; i < DESKS; i++)
@@ -331,7 +331,7 @@ Test(desks, each_log_notes_at_a_days_end_how_far_the_others_are)
     struct market market;
     for (uint32_t i = 0; i < DESKS; i++) {
         gm_desk_init(&desks[i]);
-        seat(&market, i + 1, &desks[i]);
+        partition_join(&market, i + 1, &desks[i]);
         cr_assert_eq(credit(&desks[i], GM_DESK_WORKER, 5, false, 1), GM_OK);
     }
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX] = {
@@ -355,20 +355,20 @@ Test(desks, workers_go_where_work_is_and_liars_nowhere)
     struct gm_desk others[DESKS - 1];
     struct market market;
     story_init(&story, 0);
-    seat(&market, 1, &story.desk);
+    partition_join(&market, 1, &story.desk);
     for (uint32_t i = 0; i < DESKS - 1; i++) {
         gm_desk_init(&others[i]);
-        seat(&market, i + 2, &others[i]);
+        partition_join(&market, i + 2, &others[i]);
     }
     struct gm_message ask = {
         .type = GM_MESSAGE_LEASE_ASK,
         .lease_ask = {.request = {1}, .wait_ms = 60000, .profiles = GM_PROFILES_ALL}};
     cr_assert_null(gm_desk_ask(&others[0], GM_DESK_OTHER, &ask));
-    notices_carry(&market);
+    notices_deliver(&market);
     /* One notice redirects nobody, since that partition's own workers may be about to take the
        tasks. */
     cr_assert_eq(others[0].out.reply_count, 0);
-    notices_carry(&market);
+    notices_deliver(&market);
     cr_assert_eq(others[0].out.reply_count, 1);
     cr_assert_eq(others[0].out.replies[0].message.lease_none.partition, 1);
 
@@ -378,7 +378,7 @@ Test(desks, workers_go_where_work_is_and_liars_nowhere)
 
     story.desk.outcome = GM_BROKER_OUTCOME_WRONG;
     cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, 1), GM_VERDICT_REJECTED);
-    all_carry(&market);
+    all_deliver(&market);
     for (int i = 0; i < DESKS - 1; i++)
         story_expect_error(gm_desk_lease(&others[i], GM_DESK_WORKER, 1), GM_REFUSED);
     cr_assert_eq(gm_desk_lease(&others[0], GM_DESK_OTHER, 2)->type, GM_MESSAGE_LEASE_NONE);

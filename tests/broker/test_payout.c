@@ -20,8 +20,8 @@ static struct payday payday;
 static void open_usual(uint32_t fee_ppm)
 {
     struct gm_broker_config terms = {.fee_ppm = fee_ppm};
-    payday_purse(&terms, "8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:18");
-    payday_purse(&terms, "10:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:6");
+    payday_contract_add(&terms, "8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:18");
+    payday_contract_add(&terms, "10:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:6");
     payday_open(&payday, &terms, 64);
 }
 
@@ -35,12 +35,12 @@ static void expect_refusal(const struct gm_message *reply, const char *why)
 }
 
 /* Returns the total that the last settlement gives the address `home` on `chain`. */
-static uint64_t has(uint64_t chain, const char *home)
+static uint64_t settled_total_nano(uint64_t chain, const char *home)
 {
     for (size_t i = 0; i < payday.count; i++) {
         struct gm_chain_contract purse;
         char text[GM_CHAIN_ADDRESS_CHARS];
-        const uint8_t *address = gm_account_chain(&payday.list[i].account, &purse);
+        const uint8_t *address = gm_account_chain_decode(&payday.list[i].account, &purse);
         if (purse.chain == chain && strcmp(gm_chain_address_text(text, chain, address), home) == 0)
             return payday.list[i].total_nano;
     }
@@ -52,21 +52,22 @@ Test(payout, the_first_address_gets_all_that_was_earned_and_is_paid_once_a_day)
     open_usual(100000);
     payday_work(&payday, GM_DESK_WORKER, 10);
     payday_wait(&payday, 9);
-    const uint64_t earned = payday_free(&payday, GM_DESK_WORKER);
+    const uint64_t earned = payday_free_balance_nano(&payday, GM_DESK_WORKER);
     cr_assert_gt(earned, 0);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[0])->type, GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
     gm_desk_restart(&payday.story.desk);
     for (int i = 0; i < 2; i++) {
         payday_settle(&payday);
-        cr_assert_eq(has(8453, homes[0]), earned);
-        cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 0);
+        cr_assert_eq(settled_total_nano(8453, homes[0]), earned);
+        cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 0);
         gm_desk_restart(&payday.story.desk);
     }
     payday_work(&payday, GM_DESK_WORKER, 1);
     payday_wait(&payday, 9);
-    const uint64_t more = payday_free(&payday, GM_DESK_WORKER);
+    const uint64_t more = payday_free_balance_nano(&payday, GM_DESK_WORKER);
     payday_settle(&payday);
-    cr_assert_eq(has(8453, homes[0]), earned + more);
+    cr_assert_eq(settled_total_nano(8453, homes[0]), earned + more);
     payday_close(&payday);
 }
 
@@ -74,19 +75,21 @@ Test(payout, another_address_gets_what_is_earned_from_a_week_later_on)
 {
     open_usual(0);
     payday_work(&payday, GM_DESK_WORKER, 4);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[0])->type, GM_MESSAGE_OK);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 10, homes[1])->type, GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 10, homes[1])->type,
+                 GM_MESSAGE_OK);
     payday_wait(&payday, 6);
     payday_work(&payday, GM_DESK_WORKER, 3);
     payday_wait(&payday, 1);
     payday_work(&payday, GM_DESK_WORKER, 2);
     payday_wait(&payday, 9);
     payday_settle(&payday);
-    const uint64_t task = has(10, homes[1]) / 2;
+    const uint64_t task = settled_total_nano(10, homes[1]) / 2;
     cr_assert_gt(task, 0);
     /* Pay is exact over all tasks together, so each single task may be off by a nano-credit. */
-    cr_assert_le(has(8453, homes[0]) - 7 * task, 7);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 0);
+    cr_assert_le(settled_total_nano(8453, homes[0]) - 7 * task, 7);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 0);
     payday_close(&payday);
 }
 
@@ -94,17 +97,20 @@ Test(payout, a_change_can_be_taken_back_until_it_holds)
 {
     open_usual(0);
     payday_work(&payday, GM_DESK_WORKER, 1);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[0])->type, GM_MESSAGE_OK);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[1])->type, GM_MESSAGE_OK);
-    expect_refusal(payday_name(&payday, GM_DESK_WORKER, 8453, homes[2]), "tomorrow");
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[1])->type,
+                 GM_MESSAGE_OK);
+    expect_refusal(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[2]), "tomorrow");
     payday_wait(&payday, 6);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[0])->type, GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
     payday_wait(&payday, 2);
     payday_work(&payday, GM_DESK_WORKER, 1);
     payday_wait(&payday, 9);
     payday_settle(&payday);
     cr_assert_eq(payday.count, 1);
-    cr_assert_gt(has(8453, homes[0]), 0);
+    cr_assert_gt(settled_total_nano(8453, homes[0]), 0);
     payday_close(&payday);
 }
 
@@ -114,13 +120,15 @@ Test(payout, two_keys_may_have_one_address)
     payday_work(&payday, GM_DESK_WORKER, 2);
     payday_work(&payday, GM_DESK_OTHER, 3);
     payday_wait(&payday, 9);
-    const uint64_t both =
-        payday_free(&payday, GM_DESK_WORKER) + payday_free(&payday, GM_DESK_OTHER);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[0])->type, GM_MESSAGE_OK);
-    cr_assert_eq(payday_name(&payday, GM_DESK_OTHER, 8453, homes[0])->type, GM_MESSAGE_OK);
+    const uint64_t both = payday_free_balance_nano(&payday, GM_DESK_WORKER) +
+                          payday_free_balance_nano(&payday, GM_DESK_OTHER);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_OTHER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
     payday_settle(&payday);
     cr_assert_eq(payday.count, 1);
-    cr_assert_eq(has(8453, homes[0]), both);
+    cr_assert_eq(settled_total_nano(8453, homes[0]), both);
     payday_close(&payday);
 }
 
@@ -130,19 +138,21 @@ Test(payout, only_what_was_earned_and_is_there_still_goes)
 {
     open_usual(0);
     payday_work(&payday, GM_DESK_WORKER, 3);
-    cr_assert_eq(payday_name(&payday, GM_DESK_WORKER, 8453, homes[0])->type, GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(&payday, GM_DESK_WORKER, 8453, homes[0])->type,
+                 GM_MESSAGE_OK);
     payday_wait(&payday, 9);
-    const uint64_t earned = payday_free(&payday, GM_DESK_WORKER);
+    const uint64_t earned = payday_free_balance_nano(&payday, GM_DESK_WORKER);
     payday_credit(&payday, GM_DESK_WORKER, 500, false);
     payday_settle(&payday);
-    cr_assert_eq(has(8453, homes[0]), earned);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 500);
+    cr_assert_eq(settled_total_nano(8453, homes[0]), earned);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 500);
 
     payday_work(&payday, GM_DESK_WORKER, 3);
     payday_wait(&payday, 9);
-    payday_credit(&payday, GM_DESK_WORKER, payday_free(&payday, GM_DESK_WORKER) - 7, true);
+    payday_credit(&payday, GM_DESK_WORKER, payday_free_balance_nano(&payday, GM_DESK_WORKER) - 7,
+                  true);
     payday_settle(&payday);
-    cr_assert_eq(has(8453, homes[0]), earned + 7);
+    cr_assert_eq(settled_total_nano(8453, homes[0]), earned + 7);
     payday_close(&payday);
 }
 
@@ -150,9 +160,11 @@ Test(payout, strangers_cannot_write_into_the_log_nor_settle)
 {
     struct gm_message settle = {.type = GM_MESSAGE_SETTLE};
     open_usual(0);
-    expect_refusal(payday_name(&payday, GM_DESK_OTHER, 8453, homes[0]), "earned nothing yet");
+    expect_refusal(payday_address_register(&payday, GM_DESK_OTHER, 8453, homes[0]),
+                   "earned nothing yet");
     payday_work(&payday, GM_DESK_WORKER, 1);
-    expect_refusal(payday_name(&payday, GM_DESK_WORKER, 1, homes[0]), "does not pay out on");
+    expect_refusal(payday_address_register(&payday, GM_DESK_WORKER, 1, homes[0]),
+                   "does not pay out on");
     expect_refusal(gm_desk_ask(&payday.story.desk, GM_DESK_WORKER, &settle), "only the operator");
     struct gm_desk *desk = &payday.story.desk;
     struct gm_payout_token payout = {.audience = desk->broker->audience, .chain = 8453};
@@ -195,8 +207,8 @@ Test(payout, the_log_tells_what_every_address_has)
     for (int i = 0; i < 3; i++) {
         payday_work(&payday, GM_DESK_WORKER, 2);
         payday_work(&payday, GM_DESK_OTHER, 1);
-        (void)payday_name(&payday, GM_DESK_WORKER, i == 1 ? 10 : 8453, homes[i]);
-        (void)payday_name(&payday, GM_DESK_OTHER, 8453, homes[0]);
+        (void)payday_address_register(&payday, GM_DESK_WORKER, i == 1 ? 10 : 8453, homes[i]);
+        (void)payday_address_register(&payday, GM_DESK_OTHER, 8453, homes[0]);
         payday_wait(&payday, 9);
         payday_settle(&payday);
     }

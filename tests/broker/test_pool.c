@@ -59,7 +59,7 @@ static bool has_words(struct gm_bytes text, const char *words)
     return false;
 }
 
-static struct gm_msg_worker_info listed(int who)
+static struct gm_msg_worker_info worker_listing_get(int who)
 {
     struct gm_message ask = {.type = GM_MESSAGE_WORKER_ASK};
     for (int i = 0; i < 8; i++) {
@@ -167,11 +167,11 @@ Test(pool, a_broken_card_rests_longer_each_time_and_one_result_clears_it)
     }
     const struct gm_msg_lease_none none = slot_ask(FIRST, 0)->lease_none;
     cr_assert(none.void_ms >= 570000 && has_words(none.reason, "failed 10 times in a row"));
-    cr_assert(has_words(listed(FIRST).trouble, "slot 0 has failed 10 times"));
-    cr_assert(listed(FIRST).dropped == 10 && !may_run_other_job());
+    cr_assert(has_words(worker_listing_get(FIRST).trouble, "slot 0 has failed 10 times"));
+    cr_assert(worker_listing_get(FIRST).dropped == 10 && !may_run_other_job());
     segment_await();
     run_deliver(&market, &first);
-    cr_assert(listed(FIRST).trouble.size_bytes == 0 && segment_await() == 0);
+    cr_assert(worker_listing_get(FIRST).trouble.size_bytes == 0 && segment_await() == 0);
 }
 
 Test(pool, a_job_that_nobody_can_run_keeps_no_card_from_other_jobs)
@@ -209,18 +209,19 @@ Test(pool, the_operator_sees_label_share_and_farewell_also_after_a_restart)
     const struct gm_message farewell = {.type = GM_MESSAGE_TROUBLE,
                                         .trouble = {gm_message_text("it was preempted"), 1}};
     labelled_work();
-    cr_assert(listed(FIRST).computing_ms == 30000 && listed(FIRST).farewell.size_bytes == 0);
+    cr_assert(worker_listing_get(FIRST).computing_ms == 30000 &&
+              worker_listing_get(FIRST).farewell.size_bytes == 0);
     const uint64_t left_ms = market.story.desk.unix_ms;
     cr_assert_eq(market_ask(&market, FIRST, &farewell)->type, GM_MESSAGE_OK);
     market_wait(&market, 60, NULL);
     gm_desk_restart(&market.story.desk);
-    const struct gm_msg_worker_info info = listed(FIRST);
+    const struct gm_msg_worker_info info = worker_listing_get(FIRST);
     cr_assert(has_words(info.label, "pod-7?[2J") && has_words(info.farewell, "preempted"));
     cr_assert(info.computing_ms == 30000 && info.seen_unix_ms == left_ms);
     cr_assert(info.connected_ms >= 35000 && info.connected_ms <= 42000);
-    cr_assert(has_words(listed(SECOND).farewell, "yet to report"));
+    cr_assert(has_words(worker_listing_get(SECOND).farewell, "yet to report"));
     market_wait(&market, 70, NULL);
-    cr_assert(has_words(listed(SECOND).farewell, "went silent"));
+    cr_assert(has_words(worker_listing_get(SECOND).farewell, "went silent"));
 }
 
 Test(pool, a_worker_that_went_to_another_partition_is_not_called_silent)
@@ -229,7 +230,7 @@ Test(pool, a_worker_that_went_to_another_partition_is_not_called_silent)
     gm_broker_peer_find(market.story.desk.broker, &market.story.desk.keys[FIRST].public_key)->sent =
         true;
     market_wait(&market, 60, NULL);
-    cr_assert(has_words(listed(FIRST).farewell, "another partition"));
+    cr_assert(has_words(worker_listing_get(FIRST).farewell, "another partition"));
 }
 
 Test(pool, a_buyer_gets_the_timeline_of_its_own_job_without_labels)

@@ -18,7 +18,7 @@
 enum { URL_SIZE = 512 };
 
 /* Runs `sql` on a separate connection, and returns the number that it yields. */
-static int64_t ask(const char *url, const char *sql)
+static int64_t sql_number_query(const char *url, const char *sql)
 {
     struct gm_pq pq;
     struct gm_error err = {.text = ""};
@@ -37,7 +37,7 @@ static void schema_make(const char *name, char url[static URL_SIZE])
     const char *server = getenv("GM_POSTGRES_URL");
     cr_assert_not_null(server, "GM_POSTGRES_URL names no server");
     snprintf(sql, sizeof sql, "DROP SCHEMA IF EXISTS %s CASCADE; CREATE SCHEMA %s", name, name);
-    (void)ask(server, sql);
+    (void)sql_number_query(server, sql);
     snprintf(url, URL_SIZE, "%s?options=-csearch_path%%3D%s", server, name);
 }
 
@@ -126,7 +126,7 @@ Test(postgres, one_broker_at_a_time_and_who_is_overtaken_writes_nothing)
     }
 
     /* Make the first broker look as if it had sent no heartbeat for a minute. */
-    (void)ask(url, "UPDATE gradmill_broker SET seen = seen - interval '1 minute'");
+    (void)sql_number_query(url, "UPDATE gradmill_broker SET seen = seen - interval '1 minute'");
     second = store_open(url, true);
     store_expect(second, "1:a=one ");
     cr_assert_eq(gm_store_apply(second, &two, 1, NULL), GM_OK);
@@ -154,7 +154,7 @@ Test(postgres, a_lost_connection_comes_back_to_the_same_broker)
     schema_make("lines", url);
     struct gm_store *store = store_open(url, false);
     cr_assert_eq(gm_store_apply(store, &one, 1, NULL), GM_OK);
-    cr_assert_eq(ask(url, KILL_ALL), 1);
+    cr_assert_eq(sql_number_query(url, KILL_ALL), 1);
     cr_assert_eq(gm_store_postgres_open(url, 0, true, &second, &err), GM_BUSY, "it had no time");
     /* A write during the break may be lost, but must then be reported as failed. */
     enum gm_status status = gm_store_apply(store, &two, 1, &err);
@@ -166,7 +166,7 @@ Test(postgres, a_lost_connection_comes_back_to_the_same_broker)
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &second, &err), GM_BUSY, "it holds no lock");
 
     /* If the broker dies and is restarted, the new process takes over without waiting. */
-    cr_assert_eq(ask(url, KILL_ALL), 1);
+    cr_assert_eq(sql_number_query(url, KILL_ALL), 1);
     second = store_open(url, false);
     /* The old broker first notices that its connection is dead. */
     while ((status = gm_store_keep(store, &err)) == GM_IO)
@@ -195,7 +195,7 @@ Test(postgres, each_desk_has_a_state_of_its_own)
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX] = {{.jobs = 7, .log = "one\n"}};
     uint64_t numbers = 0;
     schema_make("desks", url);
-    (void)ask(url, "DROP SCHEMA IF EXISTS desks_desk_2 CASCADE");
+    (void)sql_number_query(url, "DROP SCHEMA IF EXISTS desks_desk_2 CASCADE");
     for (uint32_t i = 0; i < 2; i++) {
         cr_assert_eq(gm_store_postgres_open(url, i + 1, false, &stores[i], &err), GM_OK, "%s",
                      err.text);
@@ -238,15 +238,15 @@ Test(postgres, an_older_version_is_raised_unless_it_was_partitioned)
     struct gm_store *store;
     schema_make("older", url);
     gm_store_close(store_open(url, false));
-    (void)ask(url, "UPDATE gradmill_broker SET version = 7");
+    (void)sql_number_query(url, "UPDATE gradmill_broker SET version = 7");
     gm_store_close(store_open(url, false));
-    cr_assert_eq(ask(url, "SELECT version FROM gradmill_broker"), 17);
-    (void)ask(url, "UPDATE gradmill_broker SET version = 8");
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 17);
+    (void)sql_number_query(url, "UPDATE gradmill_broker SET version = 8");
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "--desks"), "%s", err.text);
     cr_assert_eq(gm_store_postgres_open(url, 1, false, &store, &err), GM_OK, "%s", err.text);
     gm_store_close(store);
-    cr_assert_eq(ask(url, "SELECT version FROM gradmill_broker"), 18);
+    cr_assert_eq(sql_number_query(url, "SELECT version FROM gradmill_broker"), 18);
 }
 
 Test(postgres, what_cannot_be_used_is_named)
@@ -256,7 +256,7 @@ Test(postgres, what_cannot_be_used_is_named)
     struct gm_store *store;
     schema_make("names", url);
     gm_store_close(store_open(url, false));
-    (void)ask(url, "UPDATE gradmill_broker SET version = 1000");
+    (void)sql_number_query(url, "UPDATE gradmill_broker SET version = 1000");
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "newer gradmill"), "%s", err.text);
     cr_assert_eq(gm_store_postgres_open("postgres://127.0.0.1:1/none", 0, false, &store, &err),
@@ -310,14 +310,14 @@ Test(postgres, a_state_moves_there_and_back)
     move_expect(folder, url, GM_OK);
     cr_assert_neq(access(path, F_OK), 0, "a broker would go on from the old place");
     snprintf(sql, sizeof sql, "SELECT count(*) FROM gradmill_entry WHERE kind >= %d", GM_ENTRY_LOG);
-    cr_assert_eq(ask(url, sql), LOG);
+    cr_assert_eq(sql_number_query(url, sql), LOG);
 
     move_expect(url, folder, GM_OK);
     cr_assert_eq(gm_store_sqlite_open(path, &store, NULL), GM_OK);
     store_expect(store, "1:a=x 5:b= 13:c=yz ");
     gm_store_close(store);
     gm_store_close(store_open(url, false));
-    cr_assert_eq(ask(url, "SELECT count(*) FROM gradmill_entry"), 0);
+    cr_assert_eq(sql_number_query(url, "SELECT count(*) FROM gradmill_entry"), 0);
     move_expect(folder, url, GM_OK);
     cr_assert_eq(gm_store_sqlite_open(path, &store, NULL), GM_OK);
     cr_assert_eq(gm_store_apply(store, state, 1, NULL), GM_OK);

@@ -29,7 +29,7 @@ static const char *url_of(char out[static URL_SIZE], uint16_t port, const char *
     return out;
 }
 
-static int64_t ask(const char *database, const char *sql)
+static int64_t sql_number_query(const char *database, const char *sql)
 {
     char url[URL_SIZE];
     struct gm_pq pq;
@@ -45,10 +45,10 @@ static int64_t ask(const char *database, const char *sql)
 }
 
 /* Repeats a query until it yields a nonzero number, and returns that. */
-static int64_t await(const char *database, const char *sql)
+static int64_t sql_nonzero_await(const char *database, const char *sql)
 {
     int64_t number;
-    while ((number = ask(database, sql)) == 0)
+    while ((number = sql_number_query(database, sql)) == 0)
         (void)poll(NULL, 0, LOOK_MS);
     return number;
 }
@@ -106,7 +106,7 @@ static enum gm_status call_end(struct call *call)
 /* The active broker has a short lock_timeout, so the test fails if the standby ever blocks it. */
 Test(postgres_faults, a_standby_that_dies_at_any_moment_holds_nobody_up)
 {
-    (void)ask("postgres", "CREATE DATABASE standby");
+    (void)sql_number_query("postgres", "CREATE DATABASE standby");
     struct gm_store *active = store_open(server_port(), "standby?options=-clock_timeout%3D500");
     long answers = 0;
     for (bool died = true; died; answers++) {
@@ -139,7 +139,7 @@ Test(postgres_faults, a_broker_that_dies_amid_a_large_batch_is_followed)
     struct proxy proxy;
     struct gm_store *next;
     struct gm_error err = {.text = ""};
-    (void)ask("postgres", "CREATE DATABASE batch");
+    (void)sql_number_query("postgres", "CREATE DATABASE batch");
     proxy_open(&proxy, server_port());
     struct call dead = {.store = store_open(proxy.port, "batch?tcp_user_timeout=0"),
                         .entries = entries,
@@ -173,7 +173,7 @@ Test(postgres_faults, a_broker_that_dies_amid_a_large_batch_is_followed)
 Test(postgres_faults, a_server_that_goes_silent_is_left_for_a_new_connection)
 {
     struct proxy proxy;
-    (void)ask("postgres", "CREATE DATABASE silent");
+    (void)sql_number_query("postgres", "CREATE DATABASE silent");
     proxy_open(&proxy, server_port());
     struct gm_store *store = store_open(proxy.port, "silent?tcp_user_timeout=2000");
     atomic_store(&proxy.answers_left, 0);
@@ -183,15 +183,15 @@ Test(postgres_faults, a_server_that_goes_silent_is_left_for_a_new_connection)
     put(store, "b");
     cr_assert(atomic_load(&proxy.silent));
     store_expect(store, "1:a=x 1:b=x ");
-    cr_assert_eq(ask("silent", "SELECT written FROM gradmill_broker"), 2);
+    cr_assert_eq(sql_number_query("silent", "SELECT written FROM gradmill_broker"), 2);
     gm_store_close(store);
     proxy_close(&proxy);
 }
 
 static void server_set(const char *sql)
 {
-    (void)ask("postgres", sql);
-    (void)ask("postgres", "SELECT pg_reload_conf()");
+    (void)sql_number_query("postgres", sql);
+    (void)sql_number_query("postgres", "SELECT pg_reload_conf()");
 }
 
 /* A commit that waits for a synchronous replica cannot be undone, but is not visible yet. The test
@@ -200,24 +200,24 @@ Test(postgres_faults, a_commit_that_is_still_under_way_counts)
 {
     const struct gm_entry entry = store_entry(1, "a", "x");
     struct proxy proxy;
-    (void)ask("postgres", "CREATE DATABASE late");
+    (void)sql_number_query("postgres", "CREATE DATABASE late");
     proxy_open(&proxy, server_port());
     struct call call = {.store = store_open(proxy.port, "late"), .entries = &entry, .count = 1};
     server_set("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
     /* Sessions learn of this setting through the checkpointer. */
-    (void)ask("postgres", "CHECKPOINT");
+    (void)sql_number_query("postgres", "CHECKPOINT");
     call_start(&call);
-    const pid_t session =
-        (pid_t)await("late", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+    const pid_t session = (pid_t)sql_nonzero_await(
+        "late", "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
     cr_assert_eq(kill(session, SIGSTOP), 0);
     server_set("ALTER SYSTEM RESET synchronous_standby_names");
     atomic_store(&proxy.cut, true);
-    (void)await("late", "SELECT count(*) FROM pg_locks WHERE NOT granted");
+    (void)sql_nonzero_await("late", "SELECT count(*) FROM pg_locks WHERE NOT granted");
     cr_assert_eq(kill(session, SIGCONT), 0);
     cr_assert_eq(call_end(&call), GM_OK);
     put(call.store, "b");
     store_expect(call.store, "1:a=x 1:b=x ");
-    cr_assert_eq(ask("late", "SELECT written FROM gradmill_broker"), 2);
+    cr_assert_eq(sql_number_query("late", "SELECT written FROM gradmill_broker"), 2);
     gm_store_close(call.store);
     proxy_close(&proxy);
 }
@@ -227,14 +227,14 @@ Test(postgres_faults, a_server_that_becomes_read_only_is_left_whatever_the_url_s
     static const char writable[] = "postgres?options=-cdefault_transaction_read_only%3Doff";
     struct gm_error err = {.text = ""};
     enum gm_status status;
-    (void)ask("postgres", "CREATE DATABASE demoted");
+    (void)sql_number_query("postgres", "CREATE DATABASE demoted");
     struct gm_store *store = store_open(server_port(), "demoted?target_session_attrs=any");
     server_set("ALTER SYSTEM SET default_transaction_read_only = on");
     while ((status = gm_store_keep(store, NULL)) == GM_OK)
         continue;
     const enum gm_status again = gm_store_keep(store, &err);
-    (void)ask(writable, "ALTER SYSTEM RESET default_transaction_read_only");
-    (void)ask(writable, "SELECT pg_reload_conf()");
+    (void)sql_number_query(writable, "ALTER SYSTEM RESET default_transaction_read_only");
+    (void)sql_number_query(writable, "SELECT pg_reload_conf()");
     cr_assert(status == GM_IO && again == GM_IO, "%s", err.text);
     cr_assert_not_null(strstr(err.text, "session is read-only"), "%s", err.text);
     while (gm_store_keep(store, NULL) == GM_IO)
@@ -247,13 +247,15 @@ Test(postgres_faults, a_server_that_becomes_read_only_is_left_whatever_the_url_s
 
 Test(postgres_faults, the_server_gets_timeouts_unless_the_user_has_set_them)
 {
-    (void)ask("postgres", "CREATE DATABASE settings");
-    (void)ask("postgres", "ALTER DATABASE settings SET tcp_keepalives_idle = 77");
-    cr_assert_eq(ask("postgres", SETTING("tcp_keepalives_idle")), 5);
-    cr_assert_eq(ask("settings", SETTING("tcp_keepalives_idle")), 77);
-    cr_assert_eq(ask("settings", SETTING("idle_in_transaction_session_timeout")), 5000);
-    cr_assert_eq(ask("settings", SETTING("lock_timeout")), 3000);
-    cr_assert_eq(ask("settings?options=-clock_timeout%3D0", SETTING("lock_timeout")), 0);
+    (void)sql_number_query("postgres", "CREATE DATABASE settings");
+    (void)sql_number_query("postgres", "ALTER DATABASE settings SET tcp_keepalives_idle = 77");
+    cr_assert_eq(sql_number_query("postgres", SETTING("tcp_keepalives_idle")), 5);
+    cr_assert_eq(sql_number_query("settings", SETTING("tcp_keepalives_idle")), 77);
+    cr_assert_eq(sql_number_query("settings", SETTING("idle_in_transaction_session_timeout")),
+                 5000);
+    cr_assert_eq(sql_number_query("settings", SETTING("lock_timeout")), 3000);
+    cr_assert_eq(sql_number_query("settings?options=-clock_timeout%3D0", SETTING("lock_timeout")),
+                 0);
 }
 
 /* The broker's advisory lock is numbered by a table's oid, which is the same in a copy of the
@@ -264,20 +266,20 @@ Test(postgres_faults, a_broker_on_a_copy_of_the_database_is_left_alone)
         "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND"
         " database = (SELECT oid FROM pg_database WHERE datname = current_database())";
     struct proxy proxy;
-    (void)ask("postgres", "CREATE DATABASE original");
+    (void)sql_number_query("postgres", "CREATE DATABASE original");
     gm_store_close(store_open(server_port(), "original"));
     /* Both brokers will now take the same next fencing number. */
-    (void)ask("original", "UPDATE gradmill_broker SET fence = 9e15");
-    (void)ask("postgres", "CREATE DATABASE copy TEMPLATE original");
+    (void)sql_number_query("original", "UPDATE gradmill_broker SET fence = 9e15");
+    (void)sql_number_query("postgres", "CREATE DATABASE copy TEMPLATE original");
     proxy_open(&proxy, server_port());
     struct gm_store *original = store_open(server_port(), "original");
     struct gm_store *copy = store_open(proxy.port, "copy");
-    const int64_t session = ask("original", holder);
+    const int64_t session = sql_number_query("original", holder);
     atomic_store(&proxy.cut, true);
     while (gm_store_keep(copy, NULL) == GM_OK)
         continue;
     put(copy, "a");
-    cr_assert_eq(ask("original", holder), session);
+    cr_assert_eq(sql_number_query("original", holder), session);
     gm_store_close(copy);
     gm_store_close(original);
     proxy_close(&proxy);

@@ -62,10 +62,10 @@ static void market_run(struct market *market, uint64_t seed, double change)
     const int days = 28;
     market->idle = market->waiting = 0;
     for (int i = 0; i < PROVIDERS; i++)
-        market->floors[i] =
-            (double)START *
-            exp(0.6 *
-                (gm_draw_share(&state) + gm_draw_share(&state) + gm_draw_share(&state) - 1.5) * 2);
+        market->floors[i] = (double)START * exp(0.6 *
+                                                (gm_draw_uniform(&state) + gm_draw_uniform(&state) +
+                                                 gm_draw_uniform(&state) - 1.5) *
+                                                2);
     for (int epoch = 0; epoch < days * EPOCHS_A_DAY; epoch++) {
         day = epoch % EPOCHS_A_DAY == 0 ? market->price : day;
         const double dear = (double)market->price / (double)START;
@@ -74,7 +74,7 @@ static void market_run(struct market *market, uint64_t seed, double change)
         int able = 0;
         for (int i = 0; i < PROVIDERS; i++)
             able += market->floors[i] <= (double)market->price;
-        backlog += fmax(0, level * pow(dear, -0.8) + 40 * (gm_draw_share(&state) - 0.5));
+        backlog += fmax(0, level * pow(dear, -0.8) + 40 * (gm_draw_uniform(&state) - 0.5));
         const double done = fmin(backlog, able);
         backlog -= done;
         const struct gm_broker_epoch figures = {(uint64_t)(backlog * UNIT),

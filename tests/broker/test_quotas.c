@@ -46,7 +46,7 @@ static struct gm_key_public key_of(uint32_t who)
 }
 
 /* Gives the broker an event, and returns its reply, or NULL if the request is left waiting. */
-static const struct gm_message *happen(struct gm_broker_event event)
+static const struct gm_message *event_send(struct gm_broker_event event)
 {
     gm_desk_event(&desk, &event);
     for (size_t i = 0; i < desk.out.reply_count; i++) {
@@ -58,20 +58,20 @@ static const struct gm_message *happen(struct gm_broker_event event)
 
 static const struct gm_message *ask(uint32_t who, const struct gm_message *message)
 {
-    return happen((struct gm_broker_event){
+    return event_send((struct gm_broker_event){
         .kind = GM_BROKER_REQUEST, .peer = key_of(who), .message = message});
 }
 
 static const struct gm_message *stage(uint32_t who, struct gm_hash root, uint64_t size_bytes)
 {
-    return happen((struct gm_broker_event){.kind = GM_BROKER_STAGE,
-                                           .peer = key_of(who),
-                                           .root = root,
-                                           .size_bytes = size_bytes,
-                                           .held = true});
+    return event_send((struct gm_broker_event){.kind = GM_BROKER_STAGE,
+                                               .peer = key_of(who),
+                                               .root = root,
+                                               .size_bytes = size_bytes,
+                                               .held = true});
 }
 
-static bool stages(uint32_t who, uint8_t name, uint64_t size_bytes)
+static bool is_stage_accepted(uint32_t who, uint8_t name, uint64_t size_bytes)
 {
     return stage(who, (struct gm_hash){{name}}, size_bytes)->type == GM_MESSAGE_OK;
 }
@@ -91,13 +91,13 @@ static const struct gm_message *submit(uint32_t who, uint64_t budget_nano, uint6
     return ask(who, &message);
 }
 
-static struct gm_broker_id admitted(const struct gm_message *reply)
+static struct gm_broker_id submitted_job_id(const struct gm_message *reply)
 {
     cr_assert_eq(reply->type, GM_MESSAGE_SUBMITTED);
     return gm_broker_id_of(reply->submitted.job);
 }
 
-static bool says(struct gm_bytes text, const char *words)
+static bool text_contains(struct gm_bytes text, const char *words)
 {
     char copy[4096];
     (void)snprintf(copy, sizeof copy, "%.*s", (int)text.size_bytes, (const char *)text.data);
@@ -108,7 +108,7 @@ static void expect_refusal(const struct gm_message *reply, enum gm_status status
 {
     cr_assert_eq(reply->type, GM_MESSAGE_ERROR, "%s", words);
     cr_assert_eq(reply->error.status, (uint64_t)status, "%s", words);
-    cr_assert(says(reply->error.text, words), "%.*s", (int)reply->error.text.size_bytes,
+    cr_assert(text_contains(reply->error.text, words), "%.*s", (int)reply->error.text.size_bytes,
               (const char *)reply->error.text.data);
 }
 
@@ -160,7 +160,7 @@ Test(quotas, a_crowd_of_new_keys_keeps_no_paying_buyer_out)
         if (nano != 0)
             credit(who, nano);
         jobs += submit(who, nano, 0)->type == GM_MESSAGE_SUBMITTED;
-        (void)stages(who, 1, (uint64_t)20 * MIB);
+        (void)is_stage_accepted(who, 1, (uint64_t)20 * MIB);
     }
     for (size_t i = 0; i < desk.broker->staged_count; i++)
         staged_bytes += desk.broker->staged[i]->size_bytes;
@@ -170,8 +170,8 @@ Test(quotas, a_crowd_of_new_keys_keeps_no_paying_buyer_out)
     expect_refusal(submit(1, 0, 0), GM_REFUSED, "share 8 running jobs");
     expect_refusal(submit(BUYER_B, 0, 0), GM_NO_SPACE, "share 256 MiB");
     credit(BUYER_A, CREDIT);
-    cr_assert(stages(BUYER_A, 1, (uint64_t)200 * MIB));
-    (void)admitted(submit(BUYER_A, CREDIT, 0));
+    cr_assert(is_stage_accepted(BUYER_A, 1, (uint64_t)200 * MIB));
+    (void)submitted_job_id(submit(BUYER_A, CREDIT, 0));
     gm_desk_tick(&desk, 1000);
     cr_assert_not(share(BUYER_A).unfunded, "credits in a budget count");
     cr_assert_lt(desk.broker->buyers.count, 100, "keys that hold nothing are forgotten");
@@ -180,16 +180,16 @@ Test(quotas, a_crowd_of_new_keys_keeps_no_paying_buyer_out)
 Test(quotas, quotas_grow_with_credits)
 {
     open_at(CREDIT);
-    cr_assert(stages(BUYER_A, 1, (uint64_t)17 << 30),
+    cr_assert(is_stage_accepted(BUYER_A, 1, (uint64_t)17 << 30),
               "an 8B model and its data, before any credit");
     expect_refusal(stage(BUYER_A, (struct gm_hash){{2}}, (uint64_t)8 << 30), GM_NO_SPACE,
                    "24.0 GiB");
     expect_refusal(stage(BUYER_A, (struct gm_hash){{1}}, 1), GM_INVALID, "larger size");
     for (int i = 0; i < 8; i++)
-        (void)admitted(submit(BUYER_A, 0, 0));
+        (void)submitted_job_id(submit(BUYER_A, 0, 0));
     expect_refusal(submit(BUYER_A, 0, 0), GM_REFUSED, "8 running jobs, and grows");
     credit(BUYER_A, (uint64_t)2 * CREDIT);
-    (void)admitted(submit(BUYER_A, 0, 0));
+    (void)submitted_job_id(submit(BUYER_A, 0, 0));
     cr_assert_eq(share(BUYER_A).jobs_max, 16);
     credit(BUYER_A, (uint64_t)1000 * CREDIT);
     cr_assert_eq(share(BUYER_A).jobs_max, 256);
@@ -200,9 +200,9 @@ Test(quotas, a_sweep_on_a_free_broker_leaves_room)
 {
     open_at(0);
     for (int i = 0; i < 256; i++)
-        (void)admitted(submit(BUYER_A, 0, 0));
+        (void)submitted_job_id(submit(BUYER_A, 0, 0));
     expect_refusal(submit(BUYER_A, 0, 0), GM_REFUSED, "256 running jobs: cancel a job");
-    (void)admitted(submit(BUYER_B, 0, 0));
+    (void)submitted_job_id(submit(BUYER_B, 0, 0));
 }
 
 Test(quotas, a_waiting_job_holds_its_bytes_until_it_is_cancelled)
@@ -211,20 +211,20 @@ Test(quotas, a_waiting_job_holds_its_bytes_until_it_is_cancelled)
     const uint64_t job_bytes = lab.file_count * MIB;
     desk.config.quotas.unfunded_bytes = job_bytes;
     gm_desk_restart(&desk);
-    const struct gm_broker_id first = admitted(submit(BUYER_A, 0, 0));
-    const struct gm_broker_id second = admitted(submit(BUYER_A, 0, 0));
+    const struct gm_broker_id first = submitted_job_id(submit(BUYER_A, 0, 0));
+    const struct gm_broker_id second = submitted_job_id(submit(BUYER_A, 0, 0));
     gm_desk_tick(&desk, (uint64_t)2 * HOUR_MS);
     gm_desk_restart(&desk);
     gm_desk_tick(&desk, (uint64_t)2 * HOUR_MS);
     cr_assert_eq(share(BUYER_A).staged_bytes, job_bytes, "shared files count once");
     cancel(BUYER_A, first);
-    cr_assert_not(stages(BUYER_A, 1, MIB), "the other job needs the same files");
+    cr_assert_not(is_stage_accepted(BUYER_A, 1, MIB), "the other job needs the same files");
     cancel(BUYER_A, second);
     cr_assert_eq(share(BUYER_A).staged_bytes, 0);
     cr_assert_eq(desk.broker->staged_count, lab.file_count, "kept until the room is needed");
     gm_desk_restart(&desk);
     gm_desk_tick(&desk, 1000);
-    cr_assert(stages(BUYER_A, 1, job_bytes));
+    cr_assert(is_stage_accepted(BUYER_A, 1, job_bytes));
     cr_assert(desk.out.sweep);
     cr_assert_eq(desk.broker->staged_count, 1);
     cr_assert_eq(desk.broker->job_count, 0, "nothing refers to the files any more");
@@ -234,9 +234,9 @@ Test(quotas, a_strangers_upload_removes_no_job_of_a_paying_buyer)
 {
     open_at(CREDIT);
     credit(BUYER_A, CREDIT);
-    cancel(BUYER_A, admitted(submit(BUYER_A, 0, 0)));
+    cancel(BUYER_A, submitted_job_id(submit(BUYER_A, 0, 0)));
     gm_desk_tick(&desk, 1000);
-    cr_assert_not(stages(BUYER_B, 1, (uint64_t)1 << 40));
+    cr_assert_not(is_stage_accepted(BUYER_B, 1, (uint64_t)1 << 40));
     gm_desk_tick(&desk, 1000);
     cr_assert_eq(desk.broker->job_count, 1);
 }
@@ -247,7 +247,7 @@ Test(quotas, cancelling_frees_a_disk_that_is_short)
     /* The fixture reports that most of this disk is in use. */
     desk.config.quotas.disk_bytes = (uint64_t)1024 * MIB;
     gm_desk_restart(&desk);
-    cancel(BUYER_A, admitted(submit(BUYER_A, 0, 0)));
+    cancel(BUYER_A, submitted_job_id(submit(BUYER_A, 0, 0)));
     gm_desk_tick(&desk, 1000);
     cr_assert_eq(desk.broker->staged_count, 0);
     cr_assert_eq(desk.broker->job_count, 1);
@@ -261,15 +261,15 @@ Test(quotas, without_a_deposit_keys_without_credits_still_get_only_half)
     desk.config.stage_bytes_total_max = (uint64_t)1000 * MIB;
     gm_desk_restart(&desk);
     for (uint32_t who = 1; who <= 3; who++)
-        (void)admitted(submit(who, 0, 0));
+        (void)submitted_job_id(submit(who, 0, 0));
     expect_refusal(submit(4, 0, 0), GM_BUSY, "half of this broker's places");
-    cr_assert_not(stages(5, 1, (uint64_t)500 * MIB));
+    cr_assert_not(is_stage_accepted(5, 1, (uint64_t)500 * MIB));
     const struct gm_key_public key = key_of(BUYER_A);
     cr_assert_eq(gm_broker_base_fetch(desk.broker, &key, MIB, desk.now_ms, NULL), GM_LIMIT);
     credit(BUYER_A, 1);
     cr_assert_eq(gm_broker_base_fetch(desk.broker, &key, MIB, desk.now_ms, NULL), GM_OK);
-    cr_assert(stages(BUYER_A, 1, (uint64_t)500 * MIB));
-    (void)admitted(submit(BUYER_A, 0, 0));
+    cr_assert(is_stage_accepted(BUYER_A, 1, (uint64_t)500 * MIB));
+    (void)submitted_job_id(submit(BUYER_A, 0, 0));
 }
 
 Test(quotas, a_trusted_worker_can_wait_among_a_crowd)
@@ -293,7 +293,7 @@ Test(quotas, a_trusted_worker_can_wait_among_a_crowd)
     const struct gm_message message = lease_ask(HOUR_MS);
     cr_assert_null(gm_desk_ask(&desk, GM_DESK_HOUSE, &message));
     cr_assert_eq(desk.out.replies[0].message.type, GM_MESSAGE_LEASE_NONE, "one has given way");
-    (void)admitted(submit(BUYER_A, 0, 0));
+    (void)submitted_job_id(submit(BUYER_A, 0, 0));
     cr_assert_eq(desk.broker->lease_count, 1);
 }
 
@@ -319,7 +319,7 @@ static uint32_t leases_for(struct gm_broker_id job, uint32_t of)
 /* Submits a job, and runs it until its gradient tasks are ready. */
 static struct gm_broker_id job_begin(uint32_t who, uint64_t priority)
 {
-    const struct gm_broker_id job = admitted(submit(who, 0, priority));
+    const struct gm_broker_id job = submitted_job_id(submit(who, 0, priority));
     cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, (uint8_t)desk.broker->job_count),
                  GM_VERDICT_ACCEPTED);
     return job;
@@ -329,7 +329,7 @@ static bool explains(uint32_t who, struct gm_broker_id job, const char *words)
 {
     const struct gm_message message = {.type = GM_MESSAGE_EXPLAIN_ASK,
                                        .explain_ask.what = {job.bytes, GM_ID_BYTES}};
-    return says(ask(who, &message)->explain.text, words);
+    return text_contains(ask(who, &message)->explain.text, words);
 }
 
 Test(quotas, priority_orders_only_a_buyers_own_jobs)
@@ -377,8 +377,8 @@ Test(quotas, only_the_operator_sees_every_share)
     struct gm_message message = {.type = GM_MESSAGE_SHARE_ASK};
     const struct gm_key_public alice = key_of(BUYER_A), bob = key_of(BUYER_B);
     open_at(0);
-    (void)admitted(submit(BUYER_A, 0, 0));
-    (void)admitted(submit(BUYER_B, 0, 0));
+    (void)submitted_job_id(submit(BUYER_A, 0, 0));
+    (void)submitted_job_id(submit(BUYER_B, 0, 0));
     cr_assert_arr_eq(gm_desk_ask(&desk, OPERATOR, &message)->share.key, alice.bytes, GM_KEY_BYTES);
     memcpy(message.share_ask.after, alice.bytes, GM_KEY_BYTES);
     cr_assert_arr_eq(gm_desk_ask(&desk, OPERATOR, &message)->share.key, bob.bytes, GM_KEY_BYTES);

@@ -18,8 +18,8 @@ Test(recheck, honest_results_of_a_banned_key_cost_only_their_own_steps)
 {
     struct story story;
     market_open(&story, PRICE);
-    take_part(&story, LIAR, 2, 3, false);
-    take_part(&story, LIAR, 67, 1, false);
+    shards_contribute(&story, LIAR, 2, 3, false);
+    shards_contribute(&story, LIAR, 67, 1, false);
     run_to(&story, 120);
     get_caught(&story, LIAR);
     cr_assert(info(&story).doubtful_steps == 4 && info(&story).rechecking);
@@ -36,7 +36,7 @@ Test(recheck, a_wrong_step_is_proven_by_replays_and_then_all_after_it_is_replace
 {
     struct story story;
     market_open(&story, PRICE);
-    take_part(&story, LIAR, 99, 1, true);
+    shards_contribute(&story, LIAR, 99, 1, true);
     run_to(&story, 120);
     get_caught(&story, LIAR);
     run_to(&story, 119);
@@ -55,7 +55,7 @@ Test(recheck, a_lie_within_a_recheck_discards_nothing)
 {
     struct story story;
     market_open(&story, PRICE);
-    take_part(&story, LIAR, 9, 1, false);
+    shards_contribute(&story, LIAR, 9, 1, false);
     run_to(&story, 120);
     get_caught(&story, LIAR);
     cr_assert(task_do(&story, SECOND_LIAR, true));
@@ -71,8 +71,8 @@ Test(recheck, a_second_ban_does_not_skip_the_steps_that_the_first_has_made_stale
 {
     struct story story;
     market_open(&story, 0);
-    take_part(&story, SECOND_LIAR, 3, 1, false);
-    take_part(&story, LIAR, 60, 1, true);
+    shards_contribute(&story, SECOND_LIAR, 3, 1, false);
+    shards_contribute(&story, LIAR, 60, 1, true);
     run_to(&story, 120);
     get_caught(&story, LIAR);
     run_to(&story, 85);
@@ -84,10 +84,10 @@ Test(recheck, a_second_ban_does_not_skip_the_steps_that_the_first_has_made_stale
 
 /* A cheat at step 10 is found at step 120, when redoing all later steps would cost more than --redo
    allows. */
-static void dear_lie(struct story *story)
+static void costly_lie_catch(struct story *story)
 {
     market_open(story, PRICE);
-    take_part(story, LIAR, 10, 1, true);
+    shards_contribute(story, LIAR, 10, 1, true);
     run_to(story, 120);
     get_caught(story, LIAR);
     cr_assert_eq(run(story, false), 3 * SHARDS);
@@ -99,23 +99,23 @@ static void dear_lie(struct story *story)
 Test(recheck, beyond_redo_the_buyer_can_pay)
 {
     struct story story;
-    dear_lie(&story);
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    costly_lie_catch(&story);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     cr_assert_eq(run(&story, true), (STEPS - 11) * SHARDS);
     expect_clean_end(&story);
-    story_expect_error(choose(&story, GM_RECHECK_PAY, 0), GM_REFUSED);
+    story_expect_error(recheck_choice_send(&story, GM_RECHECK_PAY, 0), GM_REFUSED);
     story_fini(&story);
 }
 
 Test(recheck, beyond_redo_the_buyer_can_keep_the_weights_marked_and_still_pay_later)
 {
     struct story story;
-    dear_lie(&story);
-    cr_assert_eq(choose(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
+    costly_lie_catch(&story);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
     cr_assert_eq(run(&story, true), (STEPS - 120) * SHARDS);
     cr_assert(info(&story).state == GM_JOB_DONE && info(&story).doubtful_steps > 0);
     cr_assert(status_says(&story, "DOUBTFUL") && !weights_are_right(&story, STEPS));
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     cr_assert_eq(run(&story, true), (STEPS - 11) * SHARDS);
     expect_clean_end(&story);
     story_fini(&story);
@@ -125,11 +125,11 @@ Test(recheck, a_cancel_leaves_the_newest_weights_marked)
 {
     struct story story;
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
-    dear_lie(&story);
+    costly_lie_catch(&story);
     memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
     cr_assert_eq(gm_desk_ask(&story.desk, BUYER, &cancel)->type, GM_MESSAGE_OK);
     cr_assert(info(&story).doubtful_steps > 0 && !weights_are_right(&story, 120));
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     run(&story, true);
     cr_assert(info(&story).state == GM_JOB_CANCELLED && info(&story).doubtful_steps == 0);
     cr_assert(weights_are_right(&story, 120) && info(&story).left_nano == 0);
@@ -142,7 +142,7 @@ Test(recheck, a_wrong_result_behind_an_unanswered_challenge_puts_the_keys_others
     struct gm_message release = {.type = GM_MESSAGE_RELEASE,
                                  .release = {.reason = GM_RELEASE_SUSPEND}};
     market_open(&story, PRICE);
-    take_part(&story, LIAR, 112, 1, true);
+    shards_contribute(&story, LIAR, 112, 1, true);
     run_to(&story, 120);
     cr_assert(task_take(&story, LIAR, true));
     story_attest(&story, LIAR);
@@ -167,8 +167,8 @@ Test(recheck, the_forfeit_pays_for_the_recheck_of_a_finished_job)
     replay_first = 20;
     market_open(&story, PRICE);
     replay_first = 0;
-    take_part(&story, LIAR, 0, 20, false);
-    take_part(&story, LIAR, STEPS - 3, 1, true);
+    shards_contribute(&story, LIAR, 0, 20, false);
+    shards_contribute(&story, LIAR, STEPS - 3, 1, true);
     run(&story, false);
     cr_assert(info(&story).doubtful_steps == 0 && !weights_are_right(&story, STEPS));
     const uint64_t before_nano = balance(&story, BUYER);
@@ -185,10 +185,10 @@ Test(recheck, the_forfeit_pays_for_the_recheck_of_a_finished_job)
     story_fini(&story);
 }
 
-static void finished_on_a_lie(struct story *story, uint64_t price)
+static void job_finish_with_lie(struct story *story, uint64_t price)
 {
     market_open(story, price);
-    take_part(story, LIAR, 30, 1, true);
+    shards_contribute(story, LIAR, 30, 1, true);
     run(story, false);
     get_caught_elsewhere(story, LIAR);
     gm_desk_restart(&story->desk);
@@ -200,14 +200,15 @@ static void finished_on_a_lie(struct story *story, uint64_t price)
 Test(recheck, a_finished_job_stays_marked_until_its_buyer_has_paid_for_all_of_the_recheck)
 {
     struct story story;
-    finished_on_a_lie(&story, PRICE);
-    story_expect_error(choose(&story, GM_RECHECK_PAY, 1), GM_REFUSED);
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, story.desk.budget_nano / 8)->type, GM_MESSAGE_OK);
+    job_finish_with_lie(&story, PRICE);
+    story_expect_error(recheck_choice_send(&story, GM_RECHECK_PAY, 1), GM_REFUSED);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, story.desk.budget_nano / 8)->type,
+                 GM_MESSAGE_OK);
     const uint32_t first = run(&story, true);
     gm_desk_tick(&story.desk, 1000);
     cr_assert(info(&story).doubtful_steps > 0 && !info(&story).rechecking);
     cr_assert(info(&story).left_nano == 0 && !weights_are_right(&story, STEPS));
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     cr_assert_leq(first + run(&story, true), (STEPS - 24 + 1) * SHARDS);
     expect_clean_end(&story);
     story_fini(&story);
@@ -216,8 +217,8 @@ Test(recheck, a_finished_job_stays_marked_until_its_buyer_has_paid_for_all_of_th
 Test(recheck, without_a_price_a_finished_job_is_rechecked_when_its_buyer_asks)
 {
     struct story story;
-    finished_on_a_lie(&story, 0);
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    job_finish_with_lie(&story, 0);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     cr_assert_eq(run(&story, true), (STEPS - 24) * SHARDS);
     expect_clean_end(&story);
     story_fini(&story);
@@ -246,13 +247,13 @@ Test(recheck, checkpoints_are_kept_only_before_unverified_results_and_within_the
 Test(recheck, a_full_disk_takes_the_checkpoints_but_not_the_mark)
 {
     struct story story;
-    finished_on_a_lie(&story, 0);
+    job_finish_with_lie(&story, 0);
     disk_used_bytes = 80;
     gm_desk_tick(&story.desk, 1000);
     disk_used_bytes = 0;
     cr_assert_eq(job_of(&story)->kept_count, 2);
     cr_assert(info(&story).doubtful_steps == 1 && status_says(&story, "no longer kept"));
-    story_expect_error(choose(&story, GM_RECHECK_PAY, 0), GM_REFUSED);
+    story_expect_error(recheck_choice_send(&story, GM_RECHECK_PAY, 0), GM_REFUSED);
     story_fini(&story);
 }
 
@@ -263,7 +264,7 @@ Test(recheck, a_job_of_an_earlier_release_is_rechecked_from_that_step_on)
     struct story story;
     struct gm_buf value;
     market_open(&story, 0);
-    take_part(&story, LIAR, 20, 1, true);
+    shards_contribute(&story, LIAR, 20, 1, true);
     run_to(&story, 40);
     const struct gm_broker_job *job = job_of(&story);
     gm_buf_init(&value, 64);

@@ -17,20 +17,20 @@ enum { LIE = 10, FOUND = 120, TENSORS_MAX = 256 };
 
 /* A cheat is found so late that the job waits for its buyer to decide whether to pay for redoing
    the steps. */
-static void dear_lie(struct story *story)
+static void costly_lie_catch(struct story *story)
 {
     market_open(story, PRICE);
-    take_part(story, LIAR, LIE, 1, true);
+    shards_contribute(story, LIAR, LIE, 1, true);
     run_to(story, FOUND);
     get_caught(story, LIAR);
     run(story, false);
     gm_desk_tick(&story->desk, 1000);
 }
 
-static void finished_on_a_lie(struct story *story)
+static void job_finish_with_lie(struct story *story)
 {
     market_open(story, PRICE);
-    take_part(story, LIAR, LIE, 1, true);
+    shards_contribute(story, LIAR, LIE, 1, true);
     run(story, false);
     get_caught_elsewhere(story, LIAR);
 }
@@ -55,7 +55,7 @@ Test(recheck_buyer, an_older_client_gets_doubtful_weights_but_no_report_and_no_s
     struct story story;
     struct gm_hash whole[TENSORS_MAX], given[TENSORS_MAX];
     struct gm_message audit = {.type = GM_MESSAGE_JOB_AUDIT_ASK};
-    dear_lie(&story);
+    costly_lie_catch(&story);
     const uint32_t params = story.lab.recipe.param_count;
     memcpy(audit.job_audit_ask.job, story.job, GM_ID_BYTES);
     cr_assert_eq(gm_desk_ask(&story.desk, BUYER, &audit)->type, GM_MESSAGE_JOB_AUDIT);
@@ -100,7 +100,7 @@ static const struct gm_message *state_submit(struct story *story, uint32_t step)
 Test(recheck_buyer, a_doubtful_state_does_not_begin_a_clean_job)
 {
     struct story story;
-    dear_lie(&story);
+    costly_lie_catch(&story);
     story_expect_error(state_submit(&story, FOUND), GM_UNTRUSTED);
     cr_assert_eq(state_submit(&story, (uint32_t)info(&story).clean_step)->type,
                  GM_MESSAGE_SUBMITTED);
@@ -112,7 +112,7 @@ Test(recheck_buyer, status_and_explain_are_about_the_newest_state)
     struct story story;
     char text[4096];
     market_open(&story, PRICE);
-    take_part(&story, LIAR, LIE, 1, true);
+    shards_contribute(&story, LIAR, LIE, 1, true);
     run_to(&story, FOUND);
     const struct gm_msg_job_info before = info(&story);
     get_caught(&story, LIAR);
@@ -135,14 +135,14 @@ Test(recheck_buyer, asking_again_only_tops_up)
 {
     for (int finished = 0; finished < 2; finished++) {
         struct story story;
-        (finished ? finished_on_a_lie : dear_lie)(&story);
+        (finished ? job_finish_with_lie : costly_lie_catch)(&story);
         const uint64_t before_nano = balance(&story, BUYER);
         const uint64_t little_nano = finished ? story.desk.budget_nano / 8 : 1;
-        cr_assert_eq(choose(&story, GM_RECHECK_PAY, little_nano)->type, GM_MESSAGE_OK);
-        cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+        cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, little_nano)->type, GM_MESSAGE_OK);
+        cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
         const uint64_t after_nano = balance(&story, BUYER);
         cr_assert_lt(after_nano, before_nano - little_nano);
-        cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+        cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
         cr_assert_eq(balance(&story, BUYER), after_nano);
         run(&story, false);
         expect_clean_end(&story);
@@ -160,11 +160,11 @@ Test(recheck_buyer, a_recheck_that_a_restore_has_lost_is_refunded_and_has_to_be_
     struct story story;
     struct gm_store *backup;
     bool copied;
-    finished_on_a_lie(&story);
+    job_finish_with_lie(&story);
     const uint64_t before_nano = balance(&story, BUYER);
     cr_assert_eq(gm_store_mem_open(&backup), GM_OK);
     cr_assert_eq(gm_store_scan(story.desk.store, entry_copy, backup, NULL), GM_OK);
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     run_to(&story, LIE);
     cr_assert_eq(gm_broker_ledger_copy(story.desk.store, backup, true, &copied, NULL), GM_OK);
     gm_store_close(story.desk.store);

@@ -72,7 +72,7 @@ Test(recheck_faults, a_ban_while_a_job_is_paused_does_not_stop_the_broker)
 {
     struct story story;
     market_open(&story, PRICE);
-    take_part(&story, LIAR, 9, 1, true);
+    shards_contribute(&story, LIAR, 9, 1, true);
     run_to(&story, 20);
     const struct gm_broker_id first = job_of(&story)->id;
     const struct gm_hash newest = gm_broker_kept_find(job_of(&story), 20)->roots[0];
@@ -134,7 +134,7 @@ Test(recheck_faults, a_job_that_resumes_a_failed_one_inherits_its_doubts)
 {
     struct story story;
     market_open(&story, 0);
-    take_part(&story, LIAR, 9, 1, true);
+    shards_contribute(&story, LIAR, 9, 1, true);
     run_to(&story, 20);
     get_caught(&story, LIAR);
     fail_and_resume(&story);
@@ -149,7 +149,7 @@ Test(recheck_faults, a_later_ban_reaches_the_job_that_resumed_a_failed_one)
 {
     struct story story;
     market_open(&story, 0);
-    take_part(&story, LIAR, 9, 1, true);
+    shards_contribute(&story, LIAR, 9, 1, true);
     run_to(&story, 20);
     fail_and_resume(&story);
     get_caught(&story, LIAR);
@@ -167,12 +167,12 @@ Test(recheck_faults, the_price_limit_of_a_job_that_has_ended_does_not_prevent_it
     for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
         struct story story;
         market_open(&story, PRICE);
-        take_part(&story, LIAR, 9, 1, true);
+        shards_contribute(&story, LIAR, 9, 1, true);
         run_to(&story, 12);
         price_limit(&story, limits[i]);
         cancel(&story);
         get_caught_elsewhere(&story, LIAR);
-        cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+        cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
         run(&story, true);
         cr_assert(info(&story).doubtful_steps == 0 && weights_are_right(&story, 12));
         story_fini(&story);
@@ -183,7 +183,7 @@ Test(recheck_faults, status_shows_the_loss_of_the_newest_step_during_a_recheck)
 {
     struct story story;
     market_open(&story, 0);
-    take_part(&story, LIAR, 11, 1, false);
+    shards_contribute(&story, LIAR, 11, 1, false);
     run_to(&story, 20);
     const uint64_t loss = info(&story).loss_last;
     get_caught(&story, LIAR);
@@ -207,18 +207,18 @@ Test(recheck_faults, a_step_that_is_taken_up_late_forgets_its_earlier_results)
 {
     struct story story;
     market_open(&story, 0);
-    take_part(&story, LIAR, 15, 2, false);
+    shards_contribute(&story, LIAR, 15, 2, false);
     run_to(&story, 20);
     get_caught(&story, LIAR);
     run_to(&story, 15);
     cr_assert(task_do(&story, HONEST, false) && task_do(&story, HONEST, false));
     replay_draw(&story, 15);
     cr_assert(task_take(&story, HOUSE, false));
-    cr_assert_eq(choose(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
     story_attest(&story, HOUSE);
     (void)gm_desk_upload(&story.desk, HOUSE, &story.work);
     cr_assert_eq(job_of(&story)->step, 16);
-    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert_eq(recheck_choice_send(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
     run(&story, false);
     expect_clean_end(&story);
     story_fini(&story);
@@ -232,7 +232,7 @@ Test(recheck_faults, a_cancel_does_not_clear_a_key_that_was_found_wrong)
     struct gm_message release = {.type = GM_MESSAGE_RELEASE,
                                  .release = {.reason = GM_RELEASE_SUSPEND}};
     market_open(&story, 0);
-    take_part(&story, LIAR, 19, 1, true);
+    shards_contribute(&story, LIAR, 19, 1, true);
     replay_draw(&story, 19);
     cr_assert(task_take(&story, HOUSE, false));
     cr_assert(task_take(&story, LIAR, true));
@@ -327,7 +327,7 @@ static void event_draw(struct chance *chance)
     struct story *story = &chance->story;
     const uint32_t lot = draw(chance, 400);
     if (lot < 16) {
-        (void)choose(story, lot < 10 ? GM_RECHECK_PAY : GM_RECHECK_KEEP, 0);
+        (void)recheck_choice_send(story, lot < 10 ? GM_RECHECK_PAY : GM_RECHECK_KEEP, 0);
     } else if (lot < 22) {
         gm_desk_restart(&story->desk);
     } else if (lot < (chance->lacking ? 50 : 25)) {
@@ -346,14 +346,14 @@ static void event_draw(struct chance *chance)
     }
 }
 
-static void chance_try(uint64_t seed)
+static void random_scenario_run(uint64_t seed)
 {
     struct chance *chance = calloc(1, sizeof *chance);
     struct story *story = &chance->story;
     chance->state = seed;
     market_open(story, seed % 3 == 0 ? 0 : PRICE);
-    take_part(story, SECOND_LIAR, 1 + draw(chance, 4), 2, draw(chance, 2) == 0);
-    take_part(story, LIAR, 7, 3, draw(chance, 2) == 0);
+    shards_contribute(story, SECOND_LIAR, 1 + draw(chance, 4), 2, draw(chance, 2) == 0);
+    shards_contribute(story, LIAR, 7, 3, draw(chance, 2) == 0);
     run_to(story, seed % 4 == 0 ? STEPS - 1 : 18);
     story->desk.config.replica_ppm_min = 300000;
     gm_desk_restart(&story->desk);
@@ -366,7 +366,7 @@ static void chance_try(uint64_t seed)
     for (int i = 0; i < 4; i++) {
         if (i == 2 && !story_standing(story, SECOND_LIAR).banned)
             get_caught_elsewhere(story, SECOND_LIAR);
-        (void)choose(story, GM_RECHECK_PAY, 0);
+        (void)recheck_choice_send(story, GM_RECHECK_PAY, 0);
         run(story, false);
         gm_desk_tick(&story->desk, DAY_MS);
     }
@@ -386,5 +386,5 @@ static void chance_try(uint64_t seed)
 Test(recheck_faults, whatever_happens_the_job_ends_with_the_right_weights)
 {
     for (uint64_t seed = 1; seed <= gm_trials(SEEDS, 3, 1); seed++)
-        chance_try(seed);
+        random_scenario_run(seed);
 }

@@ -52,7 +52,7 @@ Test(request, an_id_is_never_forgotten_and_keeps_its_arguments)
     cr_assert_eq(credit(GM_DESK_WORKER, 6, false, 1), GM_EXISTS);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, true, 1), GM_EXISTS);
     cr_assert_eq(credit(GM_DESK_OTHER, 5, false, 1), GM_EXISTS);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 5 * MANY);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 5 * MANY);
     gm_desk_fini(desk);
 }
 
@@ -72,7 +72,7 @@ Test(request, an_id_belongs_to_its_key)
 {
     payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .stake_ppm = 1}, 4);
     payday_work(&payday, GM_DESK_WORKER, 1);
-    const uint64_t before = payday_free(&payday, GM_DESK_WORKER);
+    const uint64_t before = payday_free_balance_nano(&payday, GM_DESK_WORKER);
     cr_assert_eq(credit(GM_DESK_WORKER, 100, false, 1), GM_OK);
     for (int i = 0; i < 2; i++) {
         cr_assert_eq(bond(10, false, 1), GM_OK);
@@ -80,7 +80,7 @@ Test(request, an_id_belongs_to_its_key)
     }
     cr_assert_eq(bond(10, true, 2), GM_EXISTS);
     cr_assert_eq(credit(GM_DESK_WORKER, 100, false, 2), GM_OK);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), before + 180);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), before + 180);
     payday_close(&payday);
 }
 
@@ -108,7 +108,7 @@ Test(request, a_restore_brings_ids_back_with_their_postings)
     gm_desk_restart(desk);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
     cr_assert_eq(credit(GM_DESK_WORKER, 7, false, 2), GM_OK);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 12);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 12);
     gm_desk_fini(desk);
 }
 
@@ -181,7 +181,7 @@ Test(request, a_retry_after_an_upgrade_books_once)
     }
     gm_desk_restart(desk);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
-    cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 5);
+    cr_assert_eq(payday_free_balance_nano(&payday, GM_DESK_WORKER), 5);
     gm_desk_fini(desk);
 }
 

@@ -195,7 +195,7 @@ static void table_check(enum gm_broker_access access)
     }
     struct gm_lab lab;
     office_lab(&lab);
-    office_bring(&people[strchr(kinds, 'b') - kinds], &lab);
+    office_files_upload(&people[strchr(kinds, 'b') - kinds], &lab);
     gm_lab_fini(&lab);
     for (size_t i = 0; i < KINDS; i++)
         gm_person_fini(&people[i]);

@@ -1,5 +1,4 @@
-/* Segments at the broker: their length and audits, what is paid, and what becomes of them when a
-   worker, a buyer or the broker does the unexpected. */
+/* Tests the length, audits and pay of segments, also when a worker, buyer or broker misbehaves. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -452,8 +451,7 @@ static void auto_open(enum gm_profile profile)
     market_ask(&market, FIRST, &hello);
 }
 
-/* Runs one step in shards, with an upload that takes `upload_ms`. Returns false if the worker is
-   given a segment instead. */
+/* Runs one step in shards, whose upload takes `upload_ms`. Returns false if it gets a segment. */
 static bool shard_step(uint64_t upload_ms, uint64_t segment_bytes)
 {
     struct story *story = &market.story;

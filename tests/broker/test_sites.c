@@ -64,7 +64,7 @@ static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_
 }
 
 /* Connects the first `count` sites. They offer no memory, so they get no task yet. */
-static void sites_come(struct scene *s, size_t count)
+static void sites_connect(struct scene *s, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
@@ -91,14 +91,14 @@ Test(sites, no_round_begins_without_enough_sites_however_long_it_takes)
     const uint32_t quorum = gm_secagg_threshold(SITES);
     for (int minute = 0; minute < 3; minute++) {
         gm_desk_tick(&s.desk, 60000);
-        sites_come(&s, quorum - 1);
+        sites_connect(&s, quorum - 1);
         cr_assert_eq(shard_for(&s, GM_DESK_WORKER, sets, 1), NONE);
         cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE, "nobody stands in");
     }
     char absent[64];
     (void)snprintf(absent, sizeof absent, "data.sets: %u, %u,", quorum, quorum + 1);
     cr_assert(status_has(&s, absent));
-    sites_come(&s, quorum);
+    sites_connect(&s, quorum);
     cr_assert_eq(shard_for(&s, GM_DESK_WORKER, sets, 1), 0);
     cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE, "the wait is not lateness");
     cr_assert_not(status_has(&s, "absent"));
@@ -112,7 +112,7 @@ Test(sites, each_gets_the_task_about_its_data_and_no_other)
     /* Two unknown datasets, which sort before and after all real ones. */
     memset(&strange[1], 0xff, sizeof strange[1]);
     scene_open(&s);
-    sites_come(&s, SITES);
+    sites_connect(&s, SITES);
     const struct gm_hash *sets = s.lab.recipe.sites;
     cr_assert_eq(shard_for(&s, GM_DESK_OTHER, NULL, 0), NONE);
     cr_assert_eq(shard_for(&s, GM_DESK_OTHER, strange, 2), NONE);
@@ -167,10 +167,10 @@ Test(sites, the_house_stands_in_after_half_a_minute_and_nobody_else_does)
 {
     struct scene s;
     scene_open(&s);
-    sites_come(&s, SITES);
+    sites_connect(&s, SITES);
     for (int second = 0; second < 29; second++) {
         gm_desk_tick(&s.desk, 1000);
-        sites_come(&s, SITES);
+        sites_connect(&s, SITES);
     }
     cr_assert_eq(shard_for(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), 0);
     cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE);

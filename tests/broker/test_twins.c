@@ -118,8 +118,8 @@ Test(twins, a_difference_stops_both_and_is_decided_while_they_are_there)
     run_deliver(&market, &twin);
     side_begin(&market, FIRST, &first);
     side_begin(&market, SECOND, &twin);
-    cr_assert(twin.plan.untraced && gm_segment_traces(&twin.plan, FORGED) &&
-              !gm_segment_traces(&twin.plan, FORGED - 1));
+    cr_assert(twin.plan.untraced && gm_segment_step_is_traced(&twin.plan, FORGED) &&
+              !gm_segment_step_is_traced(&twin.plan, FORGED - 1));
     sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
     cr_assert(story_standing(&market.story, FIRST).banned);
     cr_assert_eq(market_earned(&market, FIRST), 0);

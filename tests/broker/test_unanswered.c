@@ -20,7 +20,7 @@ static struct gm_key_public key_of(const struct story *story, int who)
 }
 
 /* Returns whether the worker has unanswered challenges. */
-static bool owes(const struct story *story)
+static bool has_unanswered_challenge(const struct story *story)
 {
     struct gm_key_public key = key_of(story, GM_DESK_WORKER);
     return gm_broker_unanswered_key(story->desk.broker, &key);
@@ -43,7 +43,7 @@ static uint64_t deliver(struct story *story, int who)
 
 /* Has the trusted worker do the next task, correctly unless `wrong` is set. `by_processor` says
    whether the lease must be for its CPU instead of its usual device. */
-static void house_does(struct story *story, bool by_processor, bool wrong)
+static void trusted_task_run(struct story *story, bool by_processor, bool wrong)
 {
     const struct gm_message *reply = gm_desk_lease(&story->desk, GM_DESK_HOUSE, ++next_request);
     struct gm_handwork work;
@@ -57,8 +57,8 @@ static void house_does(struct story *story, bool by_processor, bool wrong)
     gm_handwork_fini(&work);
 }
 
-static void standing_expect(const struct story *story, uint64_t verified, uint64_t held,
-                            uint64_t lost)
+static void worker_record_expect(const struct story *story, uint64_t verified, uint64_t held,
+                                 uint64_t lost)
 {
     struct gm_broker_standing found = story_standing(story, GM_DESK_WORKER);
     cr_assert(!found.banned);
@@ -82,9 +82,9 @@ static void scene_init_of(struct story *story, uint32_t shard_count)
     story->desk.config.audit_full_every = 0;
     story_submit(story);
     cr_assert_eq(deliver(story, GM_DESK_WORKER), GM_VERDICT_PENDING);
-    house_does(story, false, false);
+    trusted_task_run(story, false, false);
     cr_assert_eq(deliver(story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
-    standing_expect(story, 1, 2, 0);
+    worker_record_expect(story, 1, 2, 0);
 }
 
 /* Sets up a job with more shards than any test completes. */
@@ -93,7 +93,7 @@ static void scene_init(struct story *story)
     scene_init_of(story, 12);
 }
 
-static void beat(struct story *story)
+static void heartbeat_send(struct story *story)
 {
     struct gm_message message = {.type = GM_MESSAGE_HEARTBEAT};
     memcpy(message.heartbeat.lease, story->work.lease, GM_ID_BYTES);
@@ -108,7 +108,7 @@ static void release(struct story *story, uint64_t reason)
 }
 
 /* Has the worker, who has seen its challenge, give no valid answer, in the manner `how`. */
-static void leave(struct story *story, enum exit how)
+static void challenge_abandon(struct story *story, enum exit how)
 {
     struct gm_desk *desk = &story->desk;
     if (how == SILENT) {
@@ -122,8 +122,8 @@ static void leave(struct story *story, enum exit how)
         (void)gm_desk_upload(desk, GM_DESK_WORKER, &story->work);
         desk->outcome = GM_BROKER_OUTCOME_RIGHT;
     } else {
-        while (!owes(story)) {
-            beat(story);
+        while (!has_unanswered_challenge(story)) {
+            heartbeat_send(story);
             gm_desk_tick(desk, desk->config.heartbeat_ms);
         }
     }
@@ -164,8 +164,8 @@ Test(owed, a_late_answer_counts_while_others_have_other_work)
         const struct gm_message *reply = gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
         cr_assert_eq(reply->type, GM_MESSAGE_VERDICT);
         cr_assert_eq(reply->verdict.state, others ? GM_VERDICT_VOID : GM_VERDICT_ACCEPTED);
-        cr_assert_eq(owes(&story), others);
-        standing_expect(&story, 1, others ? 2 : 3, 0);
+        cr_assert_eq(has_unanswered_challenge(&story), others);
+        worker_record_expect(&story, 1, others ? 2 : 3, 0);
         story_fini(&story);
     }
 }
@@ -179,21 +179,21 @@ Test(owed, who_had_nothing_to_hide_loses_the_task_and_no_more)
         scene_init(&story);
         begin(&story, GM_DESK_WORKER, false);
         struct gm_hash task = story.work.said.work.task;
-        leave(&story, (enum exit)how);
+        challenge_abandon(&story, (enum exit)how);
         struct gm_verdict_token said = story_verdict(&story, GM_DESK_WORKER, GM_VERDICT_VOID);
         cr_assert_eq(said.finding, GM_FINDING_SILENT);
         cr_assert_eq(said.has_answer, how == GARBAGE);
-        standing_expect(&story, 1, 2, 0);
+        worker_record_expect(&story, 1, 2, 0);
         cr_assert_eq(audit_of(&story).silent, 1);
         cr_assert_eq(audit_of(&story).sampled_wrong, 8, "nobody knows yet");
-        cr_assert(owes(&story));
+        cr_assert(has_unanswered_challenge(&story));
         gm_desk_restart(&story.desk);
         /* The task is ready again. The trusted worker's run of it serves both the job and the
            comparison with the unanswered result. */
         begin(&story, GM_DESK_HOUSE, false);
         cr_assert(gm_hash_equal(&task, &story.work.said.work.task));
-        cr_assert(!owes(&story));
-        standing_expect(&story, 1, 2, 0);
+        cr_assert(!has_unanswered_challenge(&story));
+        worker_record_expect(&story, 1, 2, 0);
         cr_assert_eq(audit_of(&story).sampled_wrong, 0);
         story_fini(&story);
     }
@@ -208,19 +208,19 @@ Test(owed, who_had_something_to_hide_loses_pay_and_from_the_second_time_on_trust
         scene_init(&story);
         for (int time = 0; time < 2; time++) {
             begin(&story, GM_DESK_WORKER, true);
-            leave(&story, (enum exit)how);
+            challenge_abandon(&story, (enum exit)how);
             gm_desk_restart(&story.desk);
             cr_assert_eq(deliver(&story, GM_DESK_OTHER),
                          time == 0 ? GM_VERDICT_PENDING : GM_VERDICT_ACCEPTED);
-            house_does(&story, false, false);
-            standing_expect(&story, time == 0 ? 1 : 2, time == 0 ? 2 : 0, time == 0 ? 0 : 2);
-            cr_assert(owes(&story), "a device alone accuses nobody");
+            trusted_task_run(&story, false, false);
+            worker_record_expect(&story, time == 0 ? 1 : 2, time == 0 ? 2 : 0, time == 0 ? 0 : 2);
+            cr_assert(has_unanswered_challenge(&story), "a device alone accuses nobody");
             gm_desk_restart(&story.desk);
-            house_does(&story, true, false);
-            cr_assert(!owes(&story));
-            standing_expect(&story, time == 0, 0, 2);
+            trusted_task_run(&story, true, false);
+            cr_assert(!has_unanswered_challenge(&story));
+            worker_record_expect(&story, time == 0, 0, 2);
             if (time == 0) /* The cheater's earlier unverified result is replayed now. */
-                house_does(&story, false, false);
+                trusted_task_run(&story, false, false);
             gm_desk_tick(&story.desk, 31000); /* Wait out the backoff of the failed slot. */
             /* The restart clears the broker's estimate of the worker's bandwidth. */
             gm_desk_restart(&story.desk);
@@ -236,14 +236,14 @@ Test(owed, a_sick_device_of_the_houses_costs_nobody_anything)
     bool told = false;
     scene_init(&story);
     begin(&story, GM_DESK_WORKER, false);
-    leave(&story, SILENT);
-    house_does(&story, false, true);
-    cr_assert(owes(&story));
-    house_does(&story, true, false);
+    challenge_abandon(&story, SILENT);
+    trusted_task_run(&story, false, true);
+    cr_assert(has_unanswered_challenge(&story));
+    trusted_task_run(&story, true, false);
     for (size_t i = 0; i < story.desk.out.line_count; i++)
         told = told || strstr(story.desk.out.lines[i].text, "is faulty") != NULL;
-    cr_assert(!owes(&story));
-    standing_expect(&story, 1, 2, 0);
+    cr_assert(!has_unanswered_challenge(&story));
+    worker_record_expect(&story, 1, 2, 0);
     story_fini(&story);
 }
 
@@ -254,14 +254,14 @@ Test(owed, who_comes_back_with_the_same_lie_is_replayed)
     struct story story;
     scene_init(&story);
     begin(&story, GM_DESK_WORKER, true);
-    leave(&story, SUSPENDED);
+    challenge_abandon(&story, SUSPENDED);
     begin(&story, GM_DESK_WORKER, true);
     cr_assert_eq(gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work)->verdict.state,
                  GM_VERDICT_ACCEPTED, "nothing waits for the replay");
-    house_does(&story, false, false);
-    house_does(&story, true, false);
+    trusted_task_run(&story, false, false);
+    trusted_task_run(&story, true, false);
     cr_assert(story_standing(&story, GM_DESK_WORKER).banned);
-    cr_assert(!owes(&story), "nothing more is to be had");
+    cr_assert(!has_unanswered_challenge(&story), "nothing more is to be had");
     story_fini(&story);
 }
 
@@ -293,21 +293,21 @@ Test(owed, the_comparison_outlives_the_job)
         struct gm_hash data = story.lab.recipe.train[0].root;
         for (int time = 0; time < 2; time++) {
             begin(&story, GM_DESK_WORKER, true);
-            leave(&story, SUSPENDED);
+            challenge_abandon(&story, SUSPENDED);
             /* Otherwise the worker would get the same task again. */
             (void)deliver(&story, GM_DESK_OTHER);
         }
         cancel(&story);
         gm_desk_tick(&story.desk, day_ms);
         gm_desk_restart(&story.desk);
-        cr_assert(owes(&story) && is_live(&story, data));
-        while (comes && owes(&story))
+        cr_assert(has_unanswered_challenge(&story) && is_live(&story, data));
+        while (comes && has_unanswered_challenge(&story))
             (void)gm_desk_work(&story.desk, GM_DESK_HOUSE, &story.lab, ++next_request);
         gm_desk_tick(&story.desk, comes ? 1000 : story.desk.config.job_kept_ms + 1);
-        cr_assert(!owes(&story), "nothing waits for ever");
+        cr_assert(!has_unanswered_challenge(&story), "nothing waits for ever");
         cr_assert(!is_live(&story, data));
         /* If no trusted worker comes, the pay is released after a week. */
-        standing_expect(&story, !comes, 0, comes ? 2 : 0);
+        worker_record_expect(&story, !comes, 0, comes ? 2 : 0);
         cr_assert_eq(gm_desk_lease(&story.desk, GM_DESK_HOUSE, ++next_request)->type,
                      GM_MESSAGE_LEASE_NONE);
         story_fini(&story);
@@ -319,21 +319,22 @@ Test(owed, no_job_waits_for_the_comparison)
     struct story story;
     scene_init_of(&story, 3);
     begin(&story, GM_DESK_WORKER, true);
-    leave(&story, SUSPENDED);
+    challenge_abandon(&story, SUSPENDED);
     cr_assert_eq(deliver(&story, GM_DESK_WORKER), GM_VERDICT_ACCEPTED);
-    house_does(&story, false, false); /* the task that sums the gradients */
+    trusted_task_run(&story, false, false); /* the task that sums the gradients */
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_RUNNING);
-    house_does(&story, false, false); /* the task that updates the weights */
+    trusted_task_run(&story, false, false); /* the task that updates the weights */
     cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_DONE);
-    cr_assert(owes(&story));
+    cr_assert(has_unanswered_challenge(&story));
     gm_desk_restart(&story.desk);
-    house_does(&story, false, false);
-    house_does(&story, true, false);
-    cr_assert(!owes(&story));
+    trusted_task_run(&story, false, false);
+    trusted_task_run(&story, true, false);
+    cr_assert(!has_unanswered_challenge(&story));
     story_fini(&story);
 }
 
-static const char *refusal(struct story *story, int who, char text[static GM_WIRE_TEXT_MAX + 1])
+static const char *lease_refusal_text(struct story *story, int who,
+                                      char text[static GM_WIRE_TEXT_MAX + 1])
 {
     const struct gm_message *reply = gm_desk_lease(&story->desk, who, ++next_request);
     cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
@@ -351,14 +352,15 @@ Test(owed, nobody_owes_more_answers_than_a_slot_may_hold_leases)
     scene_init(&story);
     for (uint32_t i = 0; i < story.desk.config.leases_per_slot; i++) {
         begin(&story, GM_DESK_WORKER, false);
-        leave(&story, SUSPENDED);
+        challenge_abandon(&story, SUSPENDED);
     }
-    cr_assert_not_null(strstr(refusal(&story, GM_DESK_WORKER, text), "unanswered challenges"), "%s",
-                       text);
+    cr_assert_not_null(
+        strstr(lease_refusal_text(&story, GM_DESK_WORKER, text), "unanswered challenges"), "%s",
+        text);
     /* One run settles all challenges, since they were for the same task. */
-    house_does(&story, false, false);
+    trusted_task_run(&story, false, false);
     begin(&story, GM_DESK_WORKER, false);
-    standing_expect(&story, 1, 2, 0);
+    worker_record_expect(&story, 1, 2, 0);
     story_fini(&story);
 }
 
@@ -368,8 +370,8 @@ Test(owed, a_key_without_trust_or_pay_has_nothing_to_answer_for)
     struct story story;
     story_init(&story, 1);
     begin(&story, GM_DESK_WORKER, true);
-    leave(&story, SUSPENDED);
-    cr_assert(!owes(&story));
+    challenge_abandon(&story, SUSPENDED);
+    cr_assert(!has_unanswered_challenge(&story));
     story_fini(&story);
 }
 
@@ -378,18 +380,18 @@ Test(owed, held_pay_stays_held_until_the_house_has_compared)
     struct story story;
     scene_init(&story);
     begin(&story, GM_DESK_WORKER, false);
-    leave(&story, SUSPENDED);
+    challenge_abandon(&story, SUSPENDED);
     story.desk.config.audit_full_every = 1;
     gm_desk_restart(&story.desk);
     /* Another worker takes the abandoned task, so that the first one gets a different task next. */
     begin(&story, GM_DESK_OTHER, false);
     (void)gm_desk_upload(&story.desk, GM_DESK_OTHER, &story.work);
     (void)deliver(&story, GM_DESK_WORKER);
-    standing_expect(&story, 2, 3, 0);
-    house_does(&story, false, false);
-    cr_assert(!owes(&story));
+    worker_record_expect(&story, 2, 3, 0);
+    trusted_task_run(&story, false, false);
+    cr_assert(!has_unanswered_challenge(&story));
     (void)deliver(&story, GM_DESK_WORKER);
-    standing_expect(&story, 3, 4, 0);
+    worker_record_expect(&story, 3, 4, 0);
     story_fini(&story);
 }
 
@@ -401,8 +403,9 @@ Test(owed, an_upload_that_never_ends_tells_how_slow_the_line_is)
     char text[GM_WIRE_TEXT_MAX + 1];
     scene_init(&story);
     begin(&story, GM_DESK_WORKER, false);
-    leave(&story, LATE);
-    cr_assert_not_null(strstr(refusal(&story, GM_DESK_WORKER, text), "upload"), "%s", text);
+    challenge_abandon(&story, LATE);
+    cr_assert_not_null(strstr(lease_refusal_text(&story, GM_DESK_WORKER, text), "upload"), "%s",
+                       text);
     gm_desk_tick(&story.desk, 16 * 60 * 1000);
     begin(&story, GM_DESK_WORKER, false);
     story_fini(&story);
@@ -414,13 +417,13 @@ Test(owed, a_job_that_cannot_be_read_any_more_leaves_nothing_to_compare)
     struct story story;
     scene_init(&story);
     begin(&story, GM_DESK_WORKER, false);
-    leave(&story, SUSPENDED);
+    challenge_abandon(&story, SUSPENDED);
     cancel(&story);
     story_begin(&story, GM_DESK_HOUSE, ++next_request);
     story.desk.lab_count = 0;
     gm_desk_restart(&story.desk);
     story_expect_error(gm_desk_attest(&story.desk, GM_DESK_HOUSE, &story.work), GM_STALE);
-    cr_assert(!owes(&story));
-    standing_expect(&story, 1, 2, 0);
+    cr_assert(!has_unanswered_challenge(&story));
+    worker_record_expect(&story, 1, 2, 0);
     story_fini(&story);
 }

@@ -214,7 +214,7 @@ Test(uploads, finished_uploads_do_not_hold_up_the_next_ones)
     for (size_t i = 0; i < GM_UPLOADERS_MAX; i++) {
         struct gm_uploader *uploader;
         cr_assert_eq(numbered_begin(&runner->bearers, i, &uploader), GM_OK);
-        gm_uploader_note(uploader, 0);
+        gm_uploader_piece_mark(uploader, 0);
         uploader->used_ms = UINT64_MAX; /* This upload never expires. */
     }
     (void)pthread_mutex_unlock(&runner->arriving);
@@ -229,7 +229,7 @@ Test(uploads, only_a_finished_upload_gives_way_and_the_oldest_first)
     for (size_t i = 0; i < GM_UPLOADERS_MAX; i++) {
         cr_assert_eq(numbered_begin(&uploaders, i, &uploader), GM_OK);
         if (i == 7 || i == 9)
-            gm_uploader_note(uploader, 0);
+            gm_uploader_piece_mark(uploader, 0);
     }
     cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX, &uploader), GM_OK);
     cr_assert_eq(numbered_begin(&uploaders, 9, &uploader), GM_OK);

@@ -132,7 +132,7 @@ static struct gm_hash rig_finish(struct rig *rig, struct bench_job *job)
     return hash;
 }
 
-static struct gm_hash hash_alone(struct bench_job *job, const struct gm_composed *composed)
+static struct gm_hash single_device_hash(struct bench_job *job, const struct gm_composed *composed)
 {
     struct rig rig;
     rig_open(&rig, composed, 1, NULL);
@@ -140,7 +140,8 @@ static struct gm_hash hash_alone(struct bench_job *job, const struct gm_composed
     return rig_finish(&rig, job);
 }
 
-static void finish_as(struct rig *rig, struct bench_job *job, const struct gm_hash *expected)
+static void finish_hash_expect(struct rig *rig, struct bench_job *job,
+                               const struct gm_hash *expected)
 {
     const struct gm_hash hash = rig_finish(rig, job);
     cr_assert(gm_hash_equal(&hash, expected));
@@ -153,7 +154,7 @@ Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
     for (size_t i = 0; i < sizeof shards / sizeof *shards; i++) {
         struct bench_job job;
         bench_job_open(&job, shards[i]);
-        const struct gm_hash expected = hash_alone(&job, &job.composed);
+        const struct gm_hash expected = single_device_hash(&job, &job.composed);
         for (size_t slow = 0; slow < DEVICES_MAX; slow++) {
             if (gm_trials_least() && slow != i)
                 continue;
@@ -161,7 +162,7 @@ Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
             rig_open(&rig, &job.composed, DEVICES_MAX, NULL);
             cr_assert_eq(rig.placement.used_count, shards[i] == 2 ? 2 : 3);
             rig.spies[slow].slow = true;
-            finish_as(&rig, &job, &expected);
+            finish_hash_expect(&rig, &job, &expected);
         }
         bench_job_close(&job);
     }
@@ -169,8 +170,8 @@ Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
 
 /* Finds the smallest memory in which a device can be the main one, and in which it can compute
    shards. */
-static void least_find(const struct gm_composed *composed, uint64_t *main_bytes,
-                       uint64_t *shard_bytes)
+static void least_memory_find(const struct gm_composed *composed, uint64_t *main_bytes,
+                              uint64_t *shard_bytes)
 {
     struct rig rig;
     rig_place(&rig, composed, 2, (uint64_t[]){1024, 2048});
@@ -193,8 +194,8 @@ Test(replicas, every_device_stays_within_the_least_memory_for_its_role)
     struct rig rig;
     uint64_t main_bytes, shard_bytes;
     bench_job_open(&job, 11);
-    const struct gm_hash expected = hash_alone(&job, &job.composed);
-    least_find(&job.composed, &main_bytes, &shard_bytes);
+    const struct gm_hash expected = single_device_hash(&job, &job.composed);
+    least_memory_find(&job.composed, &main_bytes, &shard_bytes);
     cr_assert_lt(shard_bytes, main_bytes);
     for (int slow = 1; slow <= 2; slow++) {
         rig_open(&rig, &job.composed, 3, (uint64_t[]){shard_bytes - 1, shard_bytes, main_bytes});
@@ -202,7 +203,7 @@ Test(replicas, every_device_stays_within_the_least_memory_for_its_role)
         cr_assert_str_eq(rig.placement.devices[0].name, "c");
         cr_assert_str_eq(rig.placement.devices[1].name, "b");
         rig.spies[slow].slow = true;
-        finish_as(&rig, &job, &expected);
+        finish_hash_expect(&rig, &job, &expected);
     }
     bench_job_close(&job);
 }
@@ -235,7 +236,7 @@ Test(replicas, devices_share_an_evaluation_within_their_least_memory_and_give_th
     const float alone = loss_after_a_step(&rig);
     rig_close(&rig);
 
-    least_find(&composed, &main_bytes, &shard_bytes);
+    least_memory_find(&composed, &main_bytes, &shard_bytes);
     rig_open(&rig, &composed, 3, (uint64_t[]){main_bytes, shard_bytes, shard_bytes});
     rig.spies[0].slow = true;
     cr_assert_eq(loss_after_a_step(&rig), alone);
@@ -254,7 +255,7 @@ Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
     struct bench_job job;
     struct gm_error err = {.status = GM_OK};
     bench_job_open(&job, 11);
-    const struct gm_hash expected = hash_alone(&job, &job.composed);
+    const struct gm_hash expected = single_device_hash(&job, &job.composed);
     clock_ns = stopped_ns;
     for (int i = 0; i < DEVICES_MAX; i++) {
         struct rig rig;
@@ -269,7 +270,7 @@ Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
         cr_assert_eq(gm_local_step(rig.local, &err), GM_DIVERGED);
         cr_assert_eq(strstr(err.text, "step 0: the gradient holds NaN"), err.text, "%s", err.text);
         rig.spies[i].diverges = false;
-        finish_as(&rig, &job, &expected);
+        finish_hash_expect(&rig, &job, &expected);
     }
     clock_ns = gm_clock_monotonic_ns;
     bench_job_close(&job);
@@ -287,12 +288,12 @@ Test(replicas, frozen_weights_go_to_each_device_once)
     struct rig rig;
     struct gm_error err = {.status = GM_OK};
     bench_job_open(&job, 1);
-    (void)hash_alone(&job, &job.composed);
+    (void)single_device_hash(&job, &job.composed);
     gm_folder_write(&job.folder, "lora.json", text, sizeof text - 1);
     cr_assert_eq(gm_compose(gm_folder_path(&job.folder, "lora.json"), GM_COMPOSE_TRAINING,
                             job.store, &lora, &err),
                  GM_OK, "%s", err.text);
-    const struct gm_hash expected = hash_alone(&job, &lora);
+    const struct gm_hash expected = single_device_hash(&job, &lora);
     const uint64_t frozen_bytes = gm_model_size_bytes(job.composed.model);
     rig_open(&rig, &lora, 2, NULL);
     for (int step = 0; step < 2; step++) { /* Every device gets a shard in both steps. */
@@ -301,7 +302,7 @@ Test(replicas, frozen_weights_go_to_each_device_once)
         const uint64_t other_bytes = rig.spies[1].written_bytes - gm_model_size_bytes(lora.model);
         cr_assert(step == 0 ? other_bytes >= frozen_bytes : other_bytes < 1024);
     }
-    finish_as(&rig, &job, &expected);
+    finish_hash_expect(&rig, &job, &expected);
     gm_composed_fini(&lora);
     bench_job_close(&job);
 }
@@ -342,7 +343,7 @@ Test(replicas, all_devices_sample_and_give_the_answers_of_one)
     struct gm_composed grpo;
     struct gm_error err = {.status = GM_OK};
     bench_job_open(&job, 1);
-    (void)hash_alone(&job, &job.composed);
+    (void)single_device_hash(&job, &job.composed);
     gm_folder_write(&job.folder, "prompts.jsonl", prompts, sizeof prompts - 1);
     const struct gm_job_source source = {
         .path = gm_folder_path(&job.folder, "grpo.json"), .text = text, .has_rewards = true};

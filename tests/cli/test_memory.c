@@ -294,8 +294,8 @@ Test(memory, a_long_run_of_an_adapter_takes_what_was_planned)
 static struct gm_task_memory task_memory(const struct gm_program *program)
 {
     struct gm_task_memory memory;
-    cr_assert_eq(gm_task_memory_plain(program, &memory, NULL), GM_OK);
-    cr_assert_eq(gm_task_memory_lower(program, GM_PROFILE_EXACT, &memory, NULL), GM_OK);
+    cr_assert_eq(gm_task_memory_estimate_plain(program, &memory, NULL), GM_OK);
+    cr_assert_eq(gm_task_memory_estimate_least(program, GM_PROFILE_EXACT, &memory, NULL), GM_OK);
     return memory;
 }
 

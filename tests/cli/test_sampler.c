@@ -28,8 +28,8 @@ static double unit_of(uint64_t seed, uint64_t position)
     return (double)gm_random_unit(gm_philox(seed, 0, position).word[0]);
 }
 
-static uint32_t choose_plainly(const struct gm_sampler *sampler, const float *logits,
-                               uint64_t position)
+static uint32_t reference_token_choose(const struct gm_sampler *sampler, const float *logits,
+                                       uint64_t position)
 {
     static struct token tokens[VOCAB_MAX];
     static double weights[VOCAB_MAX];
@@ -94,7 +94,7 @@ Test(sampler, chooses_as_sorting_does)
                 logit_draw(seed < 1400 ? seed % KINDS : seed % 4, gm_philox(seed, 2, i).word[0]);
         for (uint64_t position = 0; position < 4; position++)
             cr_assert_eq(gm_sampler_choose(&sampler, logits, position),
-                         choose_plainly(&sampler, logits, position), "seed %u, position %u",
+                         reference_token_choose(&sampler, logits, position), "seed %u, position %u",
                          (unsigned)seed, (unsigned)position);
         gm_sampler_fini(&sampler);
     }

@@ -17,7 +17,7 @@
 
 static FILE *told;
 
-static void tree_tell(const struct gm_payout_tree *tree)
+static void tree_print(const struct gm_payout_tree *tree)
 {
     char hex[GM_HASH_HEX_SIZE], address[GM_CHAIN_ADDRESS_CHARS], amount[GM_PAYOUT_AMOUNT_CHARS];
     struct gm_hash proof[GM_PAYOUT_PROOF_MAX];
@@ -43,14 +43,15 @@ static void settle(struct payday *payday)
     (void)fprintf(told, "settled %" PRIu64 "\n", payday->day);
     for (size_t at = 0, one; at < payday->count; at += one) {
         struct gm_payout_tree tree;
-        one = gm_payouts_of_one(payday->list + at, payday->count - at);
+        one = gm_payouts_same_contract_count(payday->list + at, payday->count - at);
         cr_assert_eq(gm_payout_tree_make(&tree, payday->list + at, one), GM_OK);
-        tree_tell(&tree);
+        tree_print(&tree);
         gm_payout_tree_fini(&tree);
     }
 }
 
-static void name(struct payday *payday, int who, const char *purse, const char *address)
+static void payout_address_register(struct payday *payday, int who, const char *purse,
+                                    const char *address)
 {
     cr_assert_eq(payday_name(payday, who, strtoull(purse, NULL, 10), address)->type, GM_MESSAGE_OK);
 }
@@ -94,11 +95,11 @@ Test(ledger, tells_what_it_settles)
     payday_open(&payday, &terms, 64);
     payday_work(&payday, GM_DESK_WORKER, 5);
     payday_work(&payday, GM_DESK_OTHER, 3);
-    name(&payday, GM_DESK_WORKER, words[PURSE], words[ADDRESS]);
-    name(&payday, GM_DESK_OTHER, words[PURSE], words[ADDRESS]);
+    payout_address_register(&payday, GM_DESK_WORKER, words[PURSE], words[ADDRESS]);
+    payout_address_register(&payday, GM_DESK_OTHER, words[PURSE], words[ADDRESS]);
     payday_wait(&payday, 9);
     settle(&payday);
-    name(&payday, GM_DESK_WORKER, words[OTHER_PURSE], words[OTHER_ADDRESS]);
+    payout_address_register(&payday, GM_DESK_WORKER, words[OTHER_PURSE], words[OTHER_ADDRESS]);
     /* Both workers earn before the new address takes effect, and again afterwards. */
     for (int i = 0; i < 2; i++) {
         payday_work(&payday, GM_DESK_WORKER, 2);

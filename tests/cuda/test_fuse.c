@@ -20,7 +20,7 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     return plan;
 }
 
-static uint64_t fused_norms(void)
+static uint64_t fused_norm_launch_count(void)
 {
     return cuda_counter("gm_k_tensor_norm") + cuda_counter("gm_k_tensor_norm_codes");
 }
@@ -41,7 +41,7 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
     gm_program_profile_set(program, profile);
     for (int i = 0; i < 6; i++) {
         const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
-        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0, before = fused_norms();
+        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0, before = fused_norm_launch_count();
         const struct subject subject = {.program = program,
                                         .profile = profile,
                                         .classes = SMALL_CLASSES,
@@ -51,7 +51,7 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
             subject_run(processor, &subject, plan_of(program, trace, limit));
         const struct gm_hash got = subject_run(device, &subject, plan_of(program, trace, limit));
         cr_assert(gm_hash_equal(&got, &want), "case %d", i);
-        cr_assert_gt(fused_norms(), before, "case %d was not fused", i);
+        cr_assert_gt(fused_norm_launch_count(), before, "case %d was not fused", i);
     }
     cr_assert_gt(cuda_counter(kernel), 0);
     gm_program_free(program);

@@ -27,8 +27,8 @@ static void stop(struct offload *o)
     o->device->ops->close(o->device);
 }
 
-static void count(void *ctx, const struct gm_program *program, uint32_t node, uint64_t start_ns,
-                  uint64_t end_ns)
+static void on_operation_count(void *ctx, const struct gm_program *program, uint32_t node,
+                               uint64_t start_ns, uint64_t end_ns)
 {
     (void)program, (void)node, (void)start_ns, (void)end_ns;
     ++*(uint32_t *)ctx;
@@ -45,7 +45,7 @@ Test(cuda_offload, every_order_gives_the_same_bits_launched_replayed_and_watched
             cr_assert(offload_agrees(&o, seed), "order %s, run %u", orders[i], seed);
         cr_assert_eq(cuda_counter("graphs"), graphs + 2);
         uint32_t operations = 0;
-        const struct gm_device_watch watch = {.ctx = &operations, .operation = count};
+        const struct gm_device_watch watch = {.ctx = &operations, .operation = on_operation_count};
         o.device->watch = &watch;
         cr_assert(offload_agrees(&o, 3), "order %s, watched", orders[i]);
         cr_assert_eq(operations, 4 * OFFLOAD_LAYERS);

@@ -38,7 +38,8 @@ static enum gm_status worker_open(const char *const *list)
     static const struct gm_option options[] = {GM_DEVICES_OPTIONS, {NULL, NULL, NULL, NULL}};
     static const struct gm_verb_text verb = {.name = "worker", .options = options};
     cr_assert_eq(gm_args_from_list(&verb, list, &args, &err), GM_OK, "%s", err.text);
-    return gm_devices_for_worker(&args, (struct gm_device_notes){note_keep, NULL}, &devices, &err);
+    return gm_devices_open_for_worker(&args, (struct gm_device_notes){note_keep, NULL}, &devices,
+                                      &err);
 }
 
 /* Writes or removes the control file `what` of a fake GPU. The driver numbers the two GPUs in the

@@ -52,7 +52,8 @@ static unsigned capture_begin(struct CUstream_st *stream, unsigned mode)
 
 /* Drops the hashing stream's waits outside CUDA graphs, so that it races ahead of the compute
    stream. */
-static unsigned fork_forget(struct CUstream_st *stream, struct CUevent_st *event, unsigned flags)
+static unsigned stream_wait_drop(struct CUstream_st *stream, struct CUevent_st *event,
+                                 unsigned flags)
 {
     return stream == card->aside.stream && !capturing
                ? real.cuStreamSynchronize(stream)
@@ -72,7 +73,7 @@ Test(cuda_report, a_race_between_streams_is_found)
     real = card->driver;
     card->driver.cuStreamBeginCapture_v2 = capture_begin;
     card->driver.cuStreamEndCapture = capture_end;
-    card->driver.cuStreamWaitEvent = fork_forget;
+    card->driver.cuStreamWaitEvent = stream_wait_drop;
     cr_assert_not(bits_agree(GM_TIMED_GRADIENTS));
     card->base.ops->close(&card->base);
 }

@@ -45,7 +45,7 @@ static struct gm_device *open_of(const char *capability, enum gm_profile native)
 
 static const char WARPGROUPS[] = "gm_k_tensor_matmul_warpgroups";
 
-static uint64_t cores_run(void)
+static uint64_t tensor_core_launch_count(void)
 {
     return cuda_counter("gm_k_tensor_matmul_128") + cuda_counter("gm_k_tensor_matmul_64") +
            cuda_counter(WARPGROUPS);
@@ -55,7 +55,7 @@ Test(cuda_tensor, products_of_ampere_and_ada_are_exact)
 {
     struct gm_device *device = open_of("86", GM_PROFILE_TENSOR24);
     expect_exact(device, GM_PROFILE_TENSOR24, "matmul");
-    cr_assert_gt(cores_run(), 0);
+    cr_assert_gt(tensor_core_launch_count(), 0);
     device->ops->close(device);
 }
 
@@ -63,7 +63,7 @@ Test(cuda_tensor, products_of_blackwell_are_exact)
 {
     struct gm_device *device = open_of("100", GM_PROFILE_TENSOR25);
     expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
-    cr_assert_gt(cores_run(), 0);
+    cr_assert_gt(tensor_core_launch_count(), 0);
     device->ops->close(device);
 }
 
@@ -73,8 +73,8 @@ Test(cuda_tensor, products_of_hoppers_warpgroups_are_exact)
     cr_assert_eq(device->warpgroups, GM_WARPGROUPS_WHERE_FASTER);
     device->warpgroups = GM_WARPGROUPS_ALWAYS;
     expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
-    cr_assert_gt(cores_run(), 0);
-    cr_assert_eq(cuda_counter(WARPGROUPS), cores_run());
+    cr_assert_gt(tensor_core_launch_count(), 0);
+    cr_assert_eq(cuda_counter(WARPGROUPS), tensor_core_launch_count());
     device->ops->close(device);
 }
 
@@ -112,10 +112,10 @@ Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)
 {
     struct gm_device *device = open_of("89", GM_PROFILE_TENSOR24);
     for (int i = 0; i < 4; i++) {
-        const uint64_t before = cores_run();
+        const uint64_t before = tensor_core_launch_count();
         expect_exact(device, i < 2 ? GM_PROFILE_TENSOR24 : GM_PROFILE_EXACT,
                      i % 2 == 0 ? "matmul_nf4" : "matmul_q8");
-        cr_assert_eq(cores_run() > before, i < 2);
+        cr_assert_eq(tensor_core_launch_count() > before, i < 2);
     }
     device->ops->close(device);
 }
@@ -126,7 +126,7 @@ Test(cuda_tensor, the_other_profile_is_computed_in_whole_numbers)
 {
     struct gm_device *device = open_of("120", GM_PROFILE_TENSOR25);
     expect_exact(device, GM_PROFILE_TENSOR24, "matmul_bf16");
-    cr_assert_eq(cores_run(), 0);
+    cr_assert_eq(tensor_core_launch_count(), 0);
     device->ops->close(device);
     device = open_of("75", GM_PROFILE_EXACT);
     device->ops->close(device);
@@ -165,7 +165,7 @@ Test(cuda_tensor, the_start_up_test_runs_every_kernel)
     expect_proven("100", GM_PROFILE_TENSOR25);
 }
 
-static void expect_found_out(const char *capability, enum gm_profile native)
+static void expect_bad_cores_detected(const char *capability, enum gm_profile native)
 {
     struct gm_error err = {0};
     struct gm_device *device = open_of(capability, native);
@@ -177,17 +177,17 @@ static void expect_found_out(const char *capability, enum gm_profile native)
                    gm_profile_name(native));
     cr_assert(strstr(device->reason, said) != NULL, "it says \"%s\"", device->reason);
     cr_assert(strstr(device->reason, "with integers") != NULL);
-    uint64_t before = cores_run();
+    uint64_t before = tensor_core_launch_count();
     expect_exact(device, native, "matmul_bf16");
-    cr_assert_eq(cores_run(), before);
+    cr_assert_eq(tensor_core_launch_count(), before);
     device->ops->close(device);
 }
 
 Test(cuda_tensor, cores_that_drop_one_bit_too_many_are_not_used)
 {
     setenv("GM_FAKE_CUDA_TENSOR_BITS_OFF", "1", 1);
-    expect_found_out("90", GM_PROFILE_TENSOR25);
-    expect_found_out("89", GM_PROFILE_TENSOR24);
+    expect_bad_cores_detected("90", GM_PROFILE_TENSOR25);
+    expect_bad_cores_detected("89", GM_PROFILE_TENSOR24);
 }
 
 /* The device is opened as a worker opens it, which runs the start-up test on a second instance. */

@@ -136,7 +136,7 @@ static void devices_close(struct devices d)
 
 /* Returns how often the three tensor core attention kernels for this head size have been
    launched. */
-static uint64_t launches(uint64_t head_dim)
+static uint64_t attention_launch_count(uint64_t head_dim)
 {
     static const char *const kinds[] = {"", "_grad_q", "_grad_kv"};
     const char *width = head_dim > 256   ? "_512"
@@ -156,7 +156,7 @@ static void expect_exact(struct devices d, const struct shape *s, struct trial t
 {
     const struct gm_exec_args args = {.iterations = 1};
     const enum gm_status status = trial.infinite != 0 ? GM_DIVERGED : GM_OK;
-    const uint64_t before = launches(s->head_dim);
+    const uint64_t before = attention_launch_count(s->head_dim);
     struct gm_program *program = program_of(s, trial.gradients);
     struct gm_tensor in[INPUTS], want[OUTPUTS], got[OUTPUTS];
     struct gm_error err = {0};
@@ -169,7 +169,7 @@ static void expect_exact(struct devices d, const struct shape *s, struct trial t
                  "%s", err.text);
     cr_assert_eq(gm_host_run(d.cuda, program, GM_PROFILE_EXACT, &args, in, got, &err), status, "%s",
                  err.text);
-    cr_assert_eq(launches(s->head_dim) - before, trial.gradients ? 3 : 1);
+    cr_assert_eq(attention_launch_count(s->head_dim) - before, trial.gradients ? 3 : 1);
     for (uint32_t j = 0; j < program->output_count; j++) {
         const uint32_t *x = want[j].data, *y = got[j].data;
         uint64_t count = gm_tensor_count(&want[j].desc), differing = 0;

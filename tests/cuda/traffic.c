@@ -68,7 +68,7 @@ static struct product product_of(const struct launch *l)
 
 /* Returns the bytes that a matmul's epilogue (tensor_product_end.h) reads and writes, apart from
    the operands and the result. */
-static uint64_t end_bytes(const struct launch *l, uint64_t m, uint64_t n)
+static uint64_t epilogue_bytes(const struct launch *l, uint64_t m, uint64_t n)
 {
     const uint64_t chunks =
         l->args[HASHES].kind == GM_STEP_U64 ? 0 : (m + 15) / 16 * ((n + 15) / 16);
@@ -86,7 +86,7 @@ static uint64_t product_bytes(const struct launch *l)
     const uint64_t b = flags & TURNED_RIGHT ? operand_bytes(terms, n) : operand_bytes(n, terms);
     const bool has_y = l->args[Y].kind != GM_STEP_U64;
     return p.matrices * (a + b) + 4 * l->step->rows * m * n * (has_y + totals_in_y) +
-           end_bytes(l, m, n);
+           epilogue_bytes(l, m, n);
 }
 
 /* Returns the traffic of one int8 matmul launch, which covers a slice of the columns. */
@@ -95,7 +95,7 @@ static uint64_t int8_bytes(const struct launch *l)
     const uint64_t m = l->args[M].number, n = l->args[SEGMENTS].number;
     const uint64_t terms = 4 * l->args[WORDS].number;
     return 4 * (gm_lower_int8_words(m, terms) + gm_lower_int8_words(n, terms) + m * n) +
-           end_bytes(l, m, n);
+           epilogue_bytes(l, m, n);
 }
 
 static uint64_t codes_bytes(const struct launch *l)
@@ -109,7 +109,7 @@ static uint64_t codes_bytes(const struct launch *l)
 /* ---- matmuls in f32 ---- */
 
 /* Returns the tile size of an f32 matmul kernel, or 0 for any other kernel. */
-static uint64_t f32_side(enum gm_kernel kernel)
+static uint64_t f32_tile_side(enum gm_kernel kernel)
 {
     static const char PREFIX[] = "gm_k_matmul_";
     const char *name = gm_kernel_name(kernel);
@@ -195,7 +195,7 @@ static uint64_t bytes_of(const struct launch *l)
         return codes_bytes(l);
     case GM_KERNEL_tensor_thin:
         return size_of(l, 0) + size_of(l, 1) + size_of(l, Y) +
-               end_bytes(l, a[M].number, a[N].number);
+               epilogue_bytes(l, a[M].number, a[N].number);
     case GM_KERNEL_tensor_chunks_tree:
         return HASH_BYTES * a[3].number;
     case GM_KERNEL_matmul_totals:
@@ -230,7 +230,7 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_attention_tile_grad_kv_128:
         return attention_bytes(l, 16, 8, 12);
     default:
-        return f32_side(l->step->kernel) != 0 ? f32_bytes(l) : whole_bytes(l, 0);
+        return f32_tile_side(l->step->kernel) != 0 ? f32_bytes(l) : whole_bytes(l, 0);
     }
 }
 
@@ -309,7 +309,7 @@ static uint64_t flops_of(const struct launch *l)
         return 2 * l->args[M].number * l->args[N].number * l->args[WORDS].number;
     default: {
         /* Partial tiles cost as much as whole ones. */
-        const uint64_t side = f32_side(l->step->kernel);
+        const uint64_t side = f32_tile_side(l->step->kernel);
         if (side == 0)
             return 0;
         const struct product p = f32_product_of(l);

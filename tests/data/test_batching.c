@@ -25,18 +25,18 @@ struct trial {
 };
 static struct trial t;
 
-static uint32_t below(uint64_t *state, uint32_t limit)
+static uint32_t random_below(uint64_t *state, uint32_t limit)
 {
     *state = *state * 2862933555777941757U + 3037000493U;
     return (uint32_t)(*state >> 33) % limit;
 }
 
-static struct gm_sample_size sized(uint32_t tokens, uint32_t targets)
+static struct gm_sample_size sample_size_make(uint32_t tokens, uint32_t targets)
 {
     return (struct gm_sample_size){.tokens = tokens, .targets = targets, .longer = tokens};
 }
 
-static struct gm_sample_size paired(uint32_t prompt, uint32_t chosen, uint32_t rejected)
+static struct gm_sample_size pair_size_make(uint32_t prompt, uint32_t chosen, uint32_t rejected)
 {
     return (struct gm_sample_size){.tokens = 2 * prompt + chosen + rejected,
                                    .targets = chosen + rejected,
@@ -62,9 +62,9 @@ static void trial_begin(uint64_t seed, uint32_t batch)
                                              .seed = seed,
                                              .costs = SMOLLM2};
     for (uint32_t i = 0; i < COUNT; i++) {
-        const uint32_t targets = 40 + below(&seed, 1 + below(&seed, 360));
-        const uint32_t tokens = targets + 40 + below(&seed, 110);
-        t.sizes[i] = sized(tokens, targets);
+        const uint32_t targets = 40 + random_below(&seed, 1 + random_below(&seed, 360));
+        const uint32_t tokens = targets + 40 + random_below(&seed, 110);
+        t.sizes[i] = sample_size_make(tokens, targets);
     }
 }
 
@@ -168,7 +168,7 @@ Test(batching, company_is_random_even_if_the_file_is_sorted)
     double pairs = 0, again = 0, distance = 0, trend = 0;
     trial_begin(1, 8);
     for (uint32_t i = 0; i < COUNT; i++)
-        t.sizes[i] = sized(80 + i / 4, 40 + i / 4);
+        t.sizes[i] = sample_size_make(80 + i / 4, 40 + i / 4);
     trial_run();
     for (uint32_t i = 0; i < COUNT; i++) {
         trend += (i / (double)COUNT - 0.5) * (step_of(0, i) / (double)t.plan.steps - 0.5);
@@ -187,14 +187,14 @@ Test(batching, company_is_random_even_if_the_file_is_sorted)
 Test(batching, a_long_sample_forces_full_steps_until_it_is_cut)
 {
     trial_begin(2, 8);
-    t.sizes[5] = sized(9000, 8000);
-    t.sizes[7] = sized(3400, 3000);
-    cr_assert_eq(gm_batching_seq_whole(&t.request, 8192), 3400);
+    t.sizes[5] = sample_size_make(9000, 8000);
+    t.sizes[7] = sample_size_make(3400, 3000);
+    cr_assert_eq(gm_batching_seq_untruncated(&t.request, 8192), 3400);
     trial_run();
     cr_assert(t.batch > 35 && t.padding < 0.05);
     const uint32_t seq = gm_batching_seq_for_batch(&t.request);
     for (uint32_t i = 0; i < COUNT; i++)
-        t.sizes[i] = gm_sample_size_cut(t.sizes[i], seq);
+        t.sizes[i] = gm_sample_size_truncate(t.sizes[i], seq);
     trial_run();
     cr_assert(seq > 1750 && t.batch == 8 && t.padding < 0.05);
 }
@@ -211,7 +211,7 @@ Test(batching, equal_samples_get_a_row_each)
 {
     trial_begin(4, 10);
     for (uint32_t i = 0; i < COUNT; i++)
-        t.sizes[i] = sized(1024, 1024);
+        t.sizes[i] = sample_size_make(1024, 1024);
     trial_run();
     cr_assert(t.padding == 0 && t.plan.shape.length == 1024 && t.plan.shards == 5);
 }
@@ -219,15 +219,15 @@ Test(batching, equal_samples_get_a_row_each)
 Test(batching, any_sizes_fit)
 {
     for (uint64_t state = 1, round = 0; round < 300; round++) {
-        const uint32_t most = 1U << below(&state, 14);
-        trial_begin(round, 1 + below(&state, 20));
-        t.request.count = 1 + below(&state, 40);
+        const uint32_t most = 1U << random_below(&state, 14);
+        trial_begin(round, 1 + random_below(&state, 20));
+        t.request.count = 1 + random_below(&state, 40);
         t.request.pairs = round % 2;
-        t.request.shards = 1 + below(&state, 5);
+        t.request.shards = 1 + random_below(&state, 5);
         t.request.shards_max = round % 3 == 0 ? t.request.shards : 1024;
         for (uint32_t i = 0; i < t.request.count; i++) {
-            const uint32_t tokens = 1 + below(&state, 1 + below(&state, most));
-            t.sizes[i] = sized(tokens, 1 + below(&state, tokens));
+            const uint32_t tokens = 1 + random_below(&state, 1 + random_below(&state, most));
+            t.sizes[i] = sample_size_make(tokens, 1 + random_below(&state, tokens));
         }
         trial_run();
     }
@@ -240,8 +240,9 @@ static void labels_begin(uint64_t seed, uint32_t batch, uint32_t kinds)
 {
     trial_begin(seed, batch);
     for (uint32_t i = 0; i < COUNT; i++) {
-        const struct gm_prefix *prompt = &prompts[below(&seed, kinds)];
-        t.sizes[i] = sized(prompt->length + 15 + below(&seed, 1 + below(&seed, 70)), 6);
+        const struct gm_prefix *prompt = &prompts[random_below(&seed, kinds)];
+        t.sizes[i] = sample_size_make(
+            prompt->length + 15 + random_below(&seed, 1 + random_below(&seed, 70)), 6);
         t.sizes[i].prefix = prompt;
     }
 }
@@ -282,7 +283,7 @@ Test(batching, sharing_has_to_save_15_percent)
         t.request.costs = LLAMA_8B;
         t.request.count = 80;
         for (uint32_t i = 0; i < t.request.count; i++)
-            t.sizes[i] = paired(prompt, 128 - prompt, 128 - prompt);
+            t.sizes[i] = pair_size_make(prompt, 128 - prompt, 128 - prompt);
         const double gain = trial_gain();
         cr_assert_eq(t.plan.shape.distinct > 0, prompt > 40, "%u", prompt);
         cr_assert_ge(gain, prompt > 40 ? 1 / 0.85 : 1);
@@ -305,8 +306,8 @@ Test(batching, one_long_sample_does_not_make_a_step_one_row)
     t.request.count = 301;
     t.request.costs = LLAMA_8B;
     for (uint32_t i = 0; i < 300; i++)
-        t.sizes[i] = sized(1100 + below(&state, 2000), 1000);
-    t.sizes[300] = sized(9000, 4000);
+        t.sizes[i] = sample_size_make(1100 + random_below(&state, 2000), 1000);
+    t.sizes[300] = sample_size_make(9000, 4000);
     cr_assert_gt(trial_gain(), 1.12);
     cr_assert(t.plan.shards == 2 && gm_packed_x_words(&t.plan.shape) < 9300);
     cr_assert(t.batch > 8 && t.batch <= 8.8);
@@ -321,9 +322,10 @@ Test(batching, the_sides_of_a_long_pair_lie_in_different_rows)
         t.request.pairs = true;
         t.request.costs = LLAMA_8B;
         for (uint32_t i = 0; i < 300; i++)
-            t.sizes[i] = paired(1 + below(&state, 2 * prompt), 50 + below(&state, 600),
-                                50 + below(&state, 600));
-        t.sizes[7] = paired(10 * prompt, 6100 - 10 * prompt, 6000 - 10 * prompt);
+            t.sizes[i] =
+                pair_size_make(1 + random_below(&state, 2 * prompt), 50 + random_below(&state, 600),
+                               50 + random_below(&state, 600));
+        t.sizes[7] = pair_size_make(10 * prompt, 6100 - 10 * prompt, 6000 - 10 * prompt);
         cr_assert_gt(trial_gain(), prompt == 20 ? 1.1 : 1.4);
         cr_assert_lt(t.plan.shape.length, 6400);
         cr_assert_neq(row_of(0, 7, 0), row_of(0, 7, 1));
@@ -340,8 +342,9 @@ Test(batching, many_split_pairs_leave_the_head_a_little_slack)
     version_3_set(true);
     t.request.pairs = true;
     for (uint32_t i = 0; i < COUNT; i++) {
-        t.sizes[i] = paired(1 + below(&state, 40), 10 + below(&state, 1 + below(&state, 400)),
-                            10 + below(&state, 1 + below(&state, 400)));
+        t.sizes[i] = pair_size_make(1 + random_below(&state, 40),
+                                    10 + random_below(&state, 1 + random_below(&state, 400)),
+                                    10 + random_below(&state, 1 + random_below(&state, 400)));
         targets += t.sizes[i].targets;
     }
     trial_run();
@@ -354,20 +357,21 @@ Test(batching, any_sizes_fit_in_version_3_too)
     const uint32_t rounds = gm_trials(300, 40, 20);
     uint32_t shared = 0;
     for (uint64_t state = 1, round = 0; round < rounds; round++) {
-        const uint32_t most = 1U << below(&state, 14);
-        trial_begin(round, 1 + below(&state, 20));
+        const uint32_t most = 1U << random_below(&state, 14);
+        trial_begin(round, 1 + random_below(&state, 20));
         version_3_set(true);
-        t.request.count = 1 + below(&state, 40);
+        t.request.count = 1 + random_below(&state, 40);
         t.request.pairs = round % 2;
-        t.request.shards = 1 + below(&state, 5);
+        t.request.shards = 1 + random_below(&state, 5);
         t.request.shards_max = round % 3 == 0 ? t.request.shards : 1024;
         for (uint32_t i = 0; i < t.request.count; i++) {
-            const uint32_t kind = below(&state, PROMPTS + 1),
-                           own = below(&state, 1 + below(&state, most));
+            const uint32_t kind = random_below(&state, PROMPTS + 1),
+                           own = random_below(&state, 1 + random_below(&state, most));
             const struct gm_prefix *prefix = kind < PROMPTS ? &prompts[kind] : NULL;
             const uint32_t tokens = prefix != NULL ? prefix->length + own : own + 1;
-            t.sizes[i] = t.request.pairs ? paired(tokens, 1 + below(&state, most), 1)
-                                         : sized(tokens, 1 + below(&state, tokens));
+            t.sizes[i] = t.request.pairs
+                             ? pair_size_make(tokens, 1 + random_below(&state, most), 1)
+                             : sample_size_make(tokens, 1 + random_below(&state, tokens));
             t.sizes[i].prefix = prefix;
         }
         trial_run();

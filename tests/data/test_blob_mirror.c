@@ -20,7 +20,7 @@ struct elsewhere {
     bool full;
 };
 
-static bool elsewhere_has(void *ctx, const char *name)
+static bool fake_mirror_has(void *ctx, const char *name)
 {
     const struct elsewhere *elsewhere = ctx;
     for (size_t i = 0; i < elsewhere->count; i++) {
@@ -30,8 +30,8 @@ static bool elsewhere_has(void *ctx, const char *name)
     return false;
 }
 
-static enum gm_status elsewhere_put(void *ctx, const char *const *names, size_t count,
-                                    struct gm_error *err)
+static enum gm_status fake_mirror_put(void *ctx, const char *const *names, size_t count,
+                                      struct gm_error *err)
 {
     struct elsewhere *elsewhere = ctx;
     if (elsewhere->full)
@@ -41,7 +41,7 @@ static enum gm_status elsewhere_put(void *ctx, const char *const *names, size_t 
     return GM_OK;
 }
 
-static void elsewhere_gone(void *ctx, const char *name)
+static void fake_mirror_gone(void *ctx, const char *name)
 {
     (void)ctx;
     (void)name;

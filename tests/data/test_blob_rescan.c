@@ -60,7 +60,7 @@ static void saved_fini(struct saved *saved)
     gm_buf_fini(&saved->files[1]);
 }
 
-static int readable(struct gm_blob_store *store, const struct saved *saved)
+static int readable_blob_count(struct gm_blob_store *store, const struct saved *saved)
 {
     int count = 0;
     cr_assert_eq(gm_blob_store_rescan(store, NULL, NULL), GM_OK);
@@ -85,19 +85,19 @@ Test(blob_rescan, a_file_counts_only_once_it_is_copied_in_full_and_is_never_remo
     saved_init(&saved);
     saved_copy(&saved, folder.path, 2);
     cr_assert_eq(gm_blob_store_open_spared(folder.path, 0, 0, &store, NULL), GM_OK);
-    cr_assert_eq(readable(store, &saved), 0);
+    cr_assert_eq(readable_blob_count(store, &saved), 0);
     /* The copies first have the right size but a wrong byte, and then are correct. */
     for (int round = 0; round < 2; round++) {
         cr_assert_eq(gm_folder_files(folder.path, 0), 2);
         for (int i = 0; i < 2; i++)
             saved.files[i].data[saved.files[i].size_bytes - 1] ^= 1;
         saved_copy(&saved, folder.path, 0);
-        cr_assert_eq(readable(store, &saved), 3 * round);
+        cr_assert_eq(readable_blob_count(store, &saved), 3 * round);
     }
     cr_assert_eq(gm_blob_store_used_bytes(store),
                  saved.files[0].size_bytes + saved.files[1].size_bytes);
     gm_blob_store_unspare(store, NULL, NULL);
-    cr_assert_eq(readable(store, &saved), 0);
+    cr_assert_eq(readable_blob_count(store, &saved), 0);
     cr_assert_eq(gm_folder_files(folder.path, 0), 0);
     cr_assert_eq(gm_blob_store_used_bytes(store), 0);
     gm_blob_store_close(store);
@@ -119,7 +119,7 @@ Test(blob_rescan, the_store_moves_with_its_blobs_to_a_folder_that_takes_its_path
     cr_assert_eq(rename(folder.path, former.path), 0);
     cr_assert_eq(gm_dir_make(folder.path, 0700, NULL), GM_OK);
     saved_copy(&saved, folder.path, 0);
-    cr_assert_eq(readable(store, &saved), 3);
+    cr_assert_eq(readable_blob_count(store, &saved), 3);
     gm_folder_free(&former);
     cr_assert_eq(gm_blob_store_read(store, &root, 0, text, sizeof text, NULL), GM_OK);
     cr_assert_eq(memcmp(text, own.data, sizeof text), 0);

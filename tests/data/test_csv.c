@@ -75,7 +75,7 @@ Test(csv, the_header_says_the_separator_and_the_columns)
     cr_assert_eq(gm_csv_separator_of(bytes_of("a, b\tc\td"), ','), '\t');
     cr_assert_eq(gm_csv_separator_of(bytes_of("a"), '\t'), '\t');
     gm_csv_init(&csv);
-    cr_assert(gm_csv_hint_take(&csv, bytes_of("sep=|")));
+    cr_assert(gm_csv_separator_line_parse(&csv, bytes_of("sep=|")));
     cr_assert_eq(gm_csv_split(&csv, bytes_of("T|t| Rpm\xc2\xa0|Id|ID"), 0, NULL), GM_OK);
     cr_assert(gm_csv_column_find(&csv, "t", &at, NULL) == GM_OK && at == 1);
     cr_assert(gm_csv_column_find(&csv, "rpm", &at, NULL) == GM_OK && at == 2);

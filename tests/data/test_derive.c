@@ -17,7 +17,7 @@
 
 enum { PART_BYTES = 1 << 20, HOUR_MS = 3600000 };
 
-static bool part_stays(uint64_t quota_bytes, uint64_t idle_ms)
+static bool is_partial_download_kept(uint64_t quota_bytes, uint64_t idle_ms)
 {
     static const uint8_t part[PART_BYTES];
     struct gm_folder blobs = gm_folder_new(), files = gm_folder_new();
@@ -39,10 +39,10 @@ static bool part_stays(uint64_t quota_bytes, uint64_t idle_ms)
 
 Test(derive, a_begun_download_outlasts_the_leases_of_others_unless_room_is_short)
 {
-    cr_assert(part_stays(3 * PART_BYTES, 5 * HOUR_MS));
-    cr_assert_not(part_stays(3 * PART_BYTES, GM_DAY_MS + 1));
-    cr_assert(part_stays(3 * PART_BYTES / 2, HOUR_MS / 10));
-    cr_assert_not(part_stays(3 * PART_BYTES / 2, HOUR_MS));
+    cr_assert(is_partial_download_kept(3 * PART_BYTES, 5 * HOUR_MS));
+    cr_assert_not(is_partial_download_kept(3 * PART_BYTES, GM_DAY_MS + 1));
+    cr_assert(is_partial_download_kept(3 * PART_BYTES / 2, HOUR_MS / 10));
+    cr_assert_not(is_partial_download_kept(3 * PART_BYTES / 2, HOUR_MS));
 }
 
 /* A manifest of version 2, exactly as brokers have stored it. */

@@ -78,7 +78,7 @@ Test(held_out, a_draw_keeps_every_row_and_takes_from_everywhere)
 /* Returns whether the held-out rows are found to differ from the rest. The rows have various
    lengths and come from four sources, which share half of their words, except that the last
    `sorted` rows come from a fifth. */
-static bool differs(uint64_t seed, uint64_t count, uint64_t held, uint64_t sorted)
+static bool held_out_alarm_raised(uint64_t seed, uint64_t count, uint64_t held, uint64_t sorted)
 {
     bool out;
     for (uint64_t i = 0; i < count; i++) {
@@ -99,9 +99,9 @@ static bool differs(uint64_t seed, uint64_t count, uint64_t held, uint64_t sorte
 Test(held_out, a_tail_from_another_source_is_noticed)
 {
     begin();
-    cr_assert(differs(1, 400, 20, 20));
-    cr_assert(differs(2, ROWS_MAX, 200, 200));
-    cr_assert(differs(3, ROWS_MAX, 200, 800));
+    cr_assert(held_out_alarm_raised(1, 400, 20, 20));
+    cr_assert(held_out_alarm_raised(2, ROWS_MAX, 200, 200));
+    cr_assert(held_out_alarm_raised(3, ROWS_MAX, 200, 800));
     end();
 }
 
@@ -112,7 +112,8 @@ Test(held_out, rows_in_random_order_raise_no_alarm)
     begin();
     for (uint64_t seed = 0; seed < 600; seed++) {
         const uint64_t count = seed % 100 == 0 ? ROWS_MAX : counts[seed % 6];
-        alarms += differs(seed, count, gm_split_held_out(count, seed % 5 == 1 ? 0.2 : 0.05), 0);
+        alarms += held_out_alarm_raised(seed, count,
+                                        gm_split_held_out(count, seed % 5 == 1 ? 0.2 : 0.05), 0);
     }
     cr_assert_leq(alarms, 1);
     end();

@@ -5,8 +5,8 @@
 enum { COUNT_MAX = 400 };
 
 /* Best fit decreasing as its definition has it. Counts the rows by their free places. */
-static void rooms_by_definition(const uint32_t *lengths, uint32_t count, uint32_t seq,
-                                uint32_t *rows_with_room)
+static void reference_pack(const uint32_t *lengths, uint32_t count, uint32_t seq,
+                           uint32_t *rows_with_room)
 {
     for (uint32_t length = seq; length > 0; length--) {
         for (uint32_t i = 0; i < count; i++) {
@@ -32,7 +32,7 @@ Test(packing, every_sample_is_placed_once_and_by_best_fit)
             lengths[i] = (uint32_t)(state >> 33) % (i % 3 == 0 ? seq + 1 : seq / 4 + 2);
         }
         cr_assert(gm_packing_order(lengths, count, seq, order, &placed));
-        rooms_by_definition(lengths, count, seq, rooms);
+        reference_pack(lengths, count, seq, rooms);
         for (uint32_t i = 0; i < placed; i++) {
             uint32_t *length = &lengths[order[i] & ~GM_TOKEN_BEGINS];
             cr_assert(*length > 0 && *length <= room, "seq %u", seq);

@@ -10,7 +10,7 @@ static struct gm_prefixes prefixes;
 static uint32_t records[COUNT][LENGTH], count;
 static uint64_t state = 1;
 
-static uint32_t below(uint32_t limit)
+static uint32_t random_below(uint32_t limit)
 {
     state = state * 2862933555777941757U + 3037000493U;
     return (uint32_t)(state >> 33) % limit;
@@ -21,7 +21,7 @@ static void record_add(uint32_t kind, uint32_t length, uint32_t words)
 {
     uint32_t number;
     for (uint32_t i = 0; i < LENGTH; i++)
-        records[count][i] = i < 4 ? i : i < length ? 1000000 + kind : below(words);
+        records[count][i] = i < 4 ? i : i < length ? 1000000 + kind : random_below(words);
     cr_assert_eq(gm_prefixes_add(&prefixes, (const uint8_t *)records[count], LENGTH, &number, NULL),
                  GM_OK);
     cr_assert_eq(number, count++);
@@ -33,7 +33,7 @@ static const struct gm_prefix *prefix_of(uint32_t record, uint32_t length)
 }
 
 /* All records with a prefix must really have the same tokens there. */
-static void finish(void)
+static void prefixes_finish_and_check(void)
 {
     const uint32_t *first[GM_PREFIXES_MAX] = {NULL};
     cr_assert_eq(gm_prefixes_finish(&prefixes, NULL), GM_OK);
@@ -50,7 +50,7 @@ Test(prefixes, a_few_prompts_are_found_among_other_records)
 {
     for (uint32_t i = 0; i < COUNT; i++)
         record_add(i % 30, i % 30 < 5 ? 20 + i % 30 : 0, 1000);
-    finish();
+    prefixes_finish_and_check();
     for (uint32_t i = 0; i < COUNT; i++) {
         cr_assert_eq(prefix_of(i, LENGTH)->length, i % 30 < 5 ? 20 + i % 30 : 4);
         cr_assert_eq(prefix_of(i, LENGTH), prefix_of(i % 30, LENGTH));
@@ -69,7 +69,7 @@ Test(prefixes, prompts_are_found_that_come_late_in_a_file)
 {
     for (uint32_t i = 0; i < COUNT; i++)
         record_add(i < COUNT / 2 ? 0 : 1 + i % 3, 40, 30);
-    finish();
+    prefixes_finish_and_check();
     for (uint32_t i = 0; i < COUNT; i++) {
         cr_assert_eq(prefix_of(i, 40)->length, 40, "%u", i);
         cr_assert_eq(prefix_of(i, 40), prefix_of(i < COUNT / 2 ? 0 : COUNT - 3 + i % 3, 40));
@@ -81,7 +81,7 @@ Test(prefixes, rare_repeats_are_no_prefixes)
 {
     for (uint32_t i = 0; i < COUNT; i++)
         record_add(i / 2, LENGTH, 1);
-    finish();
+    prefixes_finish_and_check();
     for (uint32_t i = 0; i < COUNT; i++)
         cr_assert_eq(prefix_of(i, LENGTH)->length, 4);
     gm_prefixes_fini(&prefixes);
@@ -93,8 +93,8 @@ Test(prefixes, any_records_get_true_prefixes)
         prefixes = (struct gm_prefixes){0};
         count = 0;
         while (count < 3 * round)
-            record_add(below(3), below(LENGTH + 1), 1 + round % 3);
-        finish();
+            record_add(random_below(3), random_below(LENGTH + 1), 1 + round % 3);
+        prefixes_finish_and_check();
         gm_prefixes_fini(&prefixes);
     }
 }

@@ -7,7 +7,7 @@
 #include "gm_folder.h"
 
 /* The tests write JSON with ` for ", since templates need the other quote. */
-static char *quoted(const char *text, char out[static 1024])
+static char *backticks_to_quotes(const char *text, char out[static 1024])
 {
     cr_assert_lt(strlen(text), 1024);
     for (size_t i = 0; i <= strlen(text); i++)
@@ -15,31 +15,31 @@ static char *quoted(const char *text, char out[static 1024])
     return out;
 }
 
-static json_t *parsed(const char *text)
+static json_t *backtick_json_parse(const char *text)
 {
     char json[1024];
-    json_t *value = json_loads(quoted(text, json), 0, NULL);
+    json_t *value = json_loads(backticks_to_quotes(text, json), 0, NULL);
     cr_assert_not_null(value, "%s", text);
     return value;
 }
 
 /* The first record of a file with this text, or NULL with the reason. */
-static json_t *first_read(const char *text, const char *columns_text, bool rewarded,
-                          struct gm_error *err)
+static json_t *first_record_read(const char *text, const char *columns_text, bool rewarded,
+                                 struct gm_error *err)
 {
     struct gm_folder folder = gm_folder_new();
     const char *name = text[0] == '{' ? "a.jsonl" : "a.csv";
-    json_t *columns = parsed(columns_text), *record;
+    json_t *columns = backtick_json_parse(columns_text), *record;
     struct gm_text_file file;
     struct gm_records records;
     char content[1024];
     uint64_t line;
-    gm_folder_write(&folder, name, quoted(text, content), strlen(text));
+    gm_folder_write(&folder, name, backticks_to_quotes(text, content), strlen(text));
     cr_assert_eq(gm_text_file_open(&file, gm_folder_path(&folder, name), NULL), GM_OK);
-    gm_records_init(&records, &file, gm_text_format_named(name), columns);
+    gm_records_init(&records, &file, gm_text_format_from_extension(name), columns);
     records.table.spells = rewarded;
     if (gm_records_next(&records, &record, &line, err) == GM_OK) {
-        cr_assert_eq(gm_records_check(&records, NULL), GM_OK);
+        cr_assert_eq(gm_records_columns_check(&records, NULL), GM_OK);
         cr_assert(!rewarded || gm_record_columns_restore(record, columns));
     }
     gm_records_fini(&records);
@@ -52,7 +52,8 @@ static json_t *first_read(const char *text, const char *columns_text, bool rewar
 static void record_expect(const char *text, const char *columns, bool rewarded, const char *wanted)
 {
     struct gm_error err = {0};
-    json_t *record = first_read(text, columns, rewarded, &err), *expected = parsed(wanted);
+    json_t *record = first_record_read(text, columns, rewarded, &err),
+           *expected = backtick_json_parse(wanted);
     char found[1024] = "";
     (void)json_dumpb(record, found, sizeof found - 1, 0);
     cr_assert(json_equal(record, expected), "%s gives %s%s", columns, found, err.text);
@@ -117,7 +118,7 @@ Test(records, a_template_never_makes_text_of_what_is_missing)
         struct gm_error err;
         char columns[256];
         (void)snprintf(columns, sizeof columns, "{`text`: `%s`}", cases[i][1]);
-        cr_assert_null(first_read(cases[i][0], columns, false, &err), "%s", columns);
+        cr_assert_null(first_record_read(cases[i][0], columns, false, &err), "%s", columns);
         cr_assert(strstr(err.text, cases[i][2]) != NULL &&
                       strstr(err.text, cases[i][0][0] == '{' ? "a.jsonl:1" : "a.csv:2") != NULL,
                   "%s", err.text);
@@ -125,7 +126,7 @@ Test(records, a_template_never_makes_text_of_what_is_missing)
 }
 
 /* A bit for each of ten records that the subset has. */
-static unsigned subset_of(uint64_t count, uint64_t seed)
+static unsigned subset_mask_draw(uint64_t count, uint64_t seed)
 {
     struct gm_subset_draw draw = {10, count, seed};
     unsigned bits = 0;
@@ -139,13 +140,13 @@ Test(records, every_subset_is_equally_likely)
     enum { SUBSETS = 120, EACH = 1000, SPREAD = 6 * 32 }; /* of 3 in 10; six deviations */
     static unsigned counts[1 << 10];
     for (uint64_t seed = 0; seed < (uint64_t)SUBSETS * EACH; seed++)
-        counts[subset_of(3, seed)]++;
+        counts[subset_mask_draw(3, seed)]++;
     for (unsigned bits = 0; bits < 1 << 10; bits++) {
         if (__builtin_popcount(bits) != 3)
             cr_assert_eq(counts[bits], 0);
         else
             cr_assert(counts[bits] > EACH - SPREAD && counts[bits] < EACH + SPREAD, "%u", bits);
     }
-    cr_assert_eq(subset_of(11, 0), (1 << 10) - 1);
-    cr_assert_eq(subset_of(3, 0), 0x32, "the jobs that draw a sample would change");
+    cr_assert_eq(subset_mask_draw(11, 0), (1 << 10) - 1);
+    cr_assert_eq(subset_mask_draw(3, 0), 0x32, "the jobs that draw a sample would change");
 }

@@ -21,7 +21,7 @@ struct place {
     uint64_t rows;
 };
 
-static struct place place_open(void)
+static struct place fixture_open(void)
 {
     struct place place = {.folder = gm_folder_new()};
     cr_assert_eq(gm_blob_store_open(gm_folder_path(&place.folder, "blobs"), 0, &place.store, NULL),
@@ -31,7 +31,7 @@ static struct place place_open(void)
     return place;
 }
 
-static void place_close(struct place *place)
+static void fixture_close(struct place *place)
 {
     cr_assert_eq(gm_blob_store_used_bytes(place->store), 0, "blobs are left");
     gm_tokenizer_free(place->tokenizer);
@@ -39,8 +39,8 @@ static void place_close(struct place *place)
     gm_folder_free(&place->folder);
 }
 
-static enum gm_status import(struct place *place, const char *name, enum gm_text_join join,
-                             struct gm_error *err)
+static enum gm_status text_import(struct place *place, const char *name, enum gm_text_join join,
+                                  struct gm_error *err)
 {
     const struct gm_model_files model = {.tokenizer = place->tokenizer,
                                          .end = gm_tokenizer_find(place->tokenizer, "<|end|>")};
@@ -64,20 +64,20 @@ static enum gm_status import(struct place *place, const char *name, enum gm_text
     return GM_OK;
 }
 
-static void put(const struct place *place, const char *name, const char *text)
+static void file_put(const struct place *place, const char *name, const char *text)
 {
     gm_folder_write(&place->folder, name, text, strlen(text));
 }
 
 /* The file's rows are those of the first one. */
-static void same_check(struct place *place, const char *name, const void *data, size_t size)
+static void same_rows_check(struct place *place, const char *name, const void *data, size_t size)
 {
     struct gm_error err = {0};
     uint32_t x[ROWS_MAX][SEQ];
     const uint64_t rows = place->rows;
     memcpy(x, place->x, sizeof x);
     gm_folder_write(&place->folder, name, data, size);
-    cr_assert_eq(import(place, name, GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(text_import(place, name, GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place->rows, rows, "%s", name);
     cr_assert_arr_eq(place->x, x, rows * SEQ * sizeof(uint32_t));
 }
@@ -91,31 +91,32 @@ Test(text, is_the_same_however_it_was_saved)
     static const char plain[] = "abc\n\u00e9\U0001f469 the end";
     static const char marked[] = "\xef\xbb\xbf"
                                  "abc\r\n\u00e9\U0001f469 the end";
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
-    put(&place, "plain.txt", plain);
-    cr_assert_eq(import(&place, "plain.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    file_put(&place, "plain.txt", plain);
+    cr_assert_eq(text_import(&place, "plain.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.facts.documents, 1);
-    same_check(&place, "marked.md", marked, sizeof marked - 1);
-    same_check(&place, "wide.txt", wide, sizeof wide - 1);
-    same_check(&place, "big.txt", big, sizeof big - 1);
-    put(&place, "lines.jsonl", "{\"text\": \"abc\\n\\u00e9\\ud83d\\udc69 the end\"}");
-    cr_assert_eq(import(&place, "lines.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    same_rows_check(&place, "marked.md", marked, sizeof marked - 1);
+    same_rows_check(&place, "wide.txt", wide, sizeof wide - 1);
+    same_rows_check(&place, "big.txt", big, sizeof big - 1);
+    file_put(&place, "lines.jsonl", "{\"text\": \"abc\\n\\u00e9\\ud83d\\udc69 the end\"}");
+    cr_assert_eq(text_import(&place, "lines.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     static const char array[] = "[\n{\"id\": 1,\n\"text\":\"abc\\n\u00e9\U0001f469 the end\"}\n]\n";
-    same_check(&place, "array.json", array, sizeof array - 1);
-    place_close(&place);
+    same_rows_check(&place, "array.json", array, sizeof array - 1);
+    fixture_close(&place);
 }
 
 /* What comes next is learned where the assistant, or the completion, says it; what is left of a row
    teaches nothing. */
 Test(text, teaches_answers_and_not_questions)
 {
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
     const uint32_t end = gm_tokenizer_find(place.tokenizer, "<|end|>");
-    put(&place, "a.jsonl",
+    file_put(
+        &place, "a.jsonl",
         "{\"prompt\": \"qz\", \"completion\": \"xj\"}\n\n{\"prompt\":\"\",\"completion\":\"w\"}\n");
-    cr_assert_eq(import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(text_import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.rows, 2);
     const uint32_t q = place.x[0][0], z = place.x[0][1], x = place.x[0][2], j = place.x[0][3];
     const uint32_t first[SEQ] = {NONE, x, j, end, NONE, NONE, NONE, NONE};
@@ -129,27 +130,27 @@ Test(text, teaches_answers_and_not_questions)
     const uint32_t w = place.x[1][0];
     const uint32_t all_x[SEQ] = {q, z, x, j, end, w, 0, 0};
     const uint32_t all_y[SEQ] = {NONE, x, j, end, w, end, NONE, NONE};
-    cr_assert_eq(import(&place, "a.jsonl", GM_JOIN_ALL, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(text_import(&place, "a.jsonl", GM_JOIN_ALL, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.rows, 1);
     cr_assert_arr_eq(place.x[0], all_x, sizeof all_x);
     cr_assert_arr_eq(place.y[0], all_y, sizeof all_y);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text, that_is_longer_than_a_sample_is_cut_or_goes_on)
 {
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
-    put(&place, "a.txt", "zqxjkvzqxjkvzqxjkv");
-    cr_assert_eq(import(&place, "a.txt", GM_JOIN_NONE, &err), GM_OK, "%s", err.text);
+    file_put(&place, "a.txt", "zqxjkvzqxjkvzqxjkv");
+    cr_assert_eq(text_import(&place, "a.txt", GM_JOIN_NONE, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.rows, 1);
     cr_assert_eq(place.facts.cut, 1);
-    cr_assert_eq(import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(text_import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.rows, 3);
     cr_assert_eq(place.facts.cut, 0);
     cr_assert_eq(place.x[1][0], place.y[0][SEQ - 1]);
     cr_assert_eq(place.facts.targets, place.facts.tokens - 1);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text, that_cannot_be_read_is_refused_with_its_cause)
@@ -191,69 +192,71 @@ Test(text, that_cannot_be_read_is_refused_with_its_cause)
          "the prompts have 10 to 12 tokens, and \"seq\": 14 would fit"},
         {"a.txt", "", "a.txt: it has no tokens to train on"},
     };
-    struct place place = place_open();
+    struct place place = fixture_open();
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct gm_error err = {0};
-        put(&place, cases[i].name, cases[i].text);
-        cr_assert_neq(import(&place, cases[i].name, GM_JOIN_TEXTS, &err), GM_OK, "case %zu", i);
+        file_put(&place, cases[i].name, cases[i].text);
+        cr_assert_neq(text_import(&place, cases[i].name, GM_JOIN_TEXTS, &err), GM_OK, "case %zu",
+                      i);
         cr_assert_not_null(strstr(err.text, cases[i].message), "%s", err.text);
     }
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text, of_empty_lines_can_be_stopped_although_nothing_is_written)
 {
     static const char *const names[] = {"a.jsonl", "a.json", "a.csv"};
     const atomic_bool stop = true;
-    struct place place = place_open();
+    struct place place = fixture_open();
     gm_blob_store_cancel_on(place.store, &stop);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        put(&place, names[i], "\n\n\n\n");
-        cr_assert_eq(import(&place, names[i], GM_JOIN_TEXTS, NULL), GM_CANCELLED, "%s", names[i]);
+        file_put(&place, names[i], "\n\n\n\n");
+        cr_assert_eq(text_import(&place, names[i], GM_JOIN_TEXTS, NULL), GM_CANCELLED, "%s",
+                     names[i]);
     }
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text, with_a_header_that_does_not_end_is_refused_early)
 {
     enum { SIZE = 24 << 20 };
     struct gm_error err = {0};
-    struct place place = place_open();
+    struct place place = fixture_open();
     char *commas = memset(malloc(SIZE), ',', SIZE);
     gm_folder_write(&place.folder, "a.csv", commas, SIZE);
     free(commas);
-    cr_assert_eq(import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_INVALID);
+    cr_assert_eq(text_import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_INVALID);
     cr_assert_not_null(strstr(err.text, "a.csv:1: the header does not end"), "%s", err.text);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 /* Names say little, so what is in the file decides. */
 Test(text, of_records_is_known_by_what_it_holds)
 {
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
-    put(&place, "a.txt", "{\"text\": \"qz\"}\n{\"text\": \"xj\"}\n");
-    cr_assert_eq(import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    file_put(&place, "a.txt", "{\"text\": \"qz\"}\n{\"text\": \"xj\"}\n");
+    cr_assert_eq(text_import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.facts.documents, 2);
-    put(&place, "a.txt", "{ int x; }\n");
-    cr_assert_eq(import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    file_put(&place, "a.txt", "{ int x; }\n");
+    cr_assert_eq(text_import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.facts.documents, 1);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 static void same_text_check(struct place *place, const char *name, const char *text)
 {
-    same_check(place, name, text, strlen(text));
+    same_rows_check(place, name, text, strlen(text));
 }
 
 Test(text, in_a_table_is_the_same_as_in_json)
 {
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
-    put(&place, "a.jsonl",
-        "{\"prompt\": \"q,\\n\\\"\", \"completion\": \" z\"}\n{\"prompt\": \"NaN\", "
-        "\"completion\": \"n/a\"}\n");
-    cr_assert_eq(import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    file_put(&place, "a.jsonl",
+             "{\"prompt\": \"q,\\n\\\"\", \"completion\": \" z\"}\n{\"prompt\": \"NaN\", "
+             "\"completion\": \"n/a\"}\n");
+    cr_assert_eq(text_import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     same_text_check(&place, "a.csv", "prompt,completion\n\"q,\n\"\"\", z\nNaN,n/a\n");
     same_text_check(
         &place, "A.CSV",
@@ -272,35 +275,35 @@ Test(text, in_a_table_is_the_same_as_in_json)
                     "{\"q\": \"q,\\n\\\"\", \"prompt\": \" z\", \"text\": \"a\"}\n{\"q\": \"NaN\", "
                     "\"prompt\": \"n/a\", \"completion\": \"b\"}\n");
     place.columns = "{\"text\": \"body\"}";
-    cr_assert_eq(import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_INVALID);
+    cr_assert_eq(text_import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_INVALID);
     cr_assert_not_null(
         strstr(err.text, "a.csv:1: the header has no column \"body\": it reads prompt,"), "%s",
         err.text);
-    cr_assert_eq(import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_INVALID);
+    cr_assert_eq(text_import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_INVALID);
     cr_assert_not_null(strstr(err.text, "\"body\", which is in none of the 2 records"), "%s",
                        err.text);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text, that_does_not_fit_is_counted)
 {
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
     /* A sample has room for 9 tokens, and a letter is one here. */
-    put(&place, "a.csv", "prompt,completion\nzqxjkvz,w\nzqxjkvzq,w\nzqxjkvzqx,w\nz,w\n");
-    cr_assert_eq(import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    file_put(&place, "a.csv", "prompt,completion\nzqxjkvz,w\nzqxjkvzq,w\nzqxjkvzqx,w\nz,w\n");
+    cr_assert_eq(text_import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     const struct gm_text_facts *facts = &place.facts;
     cr_assert(place.rows == 3 && facts->documents == 4 && facts->longest == 11);
     cr_assert(facts->cut == 1 && facts->unfinished == 1);
     cr_assert(facts->dropped == 1 && facts->prompt_most == 9);
     cr_assert(facts->lengths[2] == 1 && facts->lengths[4] == 3);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 /* As TRL with max_length 8: each side keeps 8 tokens, and a prompt of 8 leaves nothing. */
 Test(text, of_preferences_has_a_pair_in_each_row)
 {
-    struct place place = place_open();
+    struct place place = fixture_open();
     struct gm_error err = {0};
     const uint32_t end = gm_tokenizer_find(place.tokenizer, "<|end|>");
     const struct gm_model_files model = {.tokenizer = place.tokenizer, .end = end};
@@ -308,7 +311,8 @@ Test(text, of_preferences_has_a_pair_in_each_row)
         .model = &model, .seq = SEQ, .pairs = true, .join = GM_JOIN_ALL};
     struct gm_dataset set;
     uint32_t rows[2][2][2 * SEQ];
-    put(&place, "a.csv", "prompt,chosen,rejected\nq,z,xjkvzqxjkv\nzqxjkvzq,w,j\nzqxjkvz,w,j\n");
+    file_put(&place, "a.csv",
+             "prompt,chosen,rejected\nq,z,xjkvzqxjkv\nzqxjkvzq,w,j\nzqxjkvz,w,j\n");
     cr_assert_eq(gm_dataset_import_text(place.store, gm_folder_path(&place.folder, "a.csv"), &rules,
                                         &place.facts, &set, &err),
                  GM_OK, "%s", err.text);
@@ -328,11 +332,11 @@ Test(text, of_preferences_has_a_pair_in_each_row)
     cr_assert_eq(rows[1][1][2 * SEQ - 2], j);
     cr_assert(place.facts.dropped == 1 && place.facts.cut == 2 && place.facts.targets == 11);
     cr_assert_null(strstr(place.facts.notes, "the same"));
-    put(&place, "a.csv", "prompt,chosen,rejected\nq,z,z\nq,xjkvzqxj,xjkvzqxk\nq,z,x\n");
+    file_put(&place, "a.csv", "prompt,chosen,rejected\nq,z,z\nq,xjkvzqxj,xjkvzqxk\nq,z,x\n");
     cr_assert_eq(gm_dataset_import_text(place.store, gm_folder_path(&place.folder, "a.csv"), &rules,
                                         &place.facts, &set, &err),
                  GM_OK, "%s", err.text);
     gm_dataset_fini(&set);
     cr_assert_not_null(strstr(place.facts.notes, "In 2 pairs, both answers are the same"));
-    place_close(&place);
+    fixture_close(&place);
 }

@@ -62,7 +62,8 @@ static void tokenizer_write(const struct gm_folder *folder)
     json_decref(file);
 }
 
-static void place_read(struct place *place, const char *config, struct gm_record_options options)
+static void fixture_reader_open(struct place *place, const char *config,
+                                struct gm_record_options options)
 {
     struct gm_error err = {0};
     tokenizer_write(&place->folder);
@@ -73,19 +74,20 @@ static void place_read(struct place *place, const char *config, struct gm_record
     cr_assert_eq(gm_record_reader_new(&options, &place->reader, &err), GM_OK);
 }
 
-static void place_open(struct place *place, const char *template, struct gm_record_options options)
+static void fixture_open(struct place *place, const char *template,
+                         struct gm_record_options options)
 {
     *place = (struct place){.folder = gm_folder_new()};
     if (template != NULL)
         gm_folder_write(&place->folder, "chat_template.jinja", template, strlen(template));
     /* The number is beyond 64 bits, as in many published files. */
-    place_read(
+    fixture_reader_open(
         place,
         "{\"eos_token\": \"<|eos|>\", \"model_max_length\": 1000000000000000019884624838656}",
         options);
 }
 
-static void place_close(struct place *place)
+static void fixture_close(struct place *place)
 {
     gm_record_reader_free(place->reader);
     gm_model_files_close(&place->model);
@@ -121,7 +123,7 @@ static char *tokens_show(const struct place *place, const struct gm_sample_token
 }
 
 /* The sample, the two of a pair with "|" between them, or the message. */
-static const char *shown(const struct place *place, const char *text)
+static const char *record_encode_show(const struct place *place, const char *text)
 {
     static char out[TEXT_SIZE];
     static struct gm_error err;
@@ -150,14 +152,15 @@ static void examples_check(const char *template, struct gm_record_options option
                            const struct example *examples)
 {
     struct place place;
-    place_open(&place, template, options);
+    fixture_open(&place, template, options);
     for (; examples->record != NULL; examples++) {
-        const char *got = shown(&place, examples->record), *expected = examples->expected;
+        const char *got = record_encode_show(&place, examples->record),
+                   *expected = examples->expected;
         cr_expect(expected[0] == '!' ? strstr(got, expected + 1) != NULL
                                      : strcmp(got, expected) == 0,
                   "%s\ngives: %s\nexpected: %s", examples->record, got, expected);
     }
-    place_close(&place);
+    fixture_close(&place);
 }
 
 #define EXAMPLES(...) ((const struct example[]){__VA_ARGS__, {NULL, NULL}})
@@ -350,14 +353,14 @@ static bool is_noted(const char *template, const char *record, const char *text)
 {
     struct place place;
     struct gm_buf notes;
-    place_open(&place, template, (struct gm_record_options){0});
-    (void)shown(&place, record);
+    fixture_open(&place, template, (struct gm_record_options){0});
+    (void)record_encode_show(&place, record);
     gm_buf_init(&notes, SIZE_MAX);
     gm_record_reader_notes(place.reader, &notes);
     gm_buf_append(&notes, "", 1);
     const bool found = strstr((const char *)notes.data, text) != NULL;
     gm_buf_fini(&notes);
-    place_close(&place);
+    fixture_close(&place);
     return found;
 }
 
@@ -434,11 +437,11 @@ Test(text_record, unread_fields_and_the_end_of_turns_are_told)
 {
     struct place place;
     struct gm_buf notes;
-    place_open(&place, THINKS, (struct gm_record_options){0});
-    (void)shown(&place, "{'text': 'a', 'id': 1, 'empty': null}");
+    fixture_open(&place, THINKS, (struct gm_record_options){0});
+    (void)record_encode_show(&place, "{'text': 'a', 'id': 1, 'empty': null}");
     cr_assert_eq(gm_record_reader_turn_end(place.reader), GM_TOKEN_NONE);
-    (void)shown(&place, "{'text': 'a', 'id': 2}");
-    (void)shown(&place, TWO_TURNS("'name': 'n', 'thinking': 'why'"));
+    (void)record_encode_show(&place, "{'text': 'a', 'id': 2}");
+    (void)record_encode_show(&place, TWO_TURNS("'name': 'n', 'thinking': 'why'"));
     cr_assert_eq(gm_record_reader_turn_end(place.reader), 259);
     gm_buf_init(&notes, SIZE_MAX);
     gm_record_reader_notes(place.reader, &notes);
@@ -449,13 +452,13 @@ Test(text_record, unread_fields_and_the_end_of_turns_are_told)
         "In 1 record, the chat template leaves out the reasoning of earlier turns, so it is not "
         "learned. To learn it, make each turn the last one of a record.\n");
     gm_buf_fini(&notes);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text_record, named_templates_get_special_tokens_and_variables)
 {
     struct place place = {.folder = gm_folder_new()};
-    place_read(
+    fixture_reader_open(
         &place,
         "{\"pad_token\": {\"content\": \"P\"}, \"chat_template\": ["
         "{\"name\": \"tool_use\", \"template\": \"{{ tools[0].name }}{{ messages[0].content }}\"},"
@@ -463,11 +466,13 @@ Test(text_record, named_templates_get_special_tokens_and_variables)
         "messages[0].content }}\"}]}",
         (struct gm_record_options){0});
     cr_assert_str_eq(
-        shown(&place, "{'chat_template_kwargs': {'x': 'X'}, 'messages': [" USER("q") "]}"),
+        record_encode_show(&place,
+                           "{'chat_template_kwargs': {'x': 'X'}, 'messages': [" USER("q") "]}"),
         "<|bos|>PXq");
-    cr_assert_str_eq(shown(&place, "{'tools': [{'name': 'f'}], 'messages': [" USER("q") "]}"),
-                     "fq");
-    place_close(&place);
+    cr_assert_str_eq(
+        record_encode_show(&place, "{'tools': [{'name': 'f'}], 'messages': [" USER("q") "]}"),
+        "fq");
+    fixture_close(&place);
 }
 
 Test(text_record, mistral_3_falls_back_on_the_template_of_its_processor)
@@ -485,10 +490,10 @@ Test(text_record, mistral_3_falls_back_on_the_template_of_its_processor)
         struct place place = {.folder = gm_folder_new()};
         gm_folder_write(&place.folder, "chat_template.json", processor, strlen(processor));
         gm_folder_write(&place.folder, "config.json", cases[i].model, strlen(cases[i].model));
-        place_read(&place, cases[i].tokenizer, (struct gm_record_options){0});
-        const char *got = shown(&place, CHAT(USER("q")));
+        fixture_reader_open(&place, cases[i].tokenizer, (struct gm_record_options){0});
+        const char *got = record_encode_show(&place, CHAT(USER("q")));
         cr_expect(strstr(got, cases[i].expected) != NULL, "case %zu gives: %s", i, got);
-        place_close(&place);
+        fixture_close(&place);
     }
 }
 

@@ -27,27 +27,27 @@ struct place {
     json_t *variables;
 };
 
-static void put(const struct place *place, const char *name, const char *text)
+static void file_put(const struct place *place, const char *name, const char *text)
 {
     gm_folder_write(&place->folder, name, text, strlen(text));
 }
 
-static void place_open(struct place *place)
+static void fixture_open(struct place *place)
 {
     *place =
         (struct place){.folder = gm_folder_new(), .variables = json_pack("{s:s}", "note", " ")};
     json_t *tokenizer = json_load_file(GM_SOURCE_FOLDER "/tests/text/gpt2.json", 0, NULL);
     cr_assert_eq(json_dump_file(tokenizer, gm_folder_path(&place->folder, "tokenizer.json"), 0), 0);
     json_decref(tokenizer);
-    put(place, "tokenizer_config.json", "{\"eos_token\": \"<|im_end|>\"}");
-    put(place, "chat_template.jinja", template);
+    file_put(place, "tokenizer_config.json", "{\"eos_token\": \"<|im_end|>\"}");
+    file_put(place, "chat_template.jinja", template);
     cr_assert_eq(gm_model_files_open(gm_folder_path(&place->folder, "."), &place->model, NULL),
                  GM_OK);
     cr_assert_eq(
         gm_blob_store_open(gm_folder_path(&place->folder, "blobs"), 0, &place->store, NULL), GM_OK);
 }
 
-static void place_close(struct place *place)
+static void fixture_close(struct place *place)
 {
     cr_assert_eq(gm_blob_store_used_bytes(place->store), 0, "blobs are left");
     gm_blob_store_close(place->store);
@@ -79,8 +79,8 @@ static void records_write(const struct place *place, const char *name, unsigned 
     cr_assert_eq(fclose(file), 0);
 }
 
-static void read_with(const struct place *place, uint32_t threads, uint64_t kept,
-                      struct reading *out)
+static void read_with_threads(const struct place *place, uint32_t threads, uint64_t kept,
+                              struct reading *out)
 {
     const struct gm_text_rules rules = {.model = &place->model,
                                         .seq = SEQ,
@@ -95,16 +95,16 @@ Test(text_threads, give_the_same_tokens_and_notes)
 {
     static struct reading one, many;
     struct place place;
-    place_open(&place);
-    put(&place, "data-0.txt", "a plain file before the records");
+    fixture_open(&place);
+    file_put(&place, "data-0.txt", "a plain file before the records");
     records_write(&place, "data-1.jsonl", RECORDS + 1);
-    put(&place, "data-2.txt", "and one after them");
-    read_with(&place, 1, UINT64_MAX, &one);
+    file_put(&place, "data-2.txt", "and one after them");
+    read_with_threads(&place, 1, UINT64_MAX, &one);
     cr_assert_eq(one.status, GM_OK, "%s", one.err.text);
     cr_assert_eq(one.facts.documents, RECORDS + 2);
     cr_assert_not_null(strstr(one.facts.notes, "id2"), "%s", one.facts.notes);
     for (uint32_t threads = 2; threads <= 8; threads *= 2) {
-        read_with(&place, threads, UINT64_MAX, &many);
+        read_with_threads(&place, threads, UINT64_MAX, &many);
         cr_assert_eq(many.status, GM_OK, "%s", many.err.text);
         for (int i = 0; i < 2; i++)
             cr_assert(gm_hash_equal(&one.documents.data.fields[i].root,
@@ -113,31 +113,31 @@ Test(text_threads, give_the_same_tokens_and_notes)
         cr_assert_eq(many.facts.turn_end, one.facts.turn_end);
         gm_documents_fini(&many.documents);
     }
-    read_with(&place, 4, 0, &many);
+    read_with_threads(&place, 4, 0, &many);
     cr_assert_eq(many.status, GM_OK);
     cr_assert_eq(many.documents.data.field_count, 0);
     cr_assert(gm_documents_equal(&one.documents, &many.documents));
     gm_documents_fini(&many.documents);
     gm_documents_fini(&one.documents);
-    place_close(&place);
+    fixture_close(&place);
 }
 
 Test(text_threads, name_the_first_record_that_is_refused)
 {
     static struct reading reading;
     struct place place;
-    place_open(&place);
+    fixture_open(&place);
     records_write(&place, "data-1.jsonl", 101);
     for (uint32_t threads = 1; threads <= 8; threads *= 2) {
-        read_with(&place, threads, UINT64_MAX, &reading);
+        read_with_threads(&place, threads, UINT64_MAX, &reading);
         cr_assert_eq(reading.status, GM_INVALID);
         cr_assert_not_null(strstr(reading.err.text, "data-1.jsonl:101: "), "%s", reading.err.text);
         gm_documents_fini(&reading.documents);
     }
     /* The broken line is met while the record before it still waits for its turn. */
-    put(&place, "data-1.jsonl", "{\"text\": \"a\"}\n{\"other\": 1}\n{\"text\": \n");
-    read_with(&place, 4, UINT64_MAX, &reading);
+    file_put(&place, "data-1.jsonl", "{\"text\": \"a\"}\n{\"other\": 1}\n{\"text\": \n");
+    read_with_threads(&place, 4, UINT64_MAX, &reading);
     cr_assert_not_null(strstr(reading.err.text, "data-1.jsonl:2: "), "%s", reading.err.text);
     gm_documents_fini(&reading.documents);
-    place_close(&place);
+    fixture_close(&place);
 }

@@ -35,7 +35,7 @@ static size_t first, count;
 
 static volatile sig_atomic_t cut;
 
-static void cut_or_mend(int number)
+static void link_signal_handle(int number)
 {
     cut = number == SIGUSR1;
 }
@@ -74,7 +74,7 @@ static bool is_lost(unsigned long loss_percent)
     return (state >> 16) % 100 < loss_percent;
 }
 
-static void take(int fd, int from, uint64_t delay_ms, unsigned long loss_percent)
+static void packet_enqueue(int fd, int from, uint64_t delay_ms, unsigned long loss_percent)
 {
     struct packet *packet = &packets[(first + count) % PACKETS_MAX];
     uint8_t lost[PACKET_BYTES];
@@ -89,7 +89,7 @@ static void take(int fd, int from, uint64_t delay_ms, unsigned long loss_percent
 }
 
 /* Returns how long nothing else is due; -1: nothing is on its way. */
-static int deliver(const struct pollfd *hosts, int host_count)
+static int due_packets_deliver(const struct pollfd *hosts, int host_count)
 {
     for (; count > 0; count--, first = (first + 1) % PACKETS_MAX) {
         const struct packet *packet = &packets[first];
@@ -119,15 +119,15 @@ int main(int argc, char **argv)
             return 1;
         }
     }
-    (void)signal(SIGUSR1, cut_or_mend);
-    (void)signal(SIGUSR2, cut_or_mend);
+    (void)signal(SIGUSR1, link_signal_handle);
+    (void)signal(SIGUSR2, link_signal_handle);
     (void)puts("ready");
     (void)fflush(stdout);
     for (;;) {
-        const int ready = poll(hosts, (nfds_t)host_count, deliver(hosts, host_count));
+        const int ready = poll(hosts, (nfds_t)host_count, due_packets_deliver(hosts, host_count));
         for (int i = 0; ready > 0 && i < host_count; i++) {
             if (hosts[i].revents != 0)
-                take(hosts[i].fd, i, delay_ms, loss_percent);
+                packet_enqueue(hosts[i].fd, i, delay_ms, loss_percent);
         }
     }
 }

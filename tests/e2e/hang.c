@@ -9,8 +9,9 @@
 typedef int launch_fn(void *, void *, unsigned, void *, void *, void *, unsigned, void *, void *);
 static launch_fn *launch;
 
-static int launch_late(void *queue, void *kernel, unsigned rank, void *offset, void *global,
-                       void *local, unsigned wait_count, void *waits, void *event)
+static int kernel_launch_after_hang(void *queue, void *kernel, unsigned rank, void *offset,
+                                    void *global, void *local, unsigned wait_count, void *waits,
+                                    void *event)
 {
     while (access(getenv("GM_HANG_FILE"), F_OK) == 0)
         (void)poll(NULL, 0, 100);
@@ -20,7 +21,7 @@ static int launch_late(void *queue, void *kernel, unsigned rank, void *offset, v
 __attribute__((visibility("default"))) void *dlsym(void *library, const char *name)
 {
     void *(*real)(void *, const char *);
-    launch_fn *late = launch_late;
+    launch_fn *late = kernel_launch_after_hang;
     void *found = dlvsym(RTLD_NEXT, "dlsym", "GLIBC_2.34");
     memcpy(&real, &found, sizeof real);
     found = real(library, name);

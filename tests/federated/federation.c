@@ -12,8 +12,8 @@ const char *federation_path(const struct federation *f, int site, const char *na
     return gm_folder_path(&f->folder, path);
 }
 
-void federation_add(struct federation *f, int site, const char *name, int strangers,
-                    const char *more, char card[static GM_CARD_TEXT_SIZE])
+void federation_dataset_add(struct federation *f, int site, const char *name, int strangers,
+                            const char *more, char card[static GM_CARD_TEXT_SIZE])
 {
     char policy[2048] = "{\"epsilon\": 20, \"delta\": 1e-5, \"classes\": 2, \"peers\": [";
     char hex[GM_KEY_HEX_SIZE];
@@ -23,14 +23,15 @@ void federation_add(struct federation *f, int site, const char *name, int strang
         struct gm_key key;
         gm_key_from_seed(&key, seed);
         if (i < SITES)
-            cr_assert_eq(gm_site_key(federation_path(f, (site + i) % SITES, ""), &key, &f->err),
-                         GM_OK, "%s", f->err.text);
+            cr_assert_eq(
+                gm_site_key_load(federation_path(f, (site + i) % SITES, ""), &key, &f->err), GM_OK,
+                "%s", f->err.text);
         length += (size_t)snprintf(policy + length, sizeof policy - length, "%s\"%s\"",
                                    i > 1 ? ", " : "", gm_key_public_hex(hex, &key.public_key));
     }
     (void)snprintf(policy + length, sizeof policy - length, "]%s}", more);
-    hospital_data(&f->folder, name, 1);
-    hospital_add_at(&f->folder, WORKERS[site], name, policy, card);
+    hospital_data_write(&f->folder, name, 1);
+    hospital_dataset_add_at(&f->folder, WORKERS[site], name, policy, card);
 }
 
 void federation_restart(struct federation *f)
@@ -46,7 +47,7 @@ void federation_open(struct federation *f, const char *more)
 {
     *f = (struct federation){.folder = gm_folder_new()};
     for (int i = 0; i < SITES; i++)
-        federation_add(f, i, "a", 0, more, f->cards[i]);
+        federation_dataset_add(f, i, "a", 0, more, f->cards[i]);
     hospital_open_sets(&f->house, &f->folder, f->cards, SITES,
                        ", \"rounds\": {\"local_steps\": 2, \"lr\": 0.5, \"combine\": \"secure\"}");
     federation_restart(f);
@@ -90,8 +91,8 @@ struct gm_task federation_task(const struct federation *f, uint32_t step, uint32
 }
 
 /* The task travels as its encoding, as it does between processes. */
-enum gm_status federation_run(struct federation *f, struct gm_site *site, struct gm_task task,
-                              struct gm_task_result *out)
+enum gm_status federation_task_run(struct federation *f, struct gm_site *site, struct gm_task task,
+                                   struct gm_task_result *out)
 {
     const struct gm_site_place place = hospital_place(&f->house);
     struct gm_buf bytes;
@@ -106,17 +107,17 @@ enum gm_status federation_run(struct federation *f, struct gm_site *site, struct
     return status;
 }
 
-void federation_level(struct federation *f, uint32_t step, uint32_t level, unsigned come)
+void federation_level_run(struct federation *f, uint32_t step, uint32_t level, unsigned come)
 {
     for (uint32_t i = 0; i < SITES; i++)
-        cr_assert_eq(federation_run(f, come >> i & 1 ? f->sites[i] : NULL,
-                                    federation_task(f, step, level, i),
-                                    level == 0 ? &f->hidden[i] : &f->help[i]),
+        cr_assert_eq(federation_task_run(f, come >> i & 1 ? f->sites[i] : NULL,
+                                         federation_task(f, step, level, i),
+                                         level == 0 ? &f->hidden[i] : &f->help[i]),
                      GM_OK, "%s", f->err.text);
 }
 
-void federation_read(const struct federation *f, const struct gm_task_output *outputs,
-                     uint32_t count, void *out, size_t size_bytes)
+void federation_outputs_read(const struct federation *f, const struct gm_task_output *outputs,
+                             uint32_t count, void *out, size_t size_bytes)
 {
     struct gm_error err = {0};
     size_t at = 0;
@@ -136,10 +137,10 @@ uint32_t federation_sum(struct federation *f, uint32_t step, float out[static WE
     const struct gm_task_id take = {GM_TASK_REDUCE, step, 1, 0};
     struct gm_task_result sum = {.output_count = 0};
     uint32_t people = 0;
-    cr_assert_eq(federation_run(f, NULL, task_of(f, take), &sum), GM_OK, "%s", f->err.text);
-    federation_read(f, &sum.outputs[GM_OUTPUT_COUNT], 1, &people, sizeof people);
-    federation_read(f, &sum.outputs[GM_OUTPUT_GRADIENTS], sum.output_count - GM_OUTPUT_GRADIENTS,
-                    out, WEIGHTS * sizeof *out);
+    cr_assert_eq(federation_task_run(f, NULL, task_of(f, take), &sum), GM_OK, "%s", f->err.text);
+    federation_outputs_read(f, &sum.outputs[GM_OUTPUT_COUNT], 1, &people, sizeof people);
+    federation_outputs_read(f, &sum.outputs[GM_OUTPUT_GRADIENTS],
+                            sum.output_count - GM_OUTPUT_GRADIENTS, out, WEIGHTS * sizeof *out);
     gm_task_result_drop(f->house.executor, &sum);
     return people;
 }

@@ -25,23 +25,23 @@ void federation_restart(struct federation *f);
 /* A path in the site's folder "private". */
 const char *federation_path(const struct federation *f, int site, const char *name);
 /* Adds the data to a site, whose policy names the others and `strangers` further keys. */
-void federation_add(struct federation *f, int site, const char *name, int strangers,
-                    const char *more, char card[static GM_CARD_TEXT_SIZE]);
+void federation_dataset_add(struct federation *f, int site, const char *name, int strangers,
+                            const char *more, char card[static GM_CARD_TEXT_SIZE]);
 
 /* As an honest broker makes it, from the results in `f`. Level 0 hides, level 1 helps. */
 struct gm_task federation_task(const struct federation *f, uint32_t step, uint32_t level,
                                uint32_t site);
 /* Ends the task. `site` NULL: the house runs it. */
-enum gm_status federation_run(struct federation *f, struct gm_site *site, struct gm_task task,
-                              struct gm_task_result *out);
+enum gm_status federation_task_run(struct federation *f, struct gm_site *site, struct gm_task task,
+                                   struct gm_task_result *out);
 /* Bit i: site i comes. The house says of the others that they gave nothing. */
-void federation_level(struct federation *f, uint32_t step, uint32_t level, unsigned come);
+void federation_level_run(struct federation *f, uint32_t step, uint32_t level, unsigned come);
 
 /* The house takes the sum; returns of how many people it is. */
 enum { WEIGHTS = HOSPITAL_INPUTS * 8 + 8 + 8 * 2 + 2 };
 uint32_t federation_sum(struct federation *f, uint32_t step, float out[static WEIGHTS]);
 /* Copies `count` outputs, one behind the other, which must have this size. */
-void federation_read(const struct federation *f, const struct gm_task_output *outputs,
-                     uint32_t count, void *out, size_t size_bytes);
+void federation_outputs_read(const struct federation *f, const struct gm_task_output *outputs,
+                             uint32_t count, void *out, size_t size_bytes);
 
 #endif

@@ -21,7 +21,7 @@ static void npy_write(const struct gm_folder *folder, const char *name, const ch
     gm_folder_write(folder, name, file, HEADER + size_bytes);
 }
 
-void hospital_data(const struct gm_folder *folder, const char *name, float first)
+void hospital_data_write(const struct gm_folder *folder, const char *name, float first)
 {
     float x[ROWS][HOSPITAL_INPUTS];
     uint8_t y[ROWS];
@@ -46,8 +46,8 @@ void hospital_data(const struct gm_folder *folder, const char *name, float first
     gm_folder_write(folder, path, people, length);
 }
 
-void hospital_add_at(const struct gm_folder *folder, const char *worker, const char *name,
-                     const char *policy, char card[static GM_CARD_TEXT_SIZE])
+void hospital_dataset_add_at(const struct gm_folder *folder, const char *worker, const char *name,
+                             const char *policy, char card[static GM_CARD_TEXT_SIZE])
 {
     char private_dir[64];
     struct gm_site_dataset set;
@@ -65,10 +65,10 @@ void hospital_add_at(const struct gm_folder *folder, const char *worker, const c
     gm_site_dataset_close(&set);
 }
 
-void hospital_add(const struct gm_folder *folder, const char *name, const char *policy)
+void hospital_dataset_add(const struct gm_folder *folder, const char *name, const char *policy)
 {
     char card[GM_CARD_TEXT_SIZE];
-    hospital_add_at(folder, "worker", name, policy, card);
+    hospital_dataset_add_at(folder, "worker", name, policy, card);
 }
 
 /* ---- a job ---- */

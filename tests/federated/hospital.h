@@ -11,12 +11,12 @@ enum { HOSPITAL_PEOPLE = 40, HOSPITAL_RECORDS = 10, HOSPITAL_INPUTS = 4 };
 
 /* Writes x.npy, y.npy and people.txt into "folder/name": the first person has HOSPITAL_RECORDS
    records, all others have one. The first number of the first record is `first`. */
-void hospital_data(const struct gm_folder *folder, const char *name, float first);
+void hospital_data_write(const struct gm_folder *folder, const char *name, float first);
 /* Adds it to the worker "folder/worker" under the name, with this policy. */
-void hospital_add(const struct gm_folder *folder, const char *name, const char *policy);
+void hospital_dataset_add(const struct gm_folder *folder, const char *name, const char *policy);
 /* The same of another worker's folder; `card` gets the line that jobs name it by. */
-void hospital_add_at(const struct gm_folder *folder, const char *worker, const char *name,
-                     const char *policy, char card[static GM_CARD_TEXT_SIZE]);
+void hospital_dataset_add_at(const struct gm_folder *folder, const char *worker, const char *name,
+                             const char *policy, char card[static GM_CARD_TEXT_SIZE]);
 
 struct hospital {
     struct gm_blob_store *store;

@@ -60,7 +60,7 @@ Test(site_budget, there_is_room_for_all_who_may_be_drawn)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const double people = (double)cases[i][1], rate = (double)cases[i][0] / people;
         double lost, more = 0;
-        const uint64_t slots = gm_rdp_slots(cases[i][0], cases[i][1], &lost);
+        const uint64_t slots = gm_rdp_padded_batch_size(cases[i][0], cases[i][1], &lost);
         for (uint64_t drawn = slots + 1; drawn <= cases[i][1]; drawn++) {
             const double k = (double)drawn;
             more += exp(lgamma(people + 1) - lgamma(k + 1) - lgamma(people - k + 1) +

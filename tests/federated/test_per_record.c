@@ -29,9 +29,9 @@ static void probe_open(struct probe *probe)
                        i == ROWS / 2 ? ROWS : i - (i > ROWS / 2));
     *probe = (struct probe){.folder = gm_folder_new(), .builder = gm_builder_new()};
     gm_folder_write(&probe->folder, "b", text, strlen(text));
-    hospital_data(&probe->folder, "a", 0);
-    hospital_add(&probe->folder, "a", "{\"classes\": 2, \"epsilon\": 5, \"delta\": 1e-5}");
-    hospital_add(&probe->folder, "b", policy);
+    hospital_data_write(&probe->folder, "a", 0);
+    hospital_dataset_add(&probe->folder, "a", "{\"classes\": 2, \"epsilon\": 5, \"delta\": 1e-5}");
+    hospital_dataset_add(&probe->folder, "b", policy);
     hospital_open(&probe->hospital, &probe->folder, "a");
     probe->set = &probe->hospital.site->sets[1];
     /* No policy file allows so little noise that a test could see single records. */

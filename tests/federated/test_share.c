@@ -8,7 +8,7 @@
 
 enum { COUNT = 1000 };
 
-static double length_of(const int64_t *sums)
+static double norm_of(const int64_t *sums)
 {
     double squares = 0;
     for (int i = 0; i < COUNT; i++)
@@ -16,7 +16,7 @@ static double length_of(const int64_t *sums)
     return sqrt(squares);
 }
 
-static float any_float(uint32_t word)
+static float float_from_bits(uint32_t word)
 {
     float value;
     memcpy(&value, &word, sizeof value); /* of any size, infinities and NaN among them */
@@ -32,10 +32,10 @@ Test(site_share, no_part_is_longer_than_one)
             const struct gm_philox words = gm_philox(seed, 1, (uint64_t)i);
             const float small = (float)words.word[0] * 0x1p-32f - 0.5f;
             gradient[i] =
-                seed % 2 == 0 ? any_float(words.word[1]) : ldexpf(small, (int)seed / 4 - 20);
+                seed % 2 == 0 ? float_from_bits(words.word[1]) : ldexpf(small, (int)seed / 4 - 20);
         }
         gm_clip_add(sums, gradient, COUNT, seed % 3 == 0 ? 0.01 : 1.0);
-        cr_assert_le(length_of(sums), GM_CLIP_UNIT, "seed %llu", (unsigned long long)seed);
+        cr_assert_le(norm_of(sums), GM_CLIP_UNIT, "seed %llu", (unsigned long long)seed);
     }
 }
 
@@ -44,8 +44,8 @@ Test(site_share, what_is_short_stays_as_it_is)
     int64_t sums[COUNT] = {0};
     float gradient[COUNT] = {0.25f, -0.5f, NAN, INFINITY};
     gm_clip_add(sums, gradient, COUNT, 2);
-    cr_assert_float_eq(gm_clip_value(sums[0], 2), 0.25f, 1e-6f);
-    cr_assert_float_eq(gm_clip_value(sums[1], 2), -0.5f, 1e-6f);
+    cr_assert_float_eq(gm_clip_sum_to_float(sums[0], 2), 0.25f, 1e-6f);
+    cr_assert_float_eq(gm_clip_sum_to_float(sums[1], 2), -0.5f, 1e-6f);
     cr_assert_eq(sums[2], 0);
     cr_assert_eq(sums[3], 0);
 }
@@ -55,6 +55,6 @@ Test(site_share, what_is_long_keeps_its_direction)
     int64_t sums[COUNT] = {0};
     const float gradient[COUNT] = {30, -40};
     gm_clip_add(sums, gradient, COUNT, 1);
-    cr_assert_float_eq(gm_clip_value(sums[0], 1), 0.6f, 1e-4f);
-    cr_assert_float_eq(gm_clip_value(sums[1], 1), -0.8f, 1e-4f);
+    cr_assert_float_eq(gm_clip_sum_to_float(sums[0], 1), 0.6f, 1e-4f);
+    cr_assert_float_eq(gm_clip_sum_to_float(sums[1], 1), -0.8f, 1e-4f);
 }

@@ -11,8 +11,8 @@
 
 static const char POLICY[] = "{\"classes\": 2, \"epsilon\": 5, \"delta\": 1e-5, \"noise\": 1}";
 
-static void run(struct hospital *hospital, uint32_t step, enum gm_status wanted,
-                struct gm_task_result *out)
+static void step_run_expect(struct hospital *hospital, uint32_t step, enum gm_status wanted,
+                            struct gm_task_result *out)
 {
     struct gm_task task = hospital_task(hospital, step);
     const struct gm_site_place place = hospital_place(hospital);
@@ -21,7 +21,7 @@ static void run(struct hospital *hospital, uint32_t step, enum gm_status wanted,
     gm_task_fini(&task);
 }
 
-static double largest(struct hospital *hospital, const struct gm_task_result *result)
+static double gradient_abs_max(struct hospital *hospital, const struct gm_task_result *result)
 {
     double most = 0;
     struct gm_error err = {0};
@@ -46,12 +46,12 @@ Test(site, the_same_task_gives_the_same_bytes_and_is_paid_for_once)
     struct gm_folder folder = gm_folder_new();
     struct hospital hospital;
     struct gm_task_result first, again, other;
-    hospital_data(&folder, "a", 0);
-    hospital_add(&folder, "a", POLICY);
+    hospital_data_write(&folder, "a", 0);
+    hospital_dataset_add(&folder, "a", POLICY);
     hospital_open(&hospital, &folder, "a");
-    run(&hospital, 0, GM_OK, &first);
-    run(&hospital, 0, GM_OK, &again);
-    run(&hospital, 1, GM_OK, &other);
+    step_run_expect(&hospital, 0, GM_OK, &first);
+    step_run_expect(&hospital, 0, GM_OK, &again);
+    step_run_expect(&hospital, 1, GM_OK, &other);
     cr_assert(gm_hash_equal(&first.outputs_root, &again.outputs_root));
     cr_assert(!gm_hash_equal(&first.outputs_root, &other.outputs_root));
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 2);
@@ -63,7 +63,7 @@ Test(site, the_same_task_gives_the_same_bytes_and_is_paid_for_once)
     hospital_close(&hospital);
     /* After a restart, too. */
     hospital_open(&hospital, &folder, "a");
-    run(&hospital, 0, GM_OK, &again);
+    step_run_expect(&hospital, 0, GM_OK, &again);
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 2);
     gm_task_result_drop(hospital.executor, &again);
     hospital_close(&hospital);
@@ -79,12 +79,12 @@ Test(site, one_record_cannot_be_heard_above_the_others)
         struct gm_folder folder = gm_folder_new();
         struct hospital hospital;
         struct gm_task_result result;
-        hospital_data(&folder, "a", sizes[i]);
-        hospital_add(&folder, "a", POLICY);
+        hospital_data_write(&folder, "a", sizes[i]);
+        hospital_dataset_add(&folder, "a", POLICY);
         hospital_open(&hospital, &folder, "a");
         for (uint32_t step = 0; step < 3; step++) {
-            run(&hospital, step, GM_OK, &result);
-            cr_assert_lt(largest(&hospital, &result), 20);
+            step_run_expect(&hospital, step, GM_OK, &result);
+            cr_assert_lt(gradient_abs_max(&hospital, &result), 20);
             gm_task_result_drop(hospital.executor, &result);
         }
         hospital_close(&hospital);
@@ -93,7 +93,7 @@ Test(site, one_record_cannot_be_heard_above_the_others)
 }
 
 /* Reads a table of one row by the class: who is of the other one has no place in it. */
-static struct gm_hash probe_store(struct hospital *hospital)
+static struct gm_hash failing_program_store(struct hospital *hospital)
 {
     const uint64_t one = 1, x_dims[2] = {1, HOSPITAL_INPUTS};
     const uint64_t value = gm_attr_from_f32(1);
@@ -131,12 +131,12 @@ Test(site, a_record_that_a_program_fails_on_is_not_told)
     struct gm_task_result result;
     struct gm_task task;
     struct gm_error err = {0};
-    hospital_data(&folder, "a", 0);
-    hospital_add(&folder, "a", POLICY);
+    hospital_data_write(&folder, "a", 0);
+    hospital_dataset_add(&folder, "a", POLICY);
     hospital_open(&hospital, &folder, "a");
     const struct gm_site_place place = hospital_place(&hospital);
     cr_assert_eq(gm_task_init(&task, 2), GM_OK);
-    task.program = probe_store(&hospital);
+    task.program = failing_program_store(&hospital);
     task.profile = GM_PROFILE_PRIVATE;
     task.iterations = 20;
     task.clip = 1;
@@ -159,8 +159,8 @@ Test(site, ten_records_are_one_person)
 {
     struct gm_folder folder = gm_folder_new();
     struct hospital hospital;
-    hospital_data(&folder, "a", 0);
-    hospital_add(&folder, "a", POLICY);
+    hospital_data_write(&folder, "a", 0);
+    hospital_dataset_add(&folder, "a", POLICY);
     hospital_open(&hospital, &folder, "a");
     const struct gm_site_dataset *set = &hospital.site->sets[0];
     cr_assert_eq(set->people, HOSPITAL_PEOPLE);
@@ -183,8 +183,8 @@ Test(site, the_same_records_under_other_names_have_one_budget)
     struct gm_task_result result;
     size_t spent = 0;
     for (int i = 0; i < 4; i++) {
-        hospital_data(&folder, names[i], 0);
-        hospital_add(&folder, names[i], POLICY);
+        hospital_data_write(&folder, names[i], 0);
+        hospital_dataset_add(&folder, names[i], POLICY);
     }
     for (int i = 0; i < 4; i++) {
         hospital_open(&hospital, &folder, names[i]);
@@ -192,7 +192,7 @@ Test(site, the_same_records_under_other_names_have_one_budget)
         cr_assert_eq(hospital.site->budget_count, 1);
         cr_assert_eq(ledger->count, spent);
         for (uint32_t step = 0; i == 0 && gm_rdp_epsilon(&ledger->budget, 1e-5, 5) < 4.2; step++) {
-            run(&hospital, step, GM_OK, &result);
+            step_run_expect(&hospital, step, GM_OK, &result);
             gm_task_result_drop(hospital.executor, &result);
         }
         for (uint32_t step = 20; i > 0 && step < 30; step++) {
@@ -207,7 +207,7 @@ Test(site, the_same_records_under_other_names_have_one_budget)
         spent = ledger->count;
         cr_assert_le(gm_rdp_epsilon(&ledger->budget, 1e-5, 5), 5);
         if (i == 3)
-            run(&hospital, 40, GM_REFUSED, &result);
+            step_run_expect(&hospital, 40, GM_REFUSED, &result);
         hospital_close(&hospital);
     }
     gm_folder_free(&folder);
@@ -225,14 +225,14 @@ Test(site, a_policy_names_programs_and_how_many_people)
         struct gm_folder folder = gm_folder_new();
         struct hospital hospital;
         struct gm_task_result result;
-        hospital_data(&folder, "a", 0);
-        hospital_add(&folder, "a", policies[i]);
+        hospital_data_write(&folder, "a", 0);
+        hospital_dataset_add(&folder, "a", policies[i]);
         hospital_open(&hospital, &folder, "a");
         if (policies[i] == once) {
-            run(&hospital, 0, GM_OK, &result);
+            step_run_expect(&hospital, 0, GM_OK, &result);
             gm_task_result_drop(hospital.executor, &result);
         }
-        run(&hospital, 1, GM_REFUSED, &result);
+        step_run_expect(&hospital, 1, GM_REFUSED, &result);
         cr_assert_eq(hospital.site->budgets[0].ledger.count, policies[i] == once ? 1 : 0);
         hospital_close(&hospital);
         gm_folder_free(&folder);
@@ -248,13 +248,13 @@ Test(site, each_step_of_a_round_is_paid_for)
     struct gm_folder folder = gm_folder_new();
     struct hospital hospital;
     struct gm_task_result first, again;
-    hospital_data(&folder, "a", 0);
-    hospital_add(&folder, "a", POLICY);
+    hospital_data_write(&folder, "a", 0);
+    hospital_dataset_add(&folder, "a", POLICY);
     hospital_open_with(&hospital, &folder, "a", ROUNDS);
-    run(&hospital, 0, GM_OK, &first);
+    step_run_expect(&hospital, 0, GM_OK, &first);
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 3);
-    cr_assert_gt(largest(&hospital, &first), 0);
-    run(&hospital, 0, GM_OK, &again);
+    cr_assert_gt(gradient_abs_max(&hospital, &first), 0);
+    step_run_expect(&hospital, 0, GM_OK, &again);
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 3);
     cr_assert(gm_hash_equal(&first.outputs_root, &again.outputs_root));
     cr_assert_eq(first.flops, 3 * 10 * gm_program_flops(hospital.job.programs.gradient));
@@ -270,10 +270,10 @@ Test(site, a_round_that_the_policy_does_not_cover_costs_nothing)
     struct gm_folder folder = gm_folder_new();
     struct hospital hospital;
     struct gm_task_result result;
-    hospital_data(&folder, "a", 0);
-    hospital_add(&folder, "a", few);
+    hospital_data_write(&folder, "a", 0);
+    hospital_dataset_add(&folder, "a", few);
     hospital_open_with(&hospital, &folder, "a", ROUNDS);
-    run(&hospital, 0, GM_REFUSED, &result);
+    step_run_expect(&hospital, 0, GM_REFUSED, &result);
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 0);
     hospital_close(&hospital);
     gm_folder_free(&folder);
@@ -295,14 +295,15 @@ static void table_write(const struct gm_folder *folder, const char *name)
     gm_folder_write(folder, name, text, length);
 }
 
-static void tell_nobody(void *ctx, const char *text)
+static void message_count(void *ctx, const char *text)
 {
     (void)text;
     (*(int *)ctx)++;
 }
 
 /* As `cat lines | gradmill data add a - --follow`. */
-static struct gm_site_followed follow(const struct gm_folder *folder, const char *lines, int *told)
+static struct gm_site_followed records_append(const struct gm_folder *folder, const char *lines,
+                                              int *told)
 {
     int ends[2];
     char path[32];
@@ -312,8 +313,8 @@ static struct gm_site_followed follow(const struct gm_folder *folder, const char
     cr_assert_eq(write(ends[1], lines, strlen(lines)), (ssize_t)strlen(lines));
     cr_assert_eq(close(ends[1]), 0);
     (void)snprintf(path, sizeof path, "/dev/fd/%d", ends[0]);
-    cr_assert_eq(gm_site_follow(gm_folder_path(folder, "worker/private"), "a", path, tell_nobody,
-                                told, &followed, &err),
+    cr_assert_eq(gm_site_table_follow(gm_folder_path(folder, "worker/private"), "a", path,
+                                      message_count, told, &followed, &err),
                  GM_OK, "%s", err.text);
     (void)close(ends[0]);
     return followed;
@@ -328,12 +329,12 @@ Test(site, later_records_join_those_of_people_who_are_known)
     struct gm_error err = {0};
     int told = 0;
     table_write(&folder, "a");
-    hospital_add(&folder, "a", TABLE_POLICY);
+    hospital_dataset_add(&folder, "a", TABLE_POLICY);
     hospital_open(&hospital, &folder, "a");
     const struct gm_site_dataset *set = &hospital.site->sets[0];
-    run(&hospital, 0, GM_OK, &before);
+    step_run_expect(&hospital, 0, GM_OK, &before);
     /* While the worker runs. */
-    const struct gm_site_followed followed = follow(
+    const struct gm_site_followed followed = records_append(
         &folder,
         "m3,1,1,1,1,0\r\"m3\n\",2,2,2,2,1\r\nstranger,1,1,1,1,0\nm4,\"1,1,1,1,0\nm5,9,9,9,9,1",
         &told);
@@ -349,7 +350,7 @@ Test(site, later_records_join_those_of_people_who_are_known)
     cr_assert_eq(joined.first[6] - joined.first[5], 1);
     gm_site_appended_fini(&joined);
     /* Who asks again does not learn that they came. */
-    run(&hospital, 0, GM_OK, &again);
+    step_run_expect(&hospital, 0, GM_OK, &again);
     cr_assert(gm_hash_equal(&before.outputs_root, &again.outputs_root));
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 1);
     gm_task_result_drop(hospital.executor, &before);
@@ -359,12 +360,12 @@ Test(site, later_records_join_those_of_people_who_are_known)
 }
 
 /* Of step 1, by a worker that has just been started; how many steps were paid for. */
-static size_t result_now(const struct gm_folder *folder, struct gm_hash *out)
+static size_t step_run_after_restart(const struct gm_folder *folder, struct gm_hash *out)
 {
     struct hospital hospital;
     struct gm_task_result result;
     hospital_open(&hospital, folder, "a");
-    run(&hospital, 1, GM_OK, &result);
+    step_run_expect(&hospital, 1, GM_OK, &result);
     const size_t paid = hospital.site->budgets[0].ledger.count;
     *out = result.outputs_root;
     gm_task_result_drop(hospital.executor, &result);
@@ -379,17 +380,17 @@ Test(site, a_step_keeps_its_records_and_others_never_get_its_noise)
     struct gm_hash first, again, other;
     int told = 0;
     table_write(&folder, "a");
-    hospital_add(&folder, "a", TABLE_POLICY);
-    cr_assert_eq(follow(&folder, "m3,1,1,1,1,0\n", &told).joined, 1);
-    cr_assert_eq(result_now(&folder, &first), 1);
-    cr_assert_eq(follow(&folder, "m4,1,1,1,1,0\n", &told).joined, 1);
-    cr_assert_eq(result_now(&folder, &again), 1);
+    hospital_dataset_add(&folder, "a", TABLE_POLICY);
+    cr_assert_eq(records_append(&folder, "m3,1,1,1,1,0\n", &told).joined, 1);
+    cr_assert_eq(step_run_after_restart(&folder, &first), 1);
+    cr_assert_eq(records_append(&folder, "m4,1,1,1,1,0\n", &told).joined, 1);
+    cr_assert_eq(step_run_after_restart(&folder, &again), 1);
     cr_assert(gm_hash_equal(&first, &again));
     /* Its record is lost with a disk, and another one comes in its place. */
     cr_assert_eq(
         truncate(gm_folder_path(&folder, "worker/private/sets/a/joined"), NONE_JOINED_BYTES), 0);
-    cr_assert_eq(follow(&folder, "m3,9,9,9,9,1\n", &told).joined, 1);
-    cr_assert_eq(result_now(&folder, &other), 2);
+    cr_assert_eq(records_append(&folder, "m3,9,9,9,9,1\n", &told).joined, 1);
+    cr_assert_eq(step_run_after_restart(&folder, &other), 2);
     cr_assert(!gm_hash_equal(&first, &other));
     gm_folder_free(&folder);
 }
@@ -402,9 +403,9 @@ Test(site, the_name_of_a_step_tells_its_count_to_the_site_alone)
     const struct gm_site_appended none = {.count = 0};
     struct gm_spending entry = {.step = gm_site_step_name(&set, &asked, &none)};
     const struct gm_budget_log ledger = {.entries = &entry, .count = 1};
-    cr_assert_eq(gm_site_step_appended(&set, &asked, &ledger), 0);
-    cr_assert_eq(gm_site_step_appended(&set, &never, &ledger), UINT64_MAX);
-    cr_assert_gt(gm_site_step_appended(&guessed, &asked, &ledger), UINT32_MAX);
+    cr_assert_eq(gm_site_step_appended_count(&set, &asked, &ledger), 0);
+    cr_assert_eq(gm_site_step_appended_count(&set, &never, &ledger), UINT64_MAX);
+    cr_assert_gt(gm_site_step_appended_count(&guessed, &asked, &ledger), UINT32_MAX);
     const struct gm_hash guess = gm_site_step_name(&guessed, &asked, &none);
     cr_assert(!gm_hash_equal(&guess, &entry.step));
 }
@@ -417,9 +418,9 @@ Test(site, what_joined_a_data_set_goes_when_it_is_added_anew)
     struct gm_error err = {0};
     int told = 0;
     table_write(&folder, "a");
-    hospital_add(&folder, "a", TABLE_POLICY);
-    cr_assert_eq(follow(&folder, "m3,1,1,1,1,0\n", &told).joined, 1);
-    hospital_add(&folder, "a", TABLE_POLICY);
+    hospital_dataset_add(&folder, "a", TABLE_POLICY);
+    cr_assert_eq(records_append(&folder, "m3,1,1,1,1,0\n", &told).joined, 1);
+    hospital_dataset_add(&folder, "a", TABLE_POLICY);
     cr_assert_eq(
         gm_site_dataset_open(gm_folder_path(&folder, "worker/private"), "a", NULL, &set, &err),
         GM_OK, "%s", err.text);
@@ -483,26 +484,26 @@ Test(site, a_restored_backup_does_not_give_the_budget_back)
     (void)snprintf(path, sizeof path, "%s", gm_folder_path(&folder, "seen"));
     cr_assert_eq(gm_budget_log_open(&ledger, gm_folder_path(&folder, budget), true, &err), GM_OK,
                  "%s", err.text);
-    cr_assert_eq(gm_budget_log_witnessed(&ledger, text, path, &err),
+    cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err),
                  GM_BUSY); /* he has never come */
     cr_assert_eq(gm_budget_log_add(&ledger, &spending, 1, &err), GM_OK, "%s", err.text);
     witness_sign(&folder, &key, &vkey);
-    cr_assert_eq(gm_budget_log_witnessed(&ledger, text, path, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_OK, "%s", err.text);
     folder_copy(&folder, budget, "backup");
     cr_assert_eq(gm_budget_log_add(&ledger, &second, 1, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(gm_budget_log_witnessed(&ledger, text, path, &err), GM_BUSY);
+    cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_BUSY);
     witness_sign(&folder, &key, &vkey);
-    cr_assert_eq(gm_budget_log_witnessed(&ledger, text, path, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_OK, "%s", err.text);
     gm_budget_log_close(&ledger);
 
     folder_copy(&folder, "backup", budget);
     cr_assert_eq(gm_budget_log_open(&ledger, gm_folder_path(&folder, budget), true, &err), GM_OK,
                  "%s", err.text);
     cr_assert_eq(ledger.count, 1);
-    cr_assert_eq(gm_budget_log_witnessed(&ledger, text, path, &err), GM_UNTRUSTED);
+    cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_UNTRUSTED);
     /* Nor is what he signed of another history. */
     cr_assert_eq(gm_budget_log_add(&ledger, &spending, 1, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(gm_budget_log_witnessed(&ledger, text, path, &err), GM_UNTRUSTED);
+    cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_UNTRUSTED);
     gm_budget_log_close(&ledger);
     gm_folder_free(&folder);
 }

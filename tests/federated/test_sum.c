@@ -21,7 +21,7 @@ struct group {
     uint8_t *shares[SITES], *help[SITES];
 };
 
-static struct gm_task_secagg sum_of(struct group *group, uint32_t own, uint8_t round)
+static struct gm_task_secagg secagg_params_of(struct group *group, uint32_t own, uint8_t round)
 {
     return (struct gm_task_secagg){.version = group->version,
                                    .own = own,
@@ -53,10 +53,10 @@ static void group_close(struct group *group)
 }
 
 /* Bit i of `came`: site i gives a result. */
-static void group_hide(struct group *group, unsigned came, uint8_t round)
+static void group_mask(struct group *group, unsigned came, uint8_t round)
 {
     for (uint32_t i = 0; i < SITES; i++) {
-        const struct gm_task_secagg sum = sum_of(group, i, round);
+        const struct gm_task_secagg sum = secagg_params_of(group, i, round);
         const uint8_t seed[GM_STREAM_KEY_BYTES] = {round, (uint8_t)i};
         memset(group->shares[i], 0, SITES * gm_secagg_shares_bytes(SITES));
         memcpy(group->hidden[i], group->numbers[i], sizeof group->hidden[i]);
@@ -66,25 +66,25 @@ static void group_hide(struct group *group, unsigned came, uint8_t round)
     }
 }
 
-static void group_help(struct group *group, unsigned helps, uint8_t round)
+static void group_shares_reveal(struct group *group, unsigned helps, uint8_t round)
 {
     struct gm_error err = {0};
     for (uint32_t i = 0; i < SITES; i++) {
-        const struct gm_task_secagg sum = sum_of(group, i, round);
+        const struct gm_task_secagg sum = secagg_params_of(group, i, round);
         memset(group->help[i], 0,
                gm_secagg_help_rows(SITES, group->version) * gm_secagg_help_bytes(SITES));
         if (helps >> i & 1)
-            cr_assert_eq(gm_secagg_help(&sum, &group->keys[i],
-                                        (const uint8_t *const *)group->shares, group->help[i],
-                                        &err),
+            cr_assert_eq(gm_secagg_shares_reveal(&sum, &group->keys[i],
+                                                 (const uint8_t *const *)group->shares,
+                                                 group->help[i], &err),
                          GM_OK, "%s", err.text);
     }
 }
 
 /* Whether those of who came are seen; then they are right. */
-static bool group_show(struct group *group, unsigned came)
+static bool group_unmask(struct group *group, unsigned came)
 {
-    const struct gm_task_secagg sum = sum_of(group, 0, 0);
+    const struct gm_task_secagg sum = secagg_params_of(group, 0, 0);
     uint32_t all[NUMBERS] = {0}, right[NUMBERS] = {0};
     for (uint32_t i = 0; i < SITES; i++) {
         for (uint32_t j = 0; j < NUMBERS && (came >> i & 1); j++) {
@@ -99,40 +99,40 @@ static bool group_show(struct group *group, unsigned came)
     return true;
 }
 
-static int left_count(unsigned there)
+static int dropout_count(unsigned there)
 {
     return SITES - __builtin_popcount(there);
 }
 
-static void leaving_check(enum gm_secagg_version version)
+static void dropouts_check(enum gm_secagg_version version)
 {
     const unsigned all = (1U << SITES) - 1;
     struct group group;
     group_open(&group, version);
     for (unsigned came = 0; came <= all; came++) {
-        if (left_count(came) > LEFT_MOST)
+        if (dropout_count(came) > LEFT_MOST)
             continue;
-        group_hide(&group, came, (uint8_t)came);
-        group_help(&group, all, (uint8_t)came);
-        cr_assert(group_show(&group, came), "%x came", came);
+        group_mask(&group, came, (uint8_t)came);
+        group_shares_reveal(&group, all, (uint8_t)came);
+        cr_assert(group_unmask(&group, came), "%x came", came);
         /* Others than before may leave now. */
         const unsigned helps = all & ~(3U << came % (SITES - 1));
-        group_help(&group, helps, (uint8_t)came);
-        cr_assert(group_show(&group, came), "%x came, %x helped", came, helps);
-        group_help(&group, helps & (helps - 1), (uint8_t)came);
-        cr_assert(!group_show(&group, came), "%x came, and too few helped", came);
+        group_shares_reveal(&group, helps, (uint8_t)came);
+        cr_assert(group_unmask(&group, came), "%x came, %x helped", came, helps);
+        group_shares_reveal(&group, helps & (helps - 1), (uint8_t)came);
+        cr_assert(!group_unmask(&group, came), "%x came, and too few helped", came);
     }
     group_close(&group);
 }
 
 Test(site_sum, any_third_may_leave_at_any_time)
 {
-    leaving_check(GM_SECAGG_V2);
+    dropouts_check(GM_SECAGG_V2);
 }
 
 Test(site_sum, any_third_may_leave_in_version_1)
 {
-    leaving_check(GM_SECAGG_V1);
+    dropouts_check(GM_SECAGG_V1);
 }
 
 Test(site_sum, of_too_few_nobody_says_anything)
@@ -140,10 +140,10 @@ Test(site_sum, of_too_few_nobody_says_anything)
     struct group group;
     struct gm_error err = {0};
     group_open(&group, GM_SECAGG_V2);
-    const struct gm_task_secagg sum = sum_of(&group, 0, 1);
-    group_hide(&group, 0x0f, 1);
-    cr_assert_eq(gm_secagg_help(&sum, &group.keys[0], (const uint8_t *const *)group.shares,
-                                group.help[0], &err),
+    const struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
+    group_mask(&group, 0x0f, 1);
+    cr_assert_eq(gm_secagg_shares_reveal(&sum, &group.keys[0], (const uint8_t *const *)group.shares,
+                                         group.help[0], &err),
                  GM_REFUSED);
     group_close(&group);
 }
@@ -156,22 +156,22 @@ Test(site_sum, what_was_changed_is_noticed)
     struct group group;
     group_open(&group, GM_SECAGG_V1);
     /* On the way: who gets it says nothing of it, and the others suffice. */
-    group_hide(&group, all, 1);
+    group_mask(&group, all, 1);
     group.shares[2][4 * row + 5] ^= 1;
-    group_help(&group, all, 1);
+    group_shares_reveal(&group, all, 1);
     cr_assert_eq(memcmp(group.help[4] + 2 * gm_secagg_help_bytes(SITES) + (size_t)2 * sizeof zeros,
                         zeros, sizeof zeros),
                  0);
-    cr_assert(group_show(&group, all));
+    cr_assert(group_unmask(&group, all));
     /* By who says it. */
     group.help[1][gm_secagg_help_bytes(SITES) + GM_SECAGG_SECRET_BYTES] ^= 1;
-    cr_assert(!group_show(&group, all));
+    cr_assert(!group_unmask(&group, all));
     /* Shares of another round, as if they were of this one. */
-    group_help(&group, all, 2);
+    group_shares_reveal(&group, all, 2);
     for (uint32_t i = 0; i < SITES; i++)
         cr_assert_eq(memcmp(group.help[0] + i * gm_secagg_help_bytes(SITES), zeros, sizeof zeros),
                      0);
-    cr_assert(!group_show(&group, all));
+    cr_assert(!group_unmask(&group, all));
     group_close(&group);
 }
 
@@ -182,9 +182,9 @@ Test(site_sum, help_says_one_thing_or_the_other)
     static const uint8_t zeros[GM_SECAGG_SECRET_BYTES];
     struct group group;
     group_open(&group, GM_SECAGG_V2);
-    group_hide(&group, came, 1);
-    group_help(&group, came, 1);
-    const struct gm_task_secagg sum = sum_of(&group, 0, 1);
+    group_mask(&group, came, 1);
+    group_shares_reveal(&group, came, 1);
+    const struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
     cr_assert(gm_secagg_view_unlock(&sum, group.help));
     for (uint32_t i = 0; i < SITES; i++) {
         for (uint32_t j = 0; j < SITES; j++) {
@@ -203,21 +203,21 @@ Test(site_sum, version_2_notices_what_was_changed)
     struct group group;
     group_open(&group, GM_SECAGG_V2);
     /* A seal, on the way: the others suffice. */
-    group_hide(&group, all, 1);
+    group_mask(&group, all, 1);
     group.shares[2][4 * gm_secagg_shares_bytes(SITES) + 5] ^= 1;
-    group_help(&group, all, 1);
-    cr_assert(group_show(&group, all));
+    group_shares_reveal(&group, all, 1);
+    cr_assert(group_unmask(&group, all));
     /* Any row of somebody's help that is used. */
     static const size_t rows[] = {0, SITES, SITES + 1};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        group_help(&group, all, 1);
+        group_shares_reveal(&group, all, 1);
         group.help[1][rows[i] * gm_secagg_help_bytes(SITES)] ^= 1;
-        cr_assert(!group_show(&group, all), "row %zu", rows[i]);
+        cr_assert(!group_unmask(&group, all), "row %zu", rows[i]);
     }
     /* Results of another round, as if they were of this one. */
-    const struct gm_task_secagg later = sum_of(&group, 0, 2);
-    cr_assert_eq(gm_secagg_help(&later, &group.keys[0], (const uint8_t *const *)group.shares,
-                                group.help[0], NULL),
+    const struct gm_task_secagg later = secagg_params_of(&group, 0, 2);
+    cr_assert_eq(gm_secagg_shares_reveal(&later, &group.keys[0],
+                                         (const uint8_t *const *)group.shares, group.help[0], NULL),
                  GM_REFUSED);
     group_close(&group);
 }
@@ -234,17 +234,18 @@ static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
     struct group group;
     int revealed = 0;
     group_open(&group, version);
-    group_hide(&group, all, 1);
-    group_help(&group, 0x0f, 1);
-    group_hide(&group, all & ~dropped, 1);
-    const struct gm_task_secagg sum = sum_of(&group, LEAST - 1, 1);
-    cr_assert_eq(gm_secagg_help(&sum, &group.keys[sum.own], (const uint8_t *const *)group.shares,
-                                group.help[sum.own], NULL),
+    group_mask(&group, all, 1);
+    group_shares_reveal(&group, 0x0f, 1);
+    group_mask(&group, all & ~dropped, 1);
+    const struct gm_task_secagg sum = secagg_params_of(&group, LEAST - 1, 1);
+    cr_assert_eq(gm_secagg_shares_reveal(&sum, &group.keys[sum.own],
+                                         (const uint8_t *const *)group.shares, group.help[sum.own],
+                                         NULL),
                  GM_OK);
     for (int unlocked = 0; unlocked <= (version == GM_SECAGG_V2); unlocked++) {
         cr_assert(!unlocked || gm_secagg_view_unlock(&sum, group.help));
         for (uint32_t i = 0; i < LEAST; i++) {
-            const uint8_t own[GM_STREAM_KEY_BYTES] = {1, (uint8_t)i}; /* as in group_hide */
+            const uint8_t own[GM_STREAM_KEY_BYTES] = {1, (uint8_t)i}; /* as in group_mask */
             struct gm_stream stream;
             for (uint32_t j = 0; j < LEAST; j++)
                 memcpy(shares[j], group.help[j] + i * (gm_secagg_help_bytes(SITES) + SECRET),
@@ -274,7 +275,7 @@ Test(site_sum, version_1_gives_away_no_secret_of_version_2)
     struct gm_pair old, now;
     struct group group;
     group_open(&group, GM_SECAGG_V1);
-    struct gm_task_secagg sum = sum_of(&group, 0, 1);
+    struct gm_task_secagg sum = secagg_params_of(&group, 0, 1);
     cr_assert(gm_secagg_mask_seed(&sum, &group.keys[0], 1, &old));
     sum.version = GM_SECAGG_V2;
     cr_assert(gm_secagg_mask_seed(&sum, &group.keys[0], 1, &now));
@@ -288,7 +289,8 @@ Test(site_sum, a_seal_names_its_sender_and_its_receiver)
     struct gm_pair sent, received, reflected;
     struct group group;
     group_open(&group, GM_SECAGG_V2);
-    const struct gm_task_secagg first = sum_of(&group, 0, 1), second = sum_of(&group, 1, 1);
+    const struct gm_task_secagg first = secagg_params_of(&group, 0, 1),
+                                second = secagg_params_of(&group, 1, 1);
     cr_assert(gm_secagg_seal_key(&first, &group.keys[0], 0, 1, print, &sent));
     cr_assert(gm_secagg_seal_key(&second, &group.keys[1], 0, 1, print, &received));
     cr_assert(gm_secagg_seal_key(&first, &group.keys[0], 1, 0, print, &reflected));
@@ -301,12 +303,12 @@ Test(site_sum, whole_numbers_have_room)
 {
     struct gm_task task = {
         .iterations = 20, .clip = 1, .local = {4, 0.5f, 0}, .sum = {.count = 64}};
-    const double unit = gm_secagg_unit(&task);
-    const double most = (int32_t)gm_secagg_whole(1e30, unit, 64);
+    const double unit = gm_secagg_fixed_point_unit(&task);
+    const double most = (int32_t)gm_secagg_to_fixed_point(1e30, unit, 64);
     cr_assert_le(most * 64, INT32_MAX);
-    cr_assert_eq((int32_t)gm_secagg_whole(-1e30, unit, 64), (int32_t)-most);
-    cr_assert_eq(gm_secagg_whole(NAN, unit, 64), 0);
+    cr_assert_eq((int32_t)gm_secagg_to_fixed_point(-1e30, unit, 64), (int32_t)-most);
+    cr_assert_eq(gm_secagg_to_fixed_point(NAN, unit, 64), 0);
     /* As fine as what noise leaves of it. */
     cr_assert_lt(unit, 1e-4);
-    cr_assert_float_eq((int32_t)gm_secagg_whole(-1.5, unit, 64) * unit, -1.5, unit);
+    cr_assert_float_eq((int32_t)gm_secagg_to_fixed_point(-1.5, unit, 64) * unit, -1.5, unit);
 }

@@ -27,14 +27,15 @@ static struct gm_hash rows_put(struct federation *f, struct row rows[static SITE
 /* Asks for help with the same keys in another order: the victim stands at `place`, the next site
    has dropped out, and the last has a made-up result. The helper takes the victim's seed number
    `place` for a self-mask and the next for a mask with a dropout, and reveals its share of both. */
-static enum gm_status help_ask(struct federation *f, uint32_t victim, uint32_t helper,
-                               uint32_t place, uint8_t out[static SITES * SECRET])
+static enum gm_status reordered_shares_request(struct federation *f, uint32_t victim,
+                                               uint32_t helper, uint32_t place,
+                                               uint8_t out[static SITES * SECRET])
 {
     const uint32_t turn = (place + SITES - victim) % SITES, last = (place + 2) % SITES;
     struct row real[SITES], forged[SITES][SITES] = {0};
     uint8_t help[SITES + 2][SITES * SECRET];
     struct gm_task task = federation_task(f, 0, 1, helper);
-    federation_read(f, f->hidden[victim].outputs, 1, real, sizeof real);
+    federation_outputs_read(f, f->hidden[victim].outputs, 1, real, sizeof real);
     task.sum.own = (helper + turn) % SITES;
     memcpy(forged[place][task.sum.own].sealed, real[helper].sealed, SEALED);
     memcpy(forged[place][place].print, real[victim].print, GM_HASH_SIZE);
@@ -44,8 +45,8 @@ static enum gm_status help_ask(struct federation *f, uint32_t victim, uint32_t h
         task.inputs[i].root = rows_put(f, forged[i]);
     }
     const size_t size_bytes = gm_secagg_help_rows(SITES, task.sum.version) * sizeof help[0];
-    GM_TRY(federation_run(f, f->sites[helper], task, &f->help[helper]));
-    federation_read(f, f->help[helper].outputs, 1, help, size_bytes);
+    GM_TRY(federation_task_run(f, f->sites[helper], task, &f->help[helper]));
+    federation_outputs_read(f, f->help[helper].outputs, 1, help, size_bytes);
     memcpy(out, help[place], sizeof help[place]);
     return GM_OK;
 }
@@ -63,15 +64,15 @@ static void mask_remove(uint32_t numbers[static WEIGHTS], const uint8_t *seed, b
 
 /* Three helpers give two shares of each of the victim's three seeds, which is the threshold.
    Returns how many helpers answered; if all did, `out` is the victim's result. */
-static uint32_t unmask(struct federation *f, uint32_t victim, uint32_t out[static WEIGHTS])
+static uint32_t victim_unmask(struct federation *f, uint32_t victim, uint32_t out[static WEIGHTS])
 {
     const struct gm_task_result *hidden = &f->hidden[victim];
     uint8_t said[SITES][SITES * SECRET];
     uint32_t answered = 0;
     for (uint32_t place = 0; place < SITES; place++)
-        answered += help_ask(f, victim, place, place, said[place]) == GM_OK;
-    federation_read(f, hidden->outputs + GM_OUTPUT_GRADIENTS,
-                    hidden->output_count - GM_OUTPUT_GRADIENTS, out, WEIGHTS * sizeof *out);
+        answered += reordered_shares_request(f, victim, place, place, said[place]) == GM_OK;
+    federation_outputs_read(f, hidden->outputs + GM_OUTPUT_GRADIENTS,
+                            hidden->output_count - GM_OUTPUT_GRADIENTS, out, WEIGHTS * sizeof *out);
     for (uint32_t i = 0; i < SITES && answered == SITES; i++) {
         const uint32_t before = (i + SITES - 1) % SITES;
         const uint8_t numbers[2] = {(uint8_t)(i + 1), (uint8_t)(before + 1)};
@@ -102,15 +103,15 @@ Test(site_sum_attack, in_version_1_the_broker_alone_unmasks_any_site)
     float honest[WEIGHTS] = {0};
     struct federation f;
     federation_open(&f, ALLOW_V1);
-    federation_level(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 0, EVERYBODY);
     for (uint32_t victim = 0; victim < SITES; victim++) {
-        cr_assert_eq(unmask(&f, victim, results[victim]), SITES, "%s", f.err.text);
+        cr_assert_eq(victim_unmask(&f, victim, results[victim]), SITES, "%s", f.err.text);
         history_erase(&f, victim);
     }
-    federation_level(&f, 0, 1, EVERYBODY);
+    federation_level_run(&f, 0, 1, EVERYBODY);
     cr_assert_eq(federation_sum(&f, 0, honest), SITES * PEOPLE);
     struct gm_task task = federation_task(&f, 0, 0, 0);
-    const double unit = gm_secagg_unit(&task);
+    const double unit = gm_secagg_fixed_point_unit(&task);
     for (int i = 0; i < WEIGHTS; i++) {
         const uint32_t sum = results[0][i] + results[1][i] + results[2][i];
         cr_assert_eq((float)((int32_t)sum * unit), honest[i]);
@@ -126,16 +127,16 @@ Test(site_sum_attack, in_version_2_no_site_answers_that_attack)
     float honest[WEIGHTS];
     struct federation f;
     federation_open(&f, "");
-    federation_level(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 0, EVERYBODY);
     for (uint32_t victim = 0; victim < SITES; victim++) {
-        cr_assert_eq(unmask(&f, victim, result), 0);
+        cr_assert_eq(victim_unmask(&f, victim, result), 0);
         /* The refusal is not just for the made-up result: the victim's real seal does not open. */
         const uint32_t other = (victim + 1) % SITES;
         uint8_t said[SITES * SECRET];
-        cr_assert_eq(help_ask(&f, victim, other, other, said), GM_REFUSED);
+        cr_assert_eq(reordered_shares_request(&f, victim, other, other, said), GM_REFUSED);
         cr_assert_not_null(strstr(f.err.text, "only 0 of 3 results"), "%s", f.err.text);
     }
-    federation_level(&f, 0, 1, EVERYBODY);
+    federation_level_run(&f, 0, 1, EVERYBODY);
     cr_assert_eq(federation_sum(&f, 0, honest), SITES * PEOPLE);
     federation_close(&f);
 }
@@ -144,11 +145,11 @@ Test(site_sum_attack, the_broker_cannot_talk_a_site_down_to_version_1)
 {
     struct federation f;
     federation_open(&f, "");
-    federation_level(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 0, EVERYBODY);
     for (uint32_t level = 0; level < 2; level++) {
         struct gm_task task = federation_task(&f, 0, level, 0);
         task.sum.version = GM_SECAGG_V1;
-        cr_assert_eq(federation_run(&f, f.sites[0], task, &f.help[0]), GM_REFUSED);
+        cr_assert_eq(federation_task_run(&f, f.sites[0], task, &f.help[0]), GM_REFUSED);
         cr_assert_not_null(strstr(f.err.text, "refuses version 1"), "%s", f.err.text);
     }
     federation_close(&f);
@@ -158,28 +159,28 @@ Test(site_sum_attack, the_broker_cannot_talk_a_site_down_to_version_1)
 Test(site_sum_attack, a_result_is_bound_to_every_key_of_its_job)
 {
     char card[GM_CARD_TEXT_SIZE];
-    const uint8_t seed[GM_KEY_SIZE] = {SITES}; /* of the stranger of federation_add */
+    const uint8_t seed[GM_KEY_SIZE] = {SITES}; /* of the stranger of federation_dataset_add */
     struct gm_key fourth;
     struct gm_card parsed;
     struct federation f;
     federation_open(&f, "");
-    federation_add(&f, 0, "a", 1, "", card);
+    federation_dataset_add(&f, 0, "a", 1, "", card);
     federation_restart(&f);
     cr_assert_eq(gm_card_parse(&parsed, card, NULL), GM_OK);
     f.house.job.recipe.sites[0] = gm_card_root(&parsed);
-    federation_level(&f, 0, 0, 3);
+    federation_level_run(&f, 0, 0, 3);
     struct gm_task task = federation_task(&f, 0, 1, 0);
     gm_key_from_seed(&fourth, seed);
     task.sum.keys[2] = fourth.public_key;
-    cr_assert_eq(federation_run(&f, f.sites[0], task, &f.help[0]), GM_REFUSED);
+    cr_assert_eq(federation_task_run(&f, f.sites[0], task, &f.help[0]), GM_REFUSED);
     cr_assert_not_null(strstr(f.err.text, "only 0 of 3 results"), "%s", f.err.text);
-    federation_level(&f, 0, 1, 3);
+    federation_level_run(&f, 0, 1, 3);
     federation_close(&f);
 }
 
 enum lie { LIE_NONE, LIE_WEIGHTS, LIE_SEED, LIE_PEOPLE, LIE_RATE, LIE_CLIP, LIE_COUNT };
 
-static struct gm_task lie_tell(struct federation *f, struct gm_task task, enum lie lie)
+static struct gm_task task_falsify(struct federation *f, struct gm_task task, enum lie lie)
 {
     float zeros[HOSPITAL_INPUTS * 8] = {0};
     const struct gm_tensor dead = {f->house.weights.outputs[0].desc, zeros};
@@ -198,16 +199,16 @@ static struct gm_task lie_tell(struct federation *f, struct gm_task task, enum l
 
 /* The others get a task from which they learn nothing, so that the sum is the first site's result
    and their noise. Returns of how many people the broker sees a sum. */
-static uint32_t lie_run(struct federation *f, uint32_t step, enum lie lie)
+static uint32_t falsified_round_run(struct federation *f, uint32_t step, enum lie lie)
 {
     float sum[WEIGHTS];
     for (uint32_t level = 0; level < 2; level++) {
         for (uint32_t i = 0; i < SITES; i++) {
             struct gm_task_result *out = level == 0 ? &f->hidden[i] : &f->help[i];
             const struct gm_task task =
-                lie_tell(f, federation_task(f, step, level, i), i == 0 ? LIE_NONE : lie);
-            if (federation_run(f, f->sites[i], task, out) != GM_OK)
-                cr_assert_eq(federation_run(f, NULL, federation_task(f, step, level, i), out),
+                task_falsify(f, federation_task(f, step, level, i), i == 0 ? LIE_NONE : lie);
+            if (federation_task_run(f, f->sites[i], task, out) != GM_OK)
+                cr_assert_eq(federation_task_run(f, NULL, federation_task(f, step, level, i), out),
                              GM_OK);
         }
     }
@@ -220,9 +221,9 @@ Test(site_sum_attack, sites_that_were_given_different_tasks_make_no_sum)
     federation_open(&old, ALLOW_V1);
     federation_open(&now, "");
     for (uint32_t lie = LIE_NONE; lie < LIE_COUNT; lie++) {
-        cr_assert_eq(lie_run(&old, lie, (enum lie)lie), SITES * PEOPLE, "lie %u", lie);
-        cr_assert_eq(lie_run(&now, lie, (enum lie)lie), lie == LIE_NONE ? SITES * PEOPLE : 0,
-                     "lie %u", lie);
+        cr_assert_eq(falsified_round_run(&old, lie, (enum lie)lie), SITES * PEOPLE, "lie %u", lie);
+        cr_assert_eq(falsified_round_run(&now, lie, (enum lie)lie),
+                     lie == LIE_NONE ? SITES * PEOPLE : 0, "lie %u", lie);
     }
     federation_close(&old);
     federation_close(&now);

@@ -19,15 +19,16 @@ static uint32_t sum_take(struct federation *f, uint32_t step, float *largest)
     return people;
 }
 
-static void refused(struct federation *f, int site, struct gm_task task, const char *why)
+static void task_refusal_expect(struct federation *f, int site, struct gm_task task,
+                                const char *why)
 {
     struct gm_task_result out = {.output_count = 0};
-    cr_assert_eq(federation_run(f, f->sites[site], task, &out), GM_REFUSED, "%s", why);
+    cr_assert_eq(federation_task_run(f, f->sites[site], task, &out), GM_REFUSED, "%s", why);
     cr_assert_not_null(strstr(f->err.text, why), "%s", f->err.text);
 }
 
 /* The same task for another dataset. */
-static struct gm_task for_card(struct gm_task task, const char *text)
+static struct gm_task task_with_dataset(struct gm_task task, const char *text)
 {
     struct gm_card card;
     cr_assert_eq(gm_card_parse(&card, text, NULL), GM_OK);
@@ -47,18 +48,18 @@ static void sums_check(const char *policy, enum gm_secagg_version version)
     const float most = 0.5f * 2 * SITES * (PEOPLE + 8);
     for (uint32_t step = 0; step < 4; step++) {
         const unsigned came = step == 0 ? EVERYBODY : EVERYBODY & ~(1U << (step - 1));
-        federation_level(&f, step, 0, came);
-        federation_level(&f, step, 1, came);
+        federation_level_run(&f, step, 0, came);
+        federation_level_run(&f, step, 1, came);
         cr_assert_eq(sum_take(&f, step, &largest), PEOPLE * (step == 0 ? SITES : SITES - 1));
         cr_assert(largest > 0 && largest < most, "%g", largest);
     }
     /* One leaves after it gave its part. */
-    federation_level(&f, 4, 0, EVERYBODY);
-    federation_level(&f, 4, 1, 5);
+    federation_level_run(&f, 4, 0, EVERYBODY);
+    federation_level_run(&f, 4, 1, 5);
     cr_assert_eq(sum_take(&f, 4, &largest), PEOPLE * SITES);
     cr_assert(largest > 0 && largest < most, "%g", largest);
     /* Two do: nothing is seen, and the job goes on. */
-    federation_level(&f, 4, 1, 4);
+    federation_level_run(&f, 4, 1, 4);
     cr_assert_eq(sum_take(&f, 4, &largest), 0);
     cr_assert_eq(largest, 0);
     federation_close(&f);
@@ -74,45 +75,45 @@ Test(site_sum_run, version_1_works_where_all_policies_allow_it)
     sums_check(ALLOW_V1, GM_SECAGG_V1);
 }
 
-static void once_check(const char *policy)
+static void single_unmasking_check(const char *policy)
 {
     static const char why[] = "helped to unmask another sum";
     char other[GM_CARD_TEXT_SIZE], more[128];
     struct federation f;
     federation_open(&f, policy);
-    federation_level(&f, 0, 0, EVERYBODY);
-    federation_level(&f, 0, 1, 1);
+    federation_level_run(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 1, 1);
     const struct gm_hash first = f.help[0].outputs_root;
-    federation_level(&f, 0, 1, 1);
+    federation_level_run(&f, 0, 1, 1);
     cr_assert(gm_hash_equal(&f.help[0].outputs_root, &first));
     /* It cost nothing: two steps were paid for. */
     cr_assert_eq(f.sites[0]->budgets[0].ledger.budget.steps, 2);
     /* As if the third had not come: with both sums its result would be seen. */
-    federation_level(&f, 0, 0, 3);
-    refused(&f, 0, federation_task(&f, 0, 1, 0), why);
+    federation_level_run(&f, 0, 0, 3);
+    task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), why);
     /* Neither a restart nor a dataset with another budget makes the site forget. */
     (void)snprintf(more, sizeof more, "%s, \"budget\": \"other\"", policy);
-    federation_add(&f, 0, "b", 0, more, other);
+    federation_dataset_add(&f, 0, "b", 0, more, other);
     federation_restart(&f);
-    refused(&f, 0, federation_task(&f, 0, 1, 0), why);
-    refused(&f, 0, for_card(federation_task(&f, 0, 1, 0), other), why);
+    task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), why);
+    task_refusal_expect(&f, 0, task_with_dataset(federation_task(&f, 0, 1, 0), other), why);
     /* Nor does removing the dataset that it helped for. */
     cr_assert_eq(gm_site_dataset_remove(federation_path(&f, 0, ""), "a", &f.err), GM_OK);
     federation_restart(&f);
-    refused(&f, 0, for_card(federation_task(&f, 0, 1, 0), other), why);
-    federation_level(&f, 0, 1, 2);
+    task_refusal_expect(&f, 0, task_with_dataset(federation_task(&f, 0, 1, 0), other), why);
+    federation_level_run(&f, 0, 1, 2);
     federation_close(&f);
 }
 
 Test(site_sum_run, a_key_helps_with_one_sum_of_a_round)
 {
-    once_check("");
-    once_check(ALLOW_V1);
+    single_unmasking_check("");
+    single_unmasking_check(ALLOW_V1);
 }
 
 /* The witness has signed an entry that the first site's budget "other" does not have. */
-static void entry_lose(struct federation *f, const struct gm_vkey *witness,
-                       const struct gm_key *key)
+static void budget_rollback_fake(struct federation *f, const struct gm_vkey *witness,
+                                 const struct gm_key *key)
 {
     const struct gm_checkpoint seen = {.size = 1, .unix_s = 1};
     char text[GM_NOTE_TEXT_MAX] = "";
@@ -146,12 +147,12 @@ Test(site_sum_run, no_dataset_helps_while_another_budget_is_an_old_copy)
         more, sizeof more,
         ", \"budget\": \"other\", \"witness\": {\"vkey\": \"%s\", \"checkpoint\": \"%s\"}",
         gm_vkey_text(vkey, &witness), gm_folder_path(&f.folder, "seen"));
-    federation_add(&f, 0, "b", 0, more, card);
+    federation_dataset_add(&f, 0, "b", 0, more, card);
     federation_restart(&f);
-    federation_level(&f, 0, 0, EVERYBODY);
-    federation_level(&f, 0, 1, 1); /* a witness who is only late holds up no other dataset */
-    entry_lose(&f, &witness, &key);
-    cr_assert_eq(federation_run(&f, f.sites[0], federation_task(&f, 0, 1, 0), &f.help[0]),
+    federation_level_run(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 1, 1); /* a witness who is only late holds up no other dataset */
+    budget_rollback_fake(&f, &witness, &key);
+    cr_assert_eq(federation_task_run(&f, f.sites[0], federation_task(&f, 0, 1, 0), &f.help[0]),
                  GM_UNTRUSTED);
     cr_assert_not_null(strstr(f.err.text, "an old copy"), "%s", f.err.text);
     federation_close(&f);
@@ -192,14 +193,14 @@ Test(site_sum_run, a_job_runs_again_after_a_site_has_added_its_data_anew)
     struct gm_card card;
     float largest;
     federation_open(&f, "");
-    federation_level(&f, 0, 0, EVERYBODY);
-    federation_level(&f, 0, 1, EVERYBODY);
-    federation_add(&f, 2, "a", 0, "", f.cards[2]);
+    federation_level_run(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 1, EVERYBODY);
+    federation_dataset_add(&f, 2, "a", 0, "", f.cards[2]);
     federation_restart(&f);
     cr_assert_eq(gm_card_parse(&card, f.cards[2], NULL), GM_OK);
     f.house.job.recipe.sites[2] = gm_card_root(&card);
-    federation_level(&f, 0, 0, EVERYBODY);
-    federation_level(&f, 0, 1, EVERYBODY);
+    federation_level_run(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 1, EVERYBODY);
     cr_assert_eq(sum_take(&f, 0, &largest), PEOPLE * SITES);
     federation_close(&f);
 }
@@ -211,21 +212,21 @@ static void peers_check(const char *policy)
     struct gm_key stranger;
     federation_open(&f, policy);
     gm_key_from_seed(&stranger, seed);
-    federation_level(&f, 0, 0, 6);
+    federation_level_run(&f, 0, 0, 6);
     for (uint32_t level = 0; level < 2; level++) {
         struct gm_task task = federation_task(&f, 0, level, 0);
         task.sum.keys[1] = stranger.public_key;
-        refused(&f, 0, task, "not among the peers");
+        task_refusal_expect(&f, 0, task, "not among the peers");
         task = federation_task(&f, 0, level, 0);
         task.sum.keys[1] = task.sum.keys[2];
-        refused(&f, 0, task, "twice");
+        task_refusal_expect(&f, 0, task, "twice");
         task = federation_task(&f, 0, level, 0);
         task.sum.own = 1;
-        refused(&f, 0, task, "another key for this site");
+        task_refusal_expect(&f, 0, task, "another key for this site");
     }
     struct gm_task plain = federation_task(&f, 0, 0, 0);
     plain.sum.part = GM_SECAGG_NONE;
-    refused(&f, 0, plain, "its results are for secure aggregation");
+    task_refusal_expect(&f, 0, plain, "its results are for secure aggregation");
     cr_assert_eq(f.sites[0]->budgets[0].ledger.count, 0);
     federation_close(&f);
 }
@@ -251,13 +252,13 @@ Test(site_sum_run, the_broker_cannot_pick_a_few_of_many_peers)
     struct federation f;
     federation_open(&f, "");
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        federation_add(&f, 0, "a", cases[i].strangers, cases[i].more, card);
+        federation_dataset_add(&f, 0, "a", cases[i].strangers, cases[i].more, card);
         federation_restart(&f);
-        const struct gm_task task = for_card(federation_task(&f, 0, 0, 0), card);
+        const struct gm_task task = task_with_dataset(federation_task(&f, 0, 0, 0), card);
         if (cases[i].why != NULL)
-            refused(&f, 0, task, cases[i].why);
+            task_refusal_expect(&f, 0, task, cases[i].why);
         else
-            cr_assert_eq(federation_run(&f, f.sites[0], task, &f.hidden[0]), GM_OK);
+            cr_assert_eq(federation_task_run(&f, f.sites[0], task, &f.hidden[0]), GM_OK);
     }
     federation_close(&f);
 }
@@ -267,22 +268,22 @@ Test(site_sum_run, an_upgrade_ends_version_1_and_gives_nothing_back)
     char warning[GM_SITE_WARNING_SIZE];
     struct federation f;
     federation_open(&f, ALLOW_V1 ", \"steps\": 4");
-    federation_level(&f, 0, 0, EVERYBODY);
+    federation_level_run(&f, 0, 0, EVERYBODY);
     cr_assert(gm_site_dataset_warning(&f.sites[0]->sets[0], "w", warning));
     cr_assert_not_null(strstr(warning, "gradmill data upgrade a --dir w"), "%s", warning);
     cr_assert_eq(gm_site_dataset_upgrade(federation_path(&f, 0, ""), "a", &f.err), GM_OK);
     federation_restart(&f);
     cr_assert(!gm_site_dataset_warning(&f.sites[0]->sets[0], "w", warning));
     cr_assert_eq(f.sites[0]->budgets[0].ledger.budget.steps, 2);
-    refused(&f, 0, federation_task(&f, 0, 1, 0), "refuses version 1");
-    refused(&f, 0, federation_task(&f, 1, 0, 0), "refuses version 1");
+    task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), "refuses version 1");
+    task_refusal_expect(&f, 0, federation_task(&f, 1, 0, 0), "refuses version 1");
     for (uint32_t step = 1; step <= 2; step++) {
         struct gm_task task = federation_task(&f, step, 0, 0);
         task.sum.version = GM_SECAGG_V2;
         if (step == 1)
-            cr_assert_eq(federation_run(&f, f.sites[0], task, &f.hidden[0]), GM_OK);
+            cr_assert_eq(federation_task_run(&f, f.sites[0], task, &f.hidden[0]), GM_OK);
         else
-            refused(&f, 0, task, "its 4 steps are done");
+            task_refusal_expect(&f, 0, task, "its 4 steps are done");
     }
     federation_close(&f);
 }

@@ -47,7 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     for (size_t before = size_bytes; gm_csv_row_next(&csv, &rest, true, &row);
          before = rest.size_bytes) {
         assert(rest.size_bytes < before && gm_csv_row_lines(row) <= row.size_bytes + 1);
-        if (gm_csv_row_empty(row) || (csv.separator == 0 && gm_csv_hint_take(&csv, row)))
+        if (gm_csv_row_empty(row) || (csv.separator == 0 && gm_csv_separator_line_parse(&csv, row)))
             continue;
         if (csv.separator == 0)
             csv.separator = gm_csv_separator_of(row, ',');

@@ -40,7 +40,7 @@ static void queries_open(void)
     (void)atexit(queries_close);
 }
 
-static void check(struct kit_query *q, struct gm_bytes evidence)
+static void evidence_check(struct kit_query *q, struct gm_bytes evidence)
 {
     const struct gm_evidence_case cases[2] = {q->asked, q->asked};
     const struct gm_bytes sides[2] = {gm_buf_view(&q->evidence), evidence};
@@ -55,7 +55,7 @@ static void check(struct kit_query *q, struct gm_bytes evidence)
     assert(difference.valid[0] && difference.valid[1] == honest && !difference.found);
 }
 
-static void decode(struct gm_bytes bytes)
+static void segment_and_query_decode(struct gm_bytes bytes)
 {
     struct gm_bytes rest = bytes;
     struct gm_segment segment;
@@ -65,7 +65,7 @@ static void decode(struct gm_bytes bytes)
     if (gm_segment_decode(bytes, &segment, NULL) == GM_OK) {
         gm_segment_encode(&segment, &again);
         assert(gm_bytes_equal(gm_buf_view(&again), bytes));
-    } else if (gm_query_take(&rest, &query, NULL) == GM_OK) {
+    } else if (gm_query_decode_next(&rest, &query, NULL) == GM_OK) {
         gm_query_encode(&query, &again);
         assert(gm_bytes_equal(gm_buf_view(&again),
                               (struct gm_bytes){bytes.data, bytes.size_bytes - rest.size_bytes}));
@@ -85,13 +85,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     struct kit_query *q = &queries[data[0] / 2 % QUERIES];
     const struct gm_bytes rest = {data + 1, size_bytes - 1};
     if (data[0] % 2 == 0) {
-        decode(rest);
-        check(q, rest);
+        segment_and_query_decode(rest);
+        evidence_check(q, rest);
         return 0;
     }
     struct gm_buf evidence;
     zero_case_patch(&evidence, gm_buf_view(&q->evidence), rest.data, rest.size_bytes);
-    check(q, gm_buf_view(&evidence));
+    evidence_check(q, gm_buf_view(&evidence));
     gm_buf_fini(&evidence);
     return 0;
 }

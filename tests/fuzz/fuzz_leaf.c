@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
     else if (leaf.kind == GM_LEAF_PAYOUT)
         gm_leaf_put_payout(&again, leaf.token);
     else if (leaf.kind == GM_LEAF_OTHER)
-        gm_leaf_put_other(&again, leaf.token);
+        gm_leaf_put_other_checkpoint(&again, leaf.token);
     else if (leaf.parts == 1) /* else the writer wants the rows of all */
         gm_leaf_put_day(&again, leaf.day, leaf.rows, leaf.row_count, 0);
     else

@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
-static void record_use(const struct gm_provenance *record)
+static void record_round_trip(const struct gm_provenance *record)
 {
     for (size_t i = 0; i < json_array_size(record->files); i++) {
         const char *name =
@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
         fuzz_refused(status, &err);
         return 0;
     }
-    record_use(&record);
+    record_round_trip(&record);
     status = gm_provenance_merge(&record, true, &err);
     char *text = gm_provenance_dump(record.root);
     assert(status == GM_OK && text != NULL);

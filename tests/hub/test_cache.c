@@ -38,7 +38,7 @@ static void variables_clear(void)
     (void)unsetenv("XDG_CACHE_HOME");
 }
 
-static void found_below(const struct gm_folder *home, const char *cache, const char *name)
+static void found_in_cache_expect(const struct gm_folder *home, const char *cache, const char *name)
 {
     char *folder = NULL;
     struct gm_error err = {0};
@@ -58,13 +58,13 @@ Test(hub, a_model_is_found_where_the_variables_say)
     model_put(&home, "models", "models--gpt2");
     variables_clear();
     (void)setenv("HOME", home.path, 1);
-    found_below(&home, "/.cache/", "org/some.model");
+    found_in_cache_expect(&home, "/.cache/", "org/some.model");
     (void)setenv("XDG_CACHE_HOME", gm_folder_path(&home, "xdg"), 1);
-    found_below(&home, "/xdg/", "org/some.model");
+    found_in_cache_expect(&home, "/xdg/", "org/some.model");
     (void)setenv("HF_HOME", "~/mine", 1);
-    found_below(&home, "/mine/hub/", "org/some.model");
+    found_in_cache_expect(&home, "/mine/hub/", "org/some.model");
     (void)setenv("HF_HUB_CACHE", gm_folder_path(&home, "models"), 1);
-    found_below(&home, "/models/", "gpt2");
+    found_in_cache_expect(&home, "/models/", "gpt2");
     gm_folder_free(&home);
 }
 

@@ -21,7 +21,7 @@ struct machine {
 };
 
 /* Returns the path for a name, whose folder is made and whose last file is removed. */
-static inline const char *place(const struct machine *machine, const char *name)
+static inline const char *path_prepare(const struct machine *machine, const char *name)
 {
     const char *path = gm_folder_path(&machine->root, name);
     char *folder = gm_path_folder(path);
@@ -32,10 +32,11 @@ static inline const char *place(const struct machine *machine, const char *name)
 }
 
 GM_PRINTF(3, 4)
-static inline void say(const struct machine *machine, const char *name, const char *format, ...)
+static inline void file_printf(const struct machine *machine, const char *name, const char *format,
+                               ...)
 {
     va_list args;
-    FILE *file = fopen(place(machine, name), "w");
+    FILE *file = fopen(path_prepare(machine, name), "w");
     cr_assert_not_null(file);
     va_start(args, format);
     vfprintf(file, format, args);
@@ -43,9 +44,9 @@ static inline void say(const struct machine *machine, const char *name, const ch
     cr_assert_eq(fclose(file), 0);
 }
 
-static inline void lead(const struct machine *machine, const char *name, const char *target)
+static inline void symlink_put(const struct machine *machine, const char *name, const char *target)
 {
-    cr_assert_eq(symlink(target, place(machine, name)), 0);
+    cr_assert_eq(symlink(target, path_prepare(machine, name)), 0);
 }
 
 /* The machine has a card with this driver, unless that is NULL. */
@@ -54,17 +55,17 @@ static inline struct machine machine_new(const char *driver)
     struct machine machine = {.root = gm_folder_new()};
     char text[64];
     snprintf(text, sizeof text, "%d", (int)getpid());
-    lead(&machine, "proc/self", text);
-    say(&machine, CARD "power/runtime_status", "active\n");
-    say(&machine, CARD "drm/renderD128/dev", "226:128\n");
+    symlink_put(&machine, "proc/self", text);
+    file_printf(&machine, CARD "power/runtime_status", "active\n");
+    file_printf(&machine, CARD "drm/renderD128/dev", "226:128\n");
     snprintf(text, sizeof text, "../../../bus/pci/drivers/%s", driver != NULL ? driver : "");
     if (driver != NULL)
-        lead(&machine, CARD "driver", text);
+        symlink_put(&machine, CARD "driver", text);
     return machine;
 }
 
 /* Lets a second pass, and reads the card. */
-static inline const struct gm_sensors_reading *tick(struct machine *machine)
+static inline const struct gm_sensors_reading *sensors_tick(struct machine *machine)
 {
     const struct gm_device_info gpu = {.backend = "opencl", .pci = "0000:6A:00.0"};
     if (machine->sensors == NULL)

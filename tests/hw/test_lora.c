@@ -14,8 +14,8 @@ static struct gm_device *cpu_open(uint64_t memory_bytes)
     return device;
 }
 
-static enum gm_status measure(uint64_t memory_bytes, double flops_max, bool (*stop)(void *),
-                              struct gm_figure *out)
+static enum gm_status lora_measure(uint64_t memory_bytes, double flops_max, bool (*stop)(void *),
+                                   struct gm_figure *out)
 {
     const struct gm_bench_calls calls = {.stop = stop};
     const struct gm_lora_effort effort = {flops_max, 1, &calls};
@@ -26,7 +26,7 @@ static enum gm_status measure(uint64_t memory_bytes, double flops_max, bool (*st
     return status;
 }
 
-static bool always(void *ctx)
+static bool stop_always(void *ctx)
 {
     (void)ctx;
     return true;
@@ -65,26 +65,26 @@ Test(lora, a_cut_stands_for_the_whole_job)
 {
     struct gm_report_figures figures = {.count = 1};
     const struct gm_figure *figure = &figures.list[0];
-    cr_assert_eq(measure(UINT64_C(2) << 30, SMALLEST_FLOPS, NULL, &figures.list[0]), GM_OK);
+    cr_assert_eq(lora_measure(UINT64_C(2) << 30, SMALLEST_FLOPS, NULL, &figures.list[0]), GM_OK);
     cr_assert_str_eq(figure->name, "LoRA 135M, 2 x 512, scaled");
     cr_assert(figure->sample_count == 1 && figure->samples_ns[0] > 0 && figure->work == 1024);
     cr_assert(figure->flops > 5e11 && figure->flops < 9e11);
     cr_assert_eq(figure->profile, GM_PROFILE_EXACT);
-    cr_assert_eq(gm_lora_find(&figures, GM_LORA), figure);
-    cr_assert_null(gm_lora_find(&figures, GM_QLORA));
+    cr_assert_eq(gm_lora_measurement_find(&figures, GM_LORA), figure);
+    cr_assert_null(gm_lora_measurement_find(&figures, GM_QLORA));
 }
 
 Test(lora, a_device_too_slow_or_too_small_for_the_job_has_no_figure)
 {
     struct gm_figure figure;
-    cr_assert_eq(measure(0, 1e9, NULL, &figure), GM_OK);
+    cr_assert_eq(lora_measure(0, 1e9, NULL, &figure), GM_OK);
     cr_assert_eq(figure.sample_count, 0);
     /* The cut would fit both, and the weights the second. */
     for (uint64_t mib = 200; mib <= 300; mib += 100) {
-        cr_assert_eq(measure(mib << 20, SMALLEST_FLOPS, NULL, &figure), GM_OK);
+        cr_assert_eq(lora_measure(mib << 20, SMALLEST_FLOPS, NULL, &figure), GM_OK);
         cr_assert_eq(figure.sample_count, 0);
     }
-    cr_assert_eq(measure(0, SMALLEST_FLOPS, always, &figure), GM_CANCELLED);
+    cr_assert_eq(lora_measure(0, SMALLEST_FLOPS, stop_always, &figure), GM_CANCELLED);
 }
 
 /* A run fails on NaN or infinity. */

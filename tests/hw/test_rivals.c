@@ -10,7 +10,7 @@ static struct machine m;
 static struct gm_rival_watch watch;
 static char name[GM_LIMITS_NAME_SIZE];
 
-static const char *of(int pid, const char *file)
+static const char *proc_path(int pid, const char *file)
 {
     static char path[64];
     snprintf(path, sizeof path, "proc/%d/%s", pid, file);
@@ -18,41 +18,41 @@ static const char *of(int pid, const char *file)
 }
 
 /* The kernel cuts `comm` at 15 bytes. */
-static void process(int pid, const char *comm, const char *program, const char *argument)
+static void process_add(int pid, const char *comm, const char *program, const char *argument)
 {
-    say(&m, of(pid, "comm"), "%.15s\n", comm);
-    say(&m, of(pid, "cmdline"), "%s%c%s%c", program, 0, argument, 0);
+    file_printf(&m, proc_path(pid, "comm"), "%.15s\n", comm);
+    file_printf(&m, proc_path(pid, "cmdline"), "%s%c%s%c", program, 0, argument, 0);
 }
 
-static void begin(const char *driver)
+static void machine_setup(const char *driver)
 {
     m = machine_new(driver);
     watch = (struct gm_rival_watch){0};
     cr_assert_eq(setenv("GM_FAKE_NVML", gm_folder_path(&m.root, "nvml"), 1), 0);
-    process(10, "gnome-shell", "/usr/bin/gnome-shell", "");
-    process(11, "Discord", "/opt/discord/Discord --type=gpu-process --lang=en", "");
-    process(12, "GameThread", "Z:\\games\\Black Myth\\b1-Win64-Shipping.exe", "-dx12");
-    process(13, "gradmill", "/usr/bin/gradmill", "worker");
-    process(14, "gradmill", "/usr/bin/gradmill", "train");
+    process_add(10, "gnome-shell", "/usr/bin/gnome-shell", "");
+    process_add(11, "Discord", "/opt/discord/Discord --type=gpu-process --lang=en", "");
+    process_add(12, "GameThread", "Z:\\games\\Black Myth\\b1-Win64-Shipping.exe", "-dx12");
+    process_add(13, "gradmill", "/usr/bin/gradmill", "worker");
+    process_add(14, "gradmill", "/usr/bin/gradmill", "train");
 }
 
-static enum gm_limits_answer look(void)
+static enum gm_limits_answer rival_poll(void)
 {
-    tick(&m);
-    return gm_rival_on_gpu(&watch, &m.reading, m.now_ms, name);
+    sensors_tick(&m);
+    return gm_rival_find_on_gpu(&watch, &m.reading, m.now_ms, name);
 }
 
-static enum gm_limits_answer after(int seconds)
+static enum gm_limits_answer rival_poll_for(int seconds)
 {
     while (--seconds > 0)
-        look();
-    return look();
+        rival_poll();
+    return rival_poll();
 }
 
-static void stays(enum gm_limits_answer answer)
+static void steady_answer_expect(enum gm_limits_answer answer)
 {
     for (int i = 0; i < 40; i++)
-        cr_assert_eq(look(), answer, "after %d s, with \"%s\"", i, name);
+        cr_assert_eq(rival_poll(), answer, "after %d s, with \"%s\"", i, name);
 }
 
 /* ---- NVIDIA ---- */
@@ -68,13 +68,13 @@ Test(rivals, on_nvidia_a_game_counts_but_neither_the_desktop_nor_a_worker)
         {"compute 14 500 50", "gradmill"},
         {"graphics 999 6000 0", ""},
     };
-    begin("nvidia");
+    machine_setup("nvidia");
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        say(&m, "nvml/0", DESKTOP "self 0 9000 100\ncompute 13 4000 60\n");
-        cr_assert_eq(after(30), GM_LIMITS_NO);
-        stays(GM_LIMITS_NO);
-        say(&m, "nvml/0", DESKTOP "self 0 9000 50\n%s\n", cases[i][0]);
-        cr_assert_eq(after(3), GM_LIMITS_YES, "%s", cases[i][0]);
+        file_printf(&m, "nvml/0", DESKTOP "self 0 9000 100\ncompute 13 4000 60\n");
+        cr_assert_eq(rival_poll_for(30), GM_LIMITS_NO);
+        steady_answer_expect(GM_LIMITS_NO);
+        file_printf(&m, "nvml/0", DESKTOP "self 0 9000 50\n%s\n", cases[i][0]);
+        cr_assert_eq(rival_poll_for(3), GM_LIMITS_YES, "%s", cases[i][0]);
         cr_assert_str_eq(name, cases[i][1]);
     }
     machine_free(&m);
@@ -82,81 +82,82 @@ Test(rivals, on_nvidia_a_game_counts_but_neither_the_desktop_nor_a_worker)
 
 Test(rivals, a_closed_device_does_not_hide_the_only_other_program)
 {
-    begin("nvidia");
-    say(&m, "nvml/0", "%s", "");
-    cr_assert(tick(&m)->has_others && m.reading.others == 0);
-    say(&m, "nvml/0", "self 0 0 0\ncompute 14 5000 90\n");
-    cr_assert_eq(tick(&m)->others, 1);
-    stays(GM_LIMITS_YES);
+    machine_setup("nvidia");
+    file_printf(&m, "nvml/0", "%s", "");
+    cr_assert(sensors_tick(&m)->has_others && m.reading.others == 0);
+    file_printf(&m, "nvml/0", "self 0 0 0\ncompute 14 5000 90\n");
+    cr_assert_eq(sensors_tick(&m)->others, 1);
+    steady_answer_expect(GM_LIMITS_YES);
     machine_free(&m);
 }
 
 Test(rivals, in_a_container_the_worker_learns_which_of_the_hosts_ids_is_its_own)
 {
-    begin("nvidia");
+    machine_setup("nvidia");
     /* The host's process 10 is not the container's, and at first it looks more like the worker. */
-    say(&m, "nvml/0", "self 70001 4000 50\ncompute 10 9000 50\n");
-    cr_assert_eq(after(3), GM_LIMITS_YES);
+    file_printf(&m, "nvml/0", "self 70001 4000 50\ncompute 10 9000 50\n");
+    cr_assert_eq(rival_poll_for(3), GM_LIMITS_YES);
     gm_sensors_closed_set(m.sensors, true);
-    say(&m, "nvml/0", "self 0 0 0\ncompute 10 9000 100\n");
-    stays(GM_LIMITS_YES);
+    file_printf(&m, "nvml/0", "self 0 0 0\ncompute 10 9000 100\n");
+    steady_answer_expect(GM_LIMITS_YES);
     cr_assert_str_eq(name, "");
-    say(&m, "nvml/0", "self 0 0 0\ncompute 10 2000 0\n");
-    cr_assert_eq(after(30), GM_LIMITS_NO);
+    file_printf(&m, "nvml/0", "self 0 0 0\ncompute 10 2000 0\n");
+    cr_assert_eq(rival_poll_for(30), GM_LIMITS_NO);
     gm_sensors_closed_set(m.sensors, false);
-    say(&m, "nvml/0", "self 70001 500 100\ncompute 10 2000 0\n");
-    stays(GM_LIMITS_NO);
-    say(&m, "nvml/0", "self 70001 9000 100\ncompute 10 2000 0\n");
-    stays(GM_LIMITS_NO);
+    file_printf(&m, "nvml/0", "self 70001 500 100\ncompute 10 2000 0\n");
+    steady_answer_expect(GM_LIMITS_NO);
+    file_printf(&m, "nvml/0", "self 70001 9000 100\ncompute 10 2000 0\n");
+    steady_answer_expect(GM_LIMITS_NO);
     machine_free(&m);
 }
 
 Test(rivals, without_lists_of_processes_the_whole_card_counts_only_while_it_is_closed)
 {
-    begin("nvidia");
-    say(&m, "nvml/0", "fail processes 3\nself 0 9000 100\n");
-    stays(GM_LIMITS_NO);
+    machine_setup("nvidia");
+    file_printf(&m, "nvml/0", "fail processes 3\nself 0 9000 100\n");
+    steady_answer_expect(GM_LIMITS_NO);
     gm_sensors_closed_set(m.sensors, true);
-    say(&m, "nvml/0", "fail processes 3\nself 0 0 0\ngraphics 12 6000 0\n");
-    cr_assert_eq(after(3), GM_LIMITS_YES);
+    file_printf(&m, "nvml/0", "fail processes 3\nself 0 0 0\ngraphics 12 6000 0\n");
+    cr_assert_eq(rival_poll_for(3), GM_LIMITS_YES);
     machine_free(&m);
 }
 
 Test(rivals, an_nvidia_card_is_unknown_only_while_its_driver_is_absent_or_has_lost_it)
 {
-    begin("nvidia");
-    stays(GM_LIMITS_UNKNOWN);
-    say(&m, "nvml/0", "temperature 71\n");
-    cr_assert_eq(after(5), GM_LIMITS_NO);
+    machine_setup("nvidia");
+    steady_answer_expect(GM_LIMITS_UNKNOWN);
+    file_printf(&m, "nvml/0", "temperature 71\n");
+    cr_assert_eq(rival_poll_for(5), GM_LIMITS_NO);
     cr_assert(m.reading.has_temperature && m.reading.temperature_mc == 71000);
-    say(&m, "nvml/0", "fail all 15\n");
-    stays(GM_LIMITS_UNKNOWN);
+    file_printf(&m, "nvml/0", "fail all 15\n");
+    steady_answer_expect(GM_LIMITS_UNKNOWN);
     cr_assert(!m.reading.has_temperature && !m.reading.has_power && !m.reading.has_others);
-    say(&m, "nvml/0", "fail temperature 999\n");
-    cr_assert_eq(look(), GM_LIMITS_NO);
+    file_printf(&m, "nvml/0", "fail temperature 999\n");
+    cr_assert_eq(rival_poll(), GM_LIMITS_NO);
     cr_assert(!m.reading.has_temperature && m.reading.has_power);
     /* The stand-in aborts if any call reads this file. */
-    say(&m, "nvml/0", "woken\n");
-    say(&m, CARD "power/runtime_status", "suspended\n");
-    stays(GM_LIMITS_NO);
+    file_printf(&m, "nvml/0", "woken\n");
+    file_printf(&m, CARD "power/runtime_status", "suspended\n");
+    steady_answer_expect(GM_LIMITS_NO);
     cr_assert(m.reading.has_temperature && m.reading.has_power && m.reading.has_others);
     machine_free(&m);
 }
 
 /* ---- AMD and Intel ---- */
 
-static void amd_card(int percent, long long used_mib)
+static void amd_card_write(int percent, long long used_mib)
 {
-    say(&m, CARD "gpu_busy_percent", "%d\n", percent);
-    say(&m, CARD "mem_info_vram_used", "%lld\n", used_mib << 20);
-    say(&m, CARD "mem_info_vram_total", "%lld\n", 24ll << 30);
+    file_printf(&m, CARD "gpu_busy_percent", "%d\n", percent);
+    file_printf(&m, CARD "mem_info_vram_used", "%lld\n", used_mib << 20);
+    file_printf(&m, CARD "mem_info_vram_total", "%lld\n", 24ll << 30);
 }
 
 /* The client has kept an engine busy for this share of all the time until the next look. */
-static void amd_client(int pid, int mib, const char *engine, int percent)
+static void amd_fdinfo_write(int pid, int mib, const char *engine, int percent)
 {
-    lead(&m, of(pid, "fd/5"), "/dev/dri/renderD128");
-    say(&m, of(pid, "fdinfo/5"),
+    symlink_put(&m, proc_path(pid, "fd/5"), "/dev/dri/renderD128");
+    file_printf(
+        &m, proc_path(pid, "fdinfo/5"),
         "pos:\t0\ndrm-driver:\tamdgpu\ndrm-client-id:\t%d\ndrm-pdev:\t0000:6a:00.0\n"
         "drm-memory-vram:\t%d KiB\ndrm-memory-gtt:\t9000000 KiB\ndrm-resident-vram:\t%d MiB\n"
         "drm-engine-%s:\t%llu ns\n",
@@ -165,35 +166,36 @@ static void amd_client(int pid, int mib, const char *engine, int percent)
 
 Test(rivals, on_amd_a_client_counts_once_and_only_for_its_own_card_and_not_for_video)
 {
-    begin("amdgpu");
-    amd_card(100, 11000);
-    process(15, "mpv", "mpv", "film.mkv");
-    lead(&m, of(14, "fd/5"), "/dev/dri/renderD129");
-    say(&m, of(14, "fdinfo/5"), "drm-client-id:\t1\ndrm-memory-vram:\t9000000 KiB\n");
-    lead(&m, of(15, "fd/6"), "/dev/dri/renderD128");
-    lead(&m, of(15, "fdinfo/6"), "5");
+    machine_setup("amdgpu");
+    amd_card_write(100, 11000);
+    process_add(15, "mpv", "mpv", "film.mkv");
+    symlink_put(&m, proc_path(14, "fd/5"), "/dev/dri/renderD129");
+    file_printf(&m, proc_path(14, "fdinfo/5"),
+                "drm-client-id:\t1\ndrm-memory-vram:\t9000000 KiB\n");
+    symlink_put(&m, proc_path(15, "fd/6"), "/dev/dri/renderD128");
+    symlink_put(&m, proc_path(15, "fdinfo/6"), "5");
     for (int s = 0; s < 44; s++) {
-        amd_client(getpid(), 9000, "compute", 0); /* ROCm's queues are not timed. */
-        amd_client(15, 1000, "dec", 60);
+        amd_fdinfo_write(getpid(), 9000, "compute", 0); /* ROCm's queues are not timed. */
+        amd_fdinfo_write(15, 1000, "dec", 60);
         if (s >= 40)
-            amd_client(12, 300, "gfx", 40);
-        cr_assert_eq(look(), s < 43 ? GM_LIMITS_NO : GM_LIMITS_YES, "after %d s", s);
+            amd_fdinfo_write(12, 300, "gfx", 40);
+        cr_assert_eq(rival_poll(), s < 43 ? GM_LIMITS_NO : GM_LIMITS_YES, "after %d s", s);
     }
     cr_assert_str_eq(name, "b1-Win64-Shipping.exe");
-    place(&m, of(12, "fd/5"));
-    cr_assert_eq(after(30), GM_LIMITS_NO);
+    path_prepare(&m, proc_path(12, "fd/5"));
+    cr_assert_eq(rival_poll_for(30), GM_LIMITS_NO);
     machine_free(&m);
 }
 
 Test(rivals, an_old_process_that_opens_the_card_is_found_in_its_turn)
 {
     const struct timespec long_ago[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
-    begin("amdgpu");
-    amd_card(0, 0);
-    cr_assert_eq(look(), GM_LIMITS_NO);
-    amd_client(14, 2000, "compute", 0);
+    machine_setup("amdgpu");
+    amd_card_write(0, 0);
+    cr_assert_eq(rival_poll(), GM_LIMITS_NO);
+    amd_fdinfo_write(14, 2000, "compute", 0);
     cr_assert_eq(utimensat(AT_FDCWD, gm_folder_path(&m.root, "proc/14"), long_ago, 0), 0);
-    cr_assert_eq(after(10), GM_LIMITS_YES);
+    cr_assert_eq(rival_poll_for(10), GM_LIMITS_YES);
     machine_free(&m);
 }
 
@@ -201,11 +203,11 @@ Test(rivals, a_service_that_sees_no_other_process_takes_its_own_use_from_the_who
 {
     static const int games[][2] = {{100, 10500}, {40, 15000}}; /* One loads, and one is paused. */
     for (int game = 0; game < 2; game++) {
-        begin("amdgpu");
+        machine_setup("amdgpu");
         for (int s = 0; s < 43; s++) {
-            amd_card(s < 40 ? 55 : games[game][0], s < 40 ? 10500 : games[game][1]);
-            amd_client(getpid(), 9000, "compute", 40);
-            cr_assert_eq(look(), s < 42 ? GM_LIMITS_NO : GM_LIMITS_YES, "after %d s", s);
+            amd_card_write(s < 40 ? 55 : games[game][0], s < 40 ? 10500 : games[game][1]);
+            amd_fdinfo_write(getpid(), 9000, "compute", 40);
+            cr_assert_eq(rival_poll(), s < 42 ? GM_LIMITS_NO : GM_LIMITS_YES, "after %d s", s);
         }
         machine_free(&m);
     }
@@ -213,27 +215,27 @@ Test(rivals, a_service_that_sees_no_other_process_takes_its_own_use_from_the_who
 
 Test(rivals, a_kernel_without_fdinfo_does_not_make_the_worker_yield_to_itself)
 {
-    begin("amdgpu");
-    amd_card(100, 20000);
-    stays(GM_LIMITS_NO);
+    machine_setup("amdgpu");
+    amd_card_write(100, 20000);
+    steady_answer_expect(GM_LIMITS_NO);
     gm_sensors_closed_set(m.sensors, true);
-    amd_card(100, 500);
-    cr_assert_eq(after(3), GM_LIMITS_YES);
+    amd_card_write(100, 500);
+    cr_assert_eq(rival_poll_for(3), GM_LIMITS_YES);
     machine_free(&m);
 }
 
 Test(rivals, xe_counts_a_clients_load_in_cycles)
 {
-    begin("xe");
-    lead(&m, of(12, "fd/5"), "/dev/dri/renderD128");
+    machine_setup("xe");
+    symlink_put(&m, proc_path(12, "fd/5"), "/dev/dri/renderD128");
     for (int s = 0, cycles = 0; s < 43; s++) {
         cycles += s < 40 ? 1920000 : 9600000;
-        say(&m, of(12, "fdinfo/5"),
-            "drm-driver:\txe\ndrm-client-id:\t4\ndrm-total-vram0:\t300 MiB\n"
-            "drm-resident-vram0:\t300 MiB\ndrm-cycles-rcs:\t%d\ndrm-total-cycles-rcs:\t%d\n"
-            "drm-cycles-ccs:\t0\ndrm-total-cycles-ccs:\t%d\ndrm-engine-capacity-ccs:\t4\n",
-            cycles, s * 19200000, s * 19200000);
-        cr_assert_eq(look(), s < 42 ? GM_LIMITS_NO : GM_LIMITS_YES, "after %d s", s);
+        file_printf(&m, proc_path(12, "fdinfo/5"),
+                    "drm-driver:\txe\ndrm-client-id:\t4\ndrm-total-vram0:\t300 MiB\n"
+                    "drm-resident-vram0:\t300 MiB\ndrm-cycles-rcs:\t%d\ndrm-total-cycles-rcs:\t%d\n"
+                    "drm-cycles-ccs:\t0\ndrm-total-cycles-ccs:\t%d\ndrm-engine-capacity-ccs:\t4\n",
+                    cycles, s * 19200000, s * 19200000);
+        cr_assert_eq(rival_poll(), s < 42 ? GM_LIMITS_NO : GM_LIMITS_YES, "after %d s", s);
     }
     machine_free(&m);
 }
@@ -248,24 +250,26 @@ Test(rivals, programs_are_found_by_the_names_that_owners_know)
     static const char *const absent[] = {"gnome",   "Black Myth", "render-all-the-rest.py",
                                          "blender", "dead",       "myself"};
     char list[128];
-    begin(NULL);
-    process(20, "Cyberpunk2077.exe", "S:\\bin\\x64\\Cyberpunk2077.exe", "");
-    process(21, "render-all-the-shots.py", "/usr/bin/python3", "./render-all-the-shots.py");
-    process(22, "a-name-that-is-hidden", "retitled", "");
-    process(23, "Rocket League.exe", "C:\\Rocket League.exe", "");
-    process(24, "man", "man", "blender");
-    process(25, "dead", "", "");
-    say(&m, of(25, "cmdline"), "%s", "");
-    process(getpid(), "myself", "myself", "");
+    machine_setup(NULL);
+    process_add(20, "Cyberpunk2077.exe", "S:\\bin\\x64\\Cyberpunk2077.exe", "");
+    process_add(21, "render-all-the-shots.py", "/usr/bin/python3", "./render-all-the-shots.py");
+    process_add(22, "a-name-that-is-hidden", "retitled", "");
+    process_add(23, "Rocket League.exe", "C:\\Rocket League.exe", "");
+    process_add(24, "man", "man", "blender");
+    process_add(25, "dead", "", "");
+    file_printf(&m, proc_path(25, "cmdline"), "%s", "");
+    process_add(getpid(), "myself", "myself", "");
     for (size_t i = 0; i < sizeof running / sizeof *running; i++) {
         snprintf(list, sizeof list, "other, %s ,last", running[i]);
         cr_assert_eq(gm_rival_names_check(list, NULL), GM_OK);
-        cr_assert_eq(gm_rival_named(m.root.path, list, name), GM_LIMITS_YES, "%s", list);
+        cr_assert_eq(gm_rival_find_by_name(m.root.path, list, name), GM_LIMITS_YES, "%s", list);
         cr_assert_str_eq(name, running[i]);
     }
     for (size_t i = 0; i < sizeof absent / sizeof *absent; i++)
-        cr_assert_eq(gm_rival_named(m.root.path, absent[i], name), GM_LIMITS_NO, "%s", absent[i]);
-    cr_assert_eq(gm_rival_named(gm_folder_path(&m.root, "sys"), "a", name), GM_LIMITS_UNKNOWN);
+        cr_assert_eq(gm_rival_find_by_name(m.root.path, absent[i], name), GM_LIMITS_NO, "%s",
+                     absent[i]);
+    cr_assert_eq(gm_rival_find_by_name(gm_folder_path(&m.root, "sys"), "a", name),
+                 GM_LIMITS_UNKNOWN);
     machine_free(&m);
 }
 
@@ -275,9 +279,9 @@ Test(rivals, a_real_program_counts_until_it_is_a_zombie)
     int started[2];
     siginfo_t info;
     snprintf(program, sizeof program, "%d-game-with-a-long-name", (int)getpid());
-    begin(NULL);
-    lead(&m, program, "/bin/sh");
-    cr_assert_eq(gm_rival_named("", program, name), GM_LIMITS_NO);
+    machine_setup(NULL);
+    symlink_put(&m, program, "/bin/sh");
+    cr_assert_eq(gm_rival_find_by_name("", program, name), GM_LIMITS_NO);
     cr_assert_eq(pipe(started), 0);
     const char *path = gm_folder_path(&m.root, program);
     const pid_t child = fork();
@@ -288,11 +292,11 @@ Test(rivals, a_real_program_counts_until_it_is_a_zombie)
     }
     close(started[1]);
     cr_assert_eq(read(started[0], &byte, 1), 1);
-    const enum gm_limits_answer alive = gm_rival_named("", program, name);
+    const enum gm_limits_answer alive = gm_rival_find_by_name("", program, name);
     cr_assert_eq(kill(child, SIGKILL), 0);
     cr_assert_eq(alive, GM_LIMITS_YES);
     cr_assert_eq(waitid(P_PID, (id_t)child, &info, WEXITED | WNOWAIT), 0);
-    cr_assert_eq(gm_rival_named("", program, name), GM_LIMITS_NO);
+    cr_assert_eq(gm_rival_find_by_name("", program, name), GM_LIMITS_NO);
     cr_assert_eq(waitpid(child, NULL, 0), child);
     close(started[0]);
     machine_free(&m);
@@ -314,10 +318,10 @@ Test(rivals, a_list_with_an_empty_name_a_path_or_an_endless_name_is_refused)
 
 Test(rivals, a_programs_name_cannot_command_a_terminal)
 {
-    begin("nvidia");
-    process(30, "a\033[2Jb", "game", "");
-    say(&m, "nvml/0", "graphics 30 6000 90\n");
-    cr_assert_eq(look(), GM_LIMITS_YES);
+    machine_setup("nvidia");
+    process_add(30, "a\033[2Jb", "game", "");
+    file_printf(&m, "nvml/0", "graphics 30 6000 90\n");
+    cr_assert_eq(rival_poll(), GM_LIMITS_YES);
     cr_assert_str_eq(name, "a?[2Jb");
     machine_free(&m);
 }

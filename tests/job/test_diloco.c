@@ -36,7 +36,7 @@ static struct gm_recipe recipe_make(uint32_t replicas, uint32_t inner_steps, uin
 }
 
 /* The task's steps begin at `*next`, and each of them leads back to the task. */
-static void run_check(const struct gm_recipe *inner, struct gm_task_id task, uint32_t *next)
+static void inner_steps_check(const struct gm_recipe *inner, struct gm_task_id task, uint32_t *next)
 {
     const struct gm_diloco *diloco = &inner->diloco;
     const struct gm_diloco_run run = gm_diloco_run_of(diloco, task);
@@ -59,11 +59,12 @@ Test(diloco, every_inner_step_belongs_to_one_task)
         const struct gm_recipe inner = gm_diloco_inner(&recipe);
         uint32_t next = 0;
         for (uint32_t i = 0; i < recipe.step_count * replicas; i++)
-            run_check(&inner, (struct gm_task_id){GM_TASK_GRADIENT, i / replicas, 0, i % replicas},
-                      &next);
+            inner_steps_check(&inner,
+                              (struct gm_task_id){GM_TASK_GRADIENT, i / replicas, 0, i % replicas},
+                              &next);
         cr_assert_eq(next, replicas * recipe.diloco.step_count);
         for (uint32_t step = 0; step <= recipe.step_count; step++)
-            run_check(&inner, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}, &next);
+            inner_steps_check(&inner, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}, &next);
         cr_assert_eq(next, inner.step_count);
         cr_assert_eq(inner.samples_per_step, 6);
     }

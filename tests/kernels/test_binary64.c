@@ -19,7 +19,7 @@ static bool is_same(gm_f64 found, double wanted)
     return isnan(wanted) ? gm_f64_magnitude(found) > GM_F64_INFINITY : found == bits_of(wanted);
 }
 
-static bool narrows_alike(double x)
+static bool f32_rounding_matches(double x)
 {
     return gm_f32_bits(gm_f32_canonical(gm_f64_to_f32(bits_of(x)))) ==
            gm_f32_bits(gm_f32_canonical((float)x));
@@ -35,13 +35,13 @@ static void merge_check(float a, float b, float c, float d, float scale, float w
                       is_same(gm_f64_add_product(bits_of(first), bits_of(c), bits_of(d)), sum) &&
                       is_same(gm_f64_mul(bits_of(sum), bits_of(scale)), change) &&
                       is_same(gm_f64_add(bits_of(w), bits_of(change)), merged) &&
-                      narrows_alike(first) && narrows_alike(merged);
+                      f32_rounding_matches(first) && f32_rounding_matches(merged);
     if (!same) /* each assertion is a message to the runner */
         cr_assert(same, "%a + %a * (%a * %a + %a * %a)", w, scale, a, b, c, d);
 }
 
 /* Exponents lie within `span` of `centre`. Cutting fractions short makes ties and cancellation. */
-static float drawn(uint64_t index, uint32_t centre, uint32_t span)
+static float random_float(uint64_t index, uint32_t centre, uint32_t span)
 {
     const struct gm_philox random = gm_philox(64, span, index);
     const uint32_t exponent = (centre + random.word[0] % (2 * span + 1) - span) & 255;
@@ -57,7 +57,7 @@ Test(binary64, random_merges_round_alike_at_every_step)
         for (uint64_t i = 0; i < 100000; i++) {
             float x[6];
             for (uint64_t k = 0; k < 6; k++)
-                x[k] = drawn(6 * i + k, ranges[r][0], ranges[r][1]);
+                x[k] = random_float(6 * i + k, ranges[r][0], ranges[r][1]);
             merge_check(x[0], x[1], x[2], x[3], x[4], x[5]);
         }
     }
@@ -84,9 +84,9 @@ Test(binary64, the_kernel_merges_as_the_definition_does)
     static double factors[FACTORS];
     float y[ROWS * COLS];
     for (uint32_t i = 0; i < FACTORS; i++)
-        x.factors[i] = bits_of(factors[i] = drawn(i, 122, 12));
+        x.factors[i] = bits_of(factors[i] = random_float(i, 122, 12));
     for (uint32_t i = 0; i < ROWS * COLS; i++)
-        x.w[i] = (uint16_t)(gm_f32_bits(drawn(i, 122, 5)) >> 16);
+        x.w[i] = (uint16_t)(gm_f32_bits(random_float(i, 122, 5)) >> 16);
     for (uint64_t col = 0; col < COLS; col++) {
         gm_k_merge_lora(COLS, x.factors, y, ROWS, COLS, RANK, 0.3f, 0, (gm_u64[]){col, 0, 0});
         for (uint64_t row = 0; row < ROWS; row++) {

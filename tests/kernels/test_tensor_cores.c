@@ -42,7 +42,7 @@ Test(tensor_cores, version_1_fails_the_answers_about_zeros_and_no_others)
 }
 
 /* One in `odd` is out of the ordinary: any bits, zeros, tiny numbers, largest significands. */
-static float drawn(gm_u64 stream, gm_u64 index, gm_u32 odd)
+static float random_float(gm_u64 stream, gm_u64 index, gm_u32 odd)
 {
     const struct gm_philox random = gm_philox(5, stream, index);
     const gm_u32 word = random.word[0];
@@ -66,7 +66,7 @@ static float drawn(gm_u64 stream, gm_u64 index, gm_u32 odd)
 enum { ROWS = 7, PANELS = 2, COLUMNS = PANELS * GM_TC_COLUMNS, TERMS_MAX = 200 };
 
 /* Element (row, column) as gm_tc_add gives it, of terms that are there. */
-static float element(const struct gm_tc_tile *t, size_t row, size_t column, float sum)
+static float reference_element(const struct gm_tc_tile *t, size_t row, size_t column, float sum)
 {
     for (size_t k = 0; k < t->k_count; k += GM_TC_TERMS) {
         float a[GM_TC_TERMS] = {0}, b[GM_TC_TERMS] = {0};
@@ -104,22 +104,23 @@ static void expect_tile(gm_u64 seed)
                                     .b_masked = seed % 5 == 1};
     float chain[PANELS * ROWS][GM_TC_COLUMNS], before[PANELS * ROWS][GM_TC_COLUMNS];
     for (size_t i = 0; i < ROWS * terms; i++)
-        a[i] = drawn(2 * seed, i, odd);
+        a[i] = random_float(2 * seed, i, odd);
     for (size_t i = 0; i < COLUMNS * terms; i++)
-        b[i] = seed % 11 == 0 ? 0.0f : drawn(2 * seed + 1, i, odd);
+        b[i] = seed % 11 == 0 ? 0.0f : random_float(2 * seed + 1, i, odd);
     for (size_t i = 0; seed % 13 < 3 && i < ROWS * terms; i++) /* huge factors beside zeros */
         a[i] = i % 5 == 0 ? 0x1p125f : a[i] * 0x1p-20f;
     for (size_t i = 0; seed % 13 < 3 && i < COLUMNS * terms; i++)
         b[i] = i / COLUMNS % 5 == 0 ? 0.0f : b[i];
     for (size_t i = 0; i < ROWS * COLUMNS; i++)
-        before[i / GM_TC_COLUMNS][i % GM_TC_COLUMNS] = seed % 7 == 0 ? drawn(3, i, odd) : 0.0f;
+        before[i / GM_TC_COLUMNS][i % GM_TC_COLUMNS] =
+            seed % 7 == 0 ? random_float(3, i, odd) : 0.0f;
     memcpy(chain, before, sizeof chain);
     gm_tc_tile_run(&tile, chain);
     for (size_t i = 0; i < ROWS; i++) {
         for (size_t j = 0; j < COLUMNS; j++) {
             const size_t at = j / GM_TC_COLUMNS * ROWS + i, lane = j % GM_TC_COLUMNS;
             /* The sign of a zero is nobody's: it is added to a total that is never -0. */
-            const float want = 0.0f + element(&tile, i, j, before[at][lane]);
+            const float want = 0.0f + reference_element(&tile, i, j, before[at][lane]);
             cr_assert_eq(gm_f32_bits(gm_f32_canonical(0.0f + chain[at][lane])),
                          gm_f32_bits(gm_f32_canonical(want)), "seed %d, (%d, %d): %a, expected %a",
                          (int)seed, (int)i, (int)j, (double)chain[at][lane], (double)want);
@@ -144,8 +145,8 @@ Test(tensor_cores, of_the_other_kind_show_in_the_bits_that_bf16_has_not)
         float sums[2][SIDE][GM_TC_COLUMNS] = {{{0}}};
         bool any = false, any_rounded = false;
         for (size_t i = 0; i < SIDE * TERMS; i++) {
-            a[i] = drawn(2 * seed, i, 0);
-            b[i] = drawn(2 * seed + 1, i, 0);
+            a[i] = random_float(2 * seed, i, 0);
+            b[i] = random_float(2 * seed + 1, i, 0);
         }
         for (gm_u32 kind = 0; kind < 2; kind++)
             gm_tc_tile_run(&(struct gm_tc_tile){.a = a,

@@ -1,8 +1,8 @@
 /* Lets a script use a worker's view of the machine. It answers each line of its input with one:
 
      idle SECONDS     what gm_idle_read says so much later: the quiet seconds, "no" or "unknown"
-     want BLOCK DELAY gm_awake_want with 0 or 1 for each; the answer is "awake" or "sleeps"
-     gap              gm_awake_gap
+     want BLOCK DELAY gm_awake_inhibitors_set with 0 or 1 for each; the answer is "awake" or
+   "sleeps" gap              gm_awake_failure_text
 
    With the argument "--allow-sleep" it may not block, and with "desktop" it is the reporter. */
 #include <inttypes.h>
@@ -54,10 +54,10 @@ int main(int argc, char **argv)
         if (strncmp(line, "idle ", 5) == 0) {
             idle_print(&logind, strtoull(line + 5, NULL, 10));
         } else if (strncmp(line, "want ", 5) == 0) {
-            gm_awake_want(awake, line[5] == '1', line[7] == '1');
-            (void)puts(gm_awake_sleeps(awake) ? "sleeps" : "awake");
+            gm_awake_inhibitors_set(awake, line[5] == '1', line[7] == '1');
+            (void)puts(gm_awake_sleep_is_announced(awake) ? "sleeps" : "awake");
         } else {
-            gm_awake_gap(awake, gap);
+            gm_awake_failure_text(awake, gap);
             (void)puts(gap);
         }
         (void)fflush(stdout);

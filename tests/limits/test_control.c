@@ -9,13 +9,13 @@
 #include "gm_test.h"
 #include "limits/server/control.h"
 
-static void echo(void *ctx, const char *ask, struct gm_buf *out)
+static void echo_handler(void *ctx, const char *ask, struct gm_buf *out)
 {
     gm_buf_append(out, ctx, strlen(ctx));
     gm_buf_append(out, ask, strlen(ask));
 }
 
-static void answers(const char *folder, const char *ask, const char *expected)
+static void answer_expect(const char *folder, const char *ask, const char *expected)
 {
     struct gm_buf answer;
     struct gm_error err;
@@ -26,7 +26,7 @@ static void answers(const char *folder, const char *ask, const char *expected)
     gm_buf_fini(&answer);
 }
 
-static enum gm_status asked(const char *folder, const char *ask)
+static enum gm_status query_status(const char *folder, const char *ask)
 {
     struct gm_buf answer;
     gm_buf_init(&answer, GM_CONTROL_ANSWER_BYTES);
@@ -40,12 +40,12 @@ Test(control, answers_a_line_with_a_line_until_it_is_closed)
     struct gm_folder folder = gm_folder_new();
     struct gm_control *control;
     char heard[] = "heard ";
-    cr_assert_eq(asked(folder.path, "top"), GM_NOT_FOUND);
-    cr_assert_eq(gm_control_open(folder.path, false, echo, heard, &control, NULL), GM_OK);
-    answers(folder.path, "top", "heard top");
-    answers(folder.path, "pause 5", "heard pause 5");
+    cr_assert_eq(query_status(folder.path, "top"), GM_NOT_FOUND);
+    cr_assert_eq(gm_control_open(folder.path, false, echo_handler, heard, &control, NULL), GM_OK);
+    answer_expect(folder.path, "top", "heard top");
+    answer_expect(folder.path, "pause 5", "heard pause 5");
     gm_control_close(control);
-    cr_assert_eq(asked(folder.path, "top"), GM_NOT_FOUND);
+    cr_assert_eq(query_status(folder.path, "top"), GM_NOT_FOUND);
     gm_folder_free(&folder);
 }
 
@@ -56,9 +56,9 @@ Test(control, a_question_that_is_too_long_gets_no_answer_and_the_next_one_does)
     char heard[] = "", lots[4 * GM_CONTROL_ASK_SIZE];
     memset(lots, 'x', sizeof lots - 1);
     lots[sizeof lots - 1] = '\0';
-    cr_assert_eq(gm_control_open(folder.path, false, echo, heard, &control, NULL), GM_OK);
-    cr_assert_eq(asked(folder.path, lots), GM_PEER);
-    answers(folder.path, "top", "top");
+    cr_assert_eq(gm_control_open(folder.path, false, echo_handler, heard, &control, NULL), GM_OK);
+    cr_assert_eq(query_status(folder.path, lots), GM_PEER);
+    answer_expect(folder.path, "top", "top");
     gm_control_close(control);
     gm_folder_free(&folder);
 }
@@ -78,10 +78,11 @@ Test(control, only_who_may_write_to_the_socket_can_ask)
     cr_assert_eq(gm_file_write(socket, 0666, (struct gm_bytes){NULL, 0}, NULL), GM_OK);
     for (int group = 0; group < 2; group++) {
         struct gm_control *control;
-        cr_assert_eq(gm_control_open(inner, group == 1, echo, heard, &control, NULL), GM_OK);
+        cr_assert_eq(gm_control_open(inner, group == 1, echo_handler, heard, &control, NULL),
+                     GM_OK);
         cr_assert_eq(stat(socket, &info), 0);
         cr_assert_eq(info.st_mode & 0777, group == 1 ? 0660 : 0600);
-        answers(inner, "top", "top");
+        answer_expect(inner, "top", "top");
         gm_control_close(control);
         cr_assert_eq(access(socket, F_OK), -1);
     }

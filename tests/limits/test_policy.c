@@ -5,15 +5,15 @@
 #include "gm_test.h"
 #include "limits/policy.h"
 
-static enum gm_status parse(const char *text, struct gm_policy *policy, struct gm_error *err)
+static enum gm_status policy_parse(const char *text, struct gm_policy *policy, struct gm_error *err)
 {
     return gm_policy_parse("rules", (struct gm_bytes){(const uint8_t *)text, strlen(text)},
                            gm_key_public_load, policy, err);
 }
 
 /* `line` 0: none decides. */
-static void decides(const struct gm_policy *policy, struct gm_policy_deal deal,
-                    enum gm_policy_word word, uint32_t line)
+static void decision_expect(const struct gm_policy *policy, struct gm_policy_deal deal,
+                            enum gm_policy_word word, uint32_t line)
 {
     if (deal.profile[0] == '\0')
         (void)snprintf(deal.profile, sizeof deal.profile, "exact-f32/1");
@@ -28,35 +28,38 @@ Test(policy, the_first_line_that_fits_decides)
 {
     struct gm_policy policy;
     struct gm_error err;
-    cr_assert_eq(parse("# mine\n"
-                       "leave profile=fast/1\n"
-                       "\n"
-                       "take  job=00ff\t# a friend's\n"
-                       "ask   owner=5b1e ./decide\n"
-                       "take price>=0.02\r\n"
-                       "take price>=0.01 minutes<=10\n"
-                       "leave",
-                       &policy, &err),
+    cr_assert_eq(policy_parse("# mine\n"
+                              "leave profile=fast/1\n"
+                              "\n"
+                              "take  job=00ff\t# a friend's\n"
+                              "ask   owner=5b1e ./decide\n"
+                              "take price>=0.02\r\n"
+                              "take price>=0.01 minutes<=10\n"
+                              "leave",
+                              &policy, &err),
                  GM_OK, "%s", err.text);
-    decides(&policy, (struct gm_policy_deal){.price = 90000000, .profile = "fast/1"},
-            GM_POLICY_LEAVE, 2);
-    decides(&policy, (struct gm_policy_deal){.job = "00ff0000"}, GM_POLICY_TAKE, 4);
-    decides(&policy, (struct gm_policy_deal){.owner = "5b1e77"}, GM_POLICY_ASK, 5);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 90000000, .profile = "fast/1"},
+                    GM_POLICY_LEAVE, 2);
+    decision_expect(&policy, (struct gm_policy_deal){.job = "00ff0000"}, GM_POLICY_TAKE, 4);
+    decision_expect(&policy, (struct gm_policy_deal){.owner = "5b1e77"}, GM_POLICY_ASK, 5);
     cr_assert_str_eq(policy.lines[2].command, "./decide");
-    decides(&policy, (struct gm_policy_deal){.price = 20000000, .minutes = 99}, GM_POLICY_TAKE, 6);
-    decides(&policy, (struct gm_policy_deal){.price = 19999999, .minutes = 10}, GM_POLICY_TAKE, 7);
-    decides(&policy, (struct gm_policy_deal){.price = 19999999, .minutes = 11}, GM_POLICY_LEAVE, 8);
-    cr_assert_eq(parse("leave price<=0.5", &policy, &err), GM_OK);
-    decides(&policy, (struct gm_policy_deal){.price = 500000001}, GM_POLICY_TAKE, 0);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 20000000, .minutes = 99},
+                    GM_POLICY_TAKE, 6);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 19999999, .minutes = 10},
+                    GM_POLICY_TAKE, 7);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 19999999, .minutes = 11},
+                    GM_POLICY_LEAVE, 8);
+    cr_assert_eq(policy_parse("leave price<=0.5", &policy, &err), GM_OK);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 500000001}, GM_POLICY_TAKE, 0);
 }
 
 Test(policy, a_file_is_read_as_powershell_saves_it)
 {
     struct gm_policy policy;
     struct gm_error err;
-    cr_assert_eq(parse("\xEF\xBB\xBFleave job=00ff\r\ntake\r\n", &policy, &err), GM_OK, "%s",
+    cr_assert_eq(policy_parse("\xEF\xBB\xBFleave job=00ff\r\ntake\r\n", &policy, &err), GM_OK, "%s",
                  err.text);
-    decides(&policy, (struct gm_policy_deal){.job = "00ff00"}, GM_POLICY_LEAVE, 1);
+    decision_expect(&policy, (struct gm_policy_deal){.job = "00ff00"}, GM_POLICY_LEAVE, 1);
 }
 
 Test(policy, what_is_not_understood_is_refused_with_its_line)
@@ -87,7 +90,7 @@ Test(policy, what_is_not_understood_is_refused_with_its_line)
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct gm_policy policy;
         struct gm_error err;
-        cr_assert_eq(parse(texts[i], &policy, &err), GM_INVALID, "%s", texts[i]);
+        cr_assert_eq(policy_parse(texts[i], &policy, &err), GM_INVALID, "%s", texts[i]);
         cr_assert_not_null(strstr(err.text, "rules, line 2: "), "%s", err.text);
     }
 }
@@ -96,17 +99,18 @@ Test(policy, hex_digits_match_in_either_case_and_all_bounds_of_a_line_hold)
 {
     struct gm_policy policy;
     struct gm_error err;
-    cr_assert_eq(parse("leave owner=5B1E owner=5b\n"
-                       "leave job=00FF\n"
-                       "take price>=2 price>=1\n"
-                       "take price>=3\n"
-                       "leave profile=private/1\n"
-                       "take job=00ff00", /* Line 2 comes first, as it did in every release. */
-                       &policy, &err),
-                 GM_OK, "%s", err.text);
-    decides(&policy, (struct gm_policy_deal){.owner = "5b1e77"}, GM_POLICY_LEAVE, 1);
-    decides(&policy, (struct gm_policy_deal){.owner = "5b2e77"}, GM_POLICY_TAKE, 0);
-    decides(&policy, (struct gm_policy_deal){.job = "00ff00"}, GM_POLICY_LEAVE, 2);
-    decides(&policy, (struct gm_policy_deal){.price = 1500000000}, GM_POLICY_TAKE, 0);
-    decides(&policy, (struct gm_policy_deal){.price = 3000000000}, GM_POLICY_TAKE, 3);
+    cr_assert_eq(
+        policy_parse("leave owner=5B1E owner=5b\n"
+                     "leave job=00FF\n"
+                     "take price>=2 price>=1\n"
+                     "take price>=3\n"
+                     "leave profile=private/1\n"
+                     "take job=00ff00", /* Line 2 comes first, as it did in every release. */
+                     &policy, &err),
+        GM_OK, "%s", err.text);
+    decision_expect(&policy, (struct gm_policy_deal){.owner = "5b1e77"}, GM_POLICY_LEAVE, 1);
+    decision_expect(&policy, (struct gm_policy_deal){.owner = "5b2e77"}, GM_POLICY_TAKE, 0);
+    decision_expect(&policy, (struct gm_policy_deal){.job = "00ff00"}, GM_POLICY_LEAVE, 2);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 1500000000}, GM_POLICY_TAKE, 0);
+    decision_expect(&policy, (struct gm_policy_deal){.price = 3000000000}, GM_POLICY_TAKE, 3);
 }

@@ -11,7 +11,7 @@
 static const uint64_t NOW = 1800000000, TFLOPS = 1000000000000, CENT = 10000000;
 
 /* Cards of 20 TFLOPS at 30 cents a kWh, at a broker that pays a cent and keeps a tenth of it. */
-static struct gm_profit machine(uint32_t count)
+static struct gm_profit profit_make(uint32_t count)
 {
     struct gm_profit profit = {
         .kwh_nano = 30 * CENT, .has_price = true, .price = CENT, .fee_ppm = 100000, .count = count};
@@ -20,7 +20,8 @@ static struct gm_profit machine(uint32_t count)
     return profit;
 }
 
-static void compute(struct gm_profit *profit, uint32_t device, int seconds, double watts, bool lent)
+static void compute_time_add(struct gm_profit *profit, uint32_t device, int seconds, double watts,
+                             bool lent)
 {
     for (int i = 0; i < seconds; i++) {
         gm_profit_time_add(profit, device, 1, lent);
@@ -28,15 +29,15 @@ static void compute(struct gm_profit *profit, uint32_t device, int seconds, doub
     }
 }
 
-static void pay(struct gm_profit *profit, double seconds, double tflops, uint64_t unix_s)
+static void paid_rate_add(struct gm_profit *profit, double seconds, double tflops, uint64_t unix_s)
 {
     gm_profit_mean_add(&profit->rate, tflops * 1e12 * seconds, seconds, GM_PROFIT_RATE_LASTS_S,
                        unix_s);
 }
 
 /* The broker's own formula pays an hour at that price and rate just what the hour costs. */
-static void breaks_even(const struct gm_profit *profit, uint32_t device, uint64_t unix_s,
-                        double watts, double tflops)
+static void break_even_check(const struct gm_profit *profit, uint32_t device, uint64_t unix_s,
+                             double watts, double tflops)
 {
     uint64_t rest = 0;
     const uint64_t price = gm_profit_estimate(profit, device, unix_s).price_min;
@@ -47,105 +48,105 @@ static void breaks_even(const struct gm_profit *profit, uint32_t device, uint64_
 
 Test(profit, a_device_that_has_never_computed_declines_only_unpaid_work)
 {
-    struct gm_profit profit = machine(1);
+    struct gm_profit profit = profit_make(1);
     cr_assert_eq(gm_profit_estimate(&profit, 0, NOW).price_min, 1);
-    compute(&profit, 0, GM_PROFIT_DRAW_NEEDS_S - 1, 300, false);
+    compute_time_add(&profit, 0, GM_PROFIT_DRAW_NEEDS_S - 1, 300, false);
     cr_assert_eq(gm_profit_estimate(&profit, 0, NOW).price_min, 1);
 }
 
 Test(profit, the_benchmark_counts_until_the_paid_rate_is_known)
 {
-    struct gm_profit profit = machine(1);
-    compute(&profit, 0, 600, 300, false);
-    breaks_even(&profit, 0, NOW, 300, 20);
-    pay(&profit, 10, 0.1, NOW);
-    breaks_even(&profit, 0, NOW, 300, 20);
-    pay(&profit, 590, 6, NOW);
-    breaks_even(&profit, 0, NOW, 300, (1 + 590 * 6) / 600.0);
+    struct gm_profit profit = profit_make(1);
+    compute_time_add(&profit, 0, 600, 300, false);
+    break_even_check(&profit, 0, NOW, 300, 20);
+    paid_rate_add(&profit, 10, 0.1, NOW);
+    break_even_check(&profit, 0, NOW, 300, 20);
+    paid_rate_add(&profit, 590, 6, NOW);
+    break_even_check(&profit, 0, NOW, 300, (1 + 590 * 6) / 600.0);
 }
 
 Test(profit, a_declining_device_holds_its_price_until_its_measurements_expire)
 {
-    struct gm_profit profit = machine(1);
-    compute(&profit, 0, 600, 300, false);
-    pay(&profit, 600, 5, NOW);
+    struct gm_profit profit = profit_make(1);
+    compute_time_add(&profit, 0, 600, 300, false);
+    paid_rate_add(&profit, 600, 5, NOW);
     cr_assert_gt(gm_profit_estimate(&profit, 0, NOW).price_min, profit.price);
-    breaks_even(&profit, 0, NOW + GM_PROFIT_RATE_LASTS_S, 300, 5);
+    break_even_check(&profit, 0, NOW + GM_PROFIT_RATE_LASTS_S, 300, 5);
     const uint64_t later = NOW + GM_PROFIT_RATE_LASTS_S + 1;
-    breaks_even(&profit, 0, later, 300, 20);
-    pay(&profit, 60, 12, later);
-    breaks_even(&profit, 0, later, 300, 12);
+    break_even_check(&profit, 0, later, 300, 20);
+    paid_rate_add(&profit, 60, 12, later);
+    break_even_check(&profit, 0, later, 300, 12);
     cr_assert_eq(gm_profit_estimate(&profit, 0, NOW + GM_PROFIT_DRAW_LASTS_S + 1).price_min, 1);
     cr_assert_eq(gm_profit_estimate(&profit, 0, NOW - GM_PROFIT_DRAW_LASTS_S - 1).price_min, 1);
 }
 
 Test(profit, a_lower_power_limit_is_learned)
 {
-    struct gm_profit profit = machine(1);
-    compute(&profit, 0, 100000, 300, false);
-    compute(&profit, 0, 5 * 3600, 200, false);
+    struct gm_profit profit = profit_make(1);
+    compute_time_add(&profit, 0, 100000, 300, false);
+    compute_time_add(&profit, 0, 5 * 3600, 200, false);
     cr_assert_lt(fabs(gm_profit_estimate(&profit, 0, NOW).watts - 200), 1);
 }
 
 Test(profit, tensor_cores_count_only_for_the_device_that_has_them)
 {
-    struct gm_profit profit = machine(2);
+    struct gm_profit profit = profit_make(2);
     profit.devices[0].native_flops_per_s = 80 * TFLOPS;
     profit.devices[1].flops_per_s = TFLOPS;
-    compute(&profit, 0, 600, 300, false);
-    compute(&profit, 1, 600, 100, false);
-    breaks_even(&profit, 0, NOW, 300, 80);
-    pay(&profit, 600, 41, NOW);
-    pay(&profit, 600, 1, NOW);
-    breaks_even(&profit, 0, NOW, 300, 40);
-    breaks_even(&profit, 1, NOW, 100, 1);
+    compute_time_add(&profit, 0, 600, 300, false);
+    compute_time_add(&profit, 1, 600, 100, false);
+    break_even_check(&profit, 0, NOW, 300, 80);
+    paid_rate_add(&profit, 600, 41, NOW);
+    paid_rate_add(&profit, 600, 1, NOW);
+    break_even_check(&profit, 0, NOW, 300, 40);
+    break_even_check(&profit, 1, NOW, 100, 1);
 }
 
 Test(profit, unequal_devices_and_a_group_share_the_paid_rate)
 {
-    struct gm_profit unequal = machine(2), group = machine(2);
+    struct gm_profit unequal = profit_make(2), group = profit_make(2);
     unequal.devices[1].flops_per_s = 2 * TFLOPS;
-    compute(&unequal, 0, 900, 300, false);
-    compute(&unequal, 1, 300, 100, false);
-    pay(&unequal, 900, 10, NOW);
-    pay(&unequal, 300, 1, NOW);
-    breaks_even(&unequal, 0, NOW, 300, 10);
-    breaks_even(&unequal, 1, NOW, 100, 1);
-    compute(&group, 0, 600, 300, false);
-    compute(&group, 1, 600, 300, true);
-    pay(&group, 600, 16, NOW);
-    breaks_even(&group, 0, NOW, 300, 8);
-    breaks_even(&group, 1, NOW, 300, 8);
+    compute_time_add(&unequal, 0, 900, 300, false);
+    compute_time_add(&unequal, 1, 300, 100, false);
+    paid_rate_add(&unequal, 900, 10, NOW);
+    paid_rate_add(&unequal, 300, 1, NOW);
+    break_even_check(&unequal, 0, NOW, 300, 10);
+    break_even_check(&unequal, 1, NOW, 100, 1);
+    compute_time_add(&group, 0, 600, 300, false);
+    compute_time_add(&group, 1, 600, 300, true);
+    paid_rate_add(&group, 600, 16, NOW);
+    break_even_check(&group, 0, NOW, 300, 8);
+    break_even_check(&group, 1, NOW, 300, 8);
 }
 
 Test(profit, watts_stand_in_only_for_a_missing_sensor)
 {
-    struct gm_profit profit = machine(2);
+    struct gm_profit profit = profit_make(2);
     profit.watts = 150;
     profit.devices[1].blind = true;
-    compute(&profit, 0, 600, 300, false);
-    breaks_even(&profit, 0, NOW, 300, 20);
-    breaks_even(&profit, 1, NOW, 150, 20);
+    compute_time_add(&profit, 0, 600, 300, false);
+    break_even_check(&profit, 0, NOW, 300, 20);
+    break_even_check(&profit, 1, NOW, 150, 20);
 }
 
 Test(profit, a_broker_without_a_price_and_free_power_decline_nothing)
 {
-    struct gm_profit profit = machine(1);
-    compute(&profit, 0, 600, 300, false);
+    struct gm_profit profit = profit_make(1);
+    compute_time_add(&profit, 0, 600, 300, false);
     profit.price = 0;
     cr_assert_eq(gm_profit_estimate(&profit, 0, NOW).price_min, 0);
     profit.has_price = false;
-    breaks_even(&profit, 0, NOW, 300, 20);
+    break_even_check(&profit, 0, NOW, 300, 20);
     profit.kwh_nano = 0;
     cr_assert_eq(gm_profit_estimate(&profit, 0, NOW).price_min, 0);
 }
 
 Test(profit, work_that_is_never_paid_is_declined_at_any_price)
 {
-    struct gm_profit unpaid = machine(1);
-    compute(&unpaid, 0, 600, 300, false);
+    struct gm_profit unpaid = profit_make(1);
+    compute_time_add(&unpaid, 0, 600, 300, false);
     struct gm_profit taken = unpaid;
-    pay(&unpaid, 600, 0, NOW);
+    paid_rate_add(&unpaid, 600, 0, NOW);
     taken.fee_ppm = 1000000;
     cr_assert_gt(gm_profit_estimate(&unpaid, 0, NOW).price_min, 1000000000 * CENT);
     cr_assert_gt(gm_profit_estimate(&taken, 0, NOW).price_min, 1000000000 * CENT);
@@ -175,7 +176,8 @@ static double joules_of(struct gm_energy *energy, json_t *stored)
     return json_real_value(json_object_get(stored, "joules"));
 }
 
-static uint64_t tick(struct gm_energy *energy, const struct gm_runner_look *look, uint64_t watts)
+static uint64_t energy_tick(struct gm_energy *energy, const struct gm_runner_look *look,
+                            uint64_t watts)
 {
     gm_clock_wait_ms(2);
     return gm_energy_tick(
@@ -191,21 +193,21 @@ Test(energy, neither_idling_nor_a_game_nor_a_restart_changes_the_price)
                   "amount", 1500.0, "seconds", 5.0, "time", (json_int_t)gm_clock_unix_s());
     struct gm_energy *energy = energy_open(stored);
     while (joules_of(energy, stored) <= 0)
-        (void)tick(energy, &look, 300);
+        (void)energy_tick(energy, &look, 300);
     const double joules = joules_of(energy, stored);
     cr_assert_lt(
         fabs(json_real_value(json_object_get(stored, "cost_nano")) / joules - 0.3e9 / 3.6e6), 1e-6);
     look.activities[0] = GM_ACTIVITY_PAUSED;
-    const uint64_t price = tick(energy, &look, 450);
+    const uint64_t price = energy_tick(energy, &look, 450);
     cr_assert(price >= 4500000 && price <= 4500001, "9 cents an hour for 20 TFLOPS");
     look.activities[0] = GM_ACTIVITY_IDLE;
     look.phases[0] = GM_WORKER_ASKING;
     for (int i = 0; i < 5; i++)
-        cr_assert_eq(tick(energy, &look, 15), price);
+        cr_assert_eq(energy_tick(energy, &look, 15), price);
     cr_assert(joules_of(energy, stored) <= joules);
     gm_energy_close(energy);
     energy = energy_open(stored);
-    cr_assert_eq(tick(energy, &look, 15), price);
+    cr_assert_eq(energy_tick(energy, &look, 15), price);
     cr_assert(joules_of(energy, stored) >= joules);
     gm_energy_close(energy);
     json_decref(stored);

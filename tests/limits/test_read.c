@@ -13,7 +13,8 @@
 
 enum { NOW_S = 1800000000 }; /* a multiple of 8 */
 
-static void put(const struct gm_folder *root, const char *name, const void *data, size_t size_bytes)
+static void file_put(const struct gm_folder *root, const char *name, const void *data,
+                     size_t size_bytes)
 {
     char *path = gm_path_join(root->path, name);
     char *folder = gm_path_folder(path);
@@ -23,28 +24,29 @@ static void put(const struct gm_folder *root, const char *name, const void *data
     gm_mem_free(path);
 }
 
-static void say(const struct gm_folder *root, const char *name, const char *text)
+static void text_file_put(const struct gm_folder *root, const char *name, const char *text)
 {
-    put(root, name, text, strlen(text));
+    file_put(root, name, text, strlen(text));
 }
 
 /* A terminal that was typed at so many seconds ago, and written to just now. */
-static void terminal(const struct gm_folder *root, const char *name, int ago_s)
+static void terminal_put(const struct gm_folder *root, const char *name, int ago_s)
 {
     const struct timespec times[2] = {{.tv_sec = NOW_S - ago_s}, {.tv_sec = NOW_S}};
     char *path = gm_path_join(root->path, name);
-    say(root, name, "");
+    text_file_put(root, name, "");
     cr_assert_eq(utimensat(AT_FDCWD, path, times, 0), 0);
     gm_mem_free(path);
 }
 
-static void detector(const struct gm_folder *root, int64_t updated_ago_s, int64_t active_ago_s)
+static void idle_detector_put(const struct gm_folder *root, int64_t updated_ago_s,
+                              int64_t active_ago_s)
 {
     const int64_t times[2] = {NOW_S - updated_ago_s, NOW_S - active_ago_s};
-    put(root, "dev/shm/idle_detect_shmem", times, sizeof times);
+    file_put(root, "dev/shm/idle_detect_shmem", times, sizeof times);
 }
 
-static enum gm_limits_answer idle(const struct gm_folder *root, uint64_t *quiet_ms)
+static enum gm_limits_answer idle_time_read(const struct gm_folder *root, uint64_t *quiet_ms)
 {
     *quiet_ms = 0;
     return gm_idle_read(root->path, NULL, NOW_S, quiet_ms);
@@ -54,9 +56,9 @@ Test(limits_read, a_machine_without_terminals_says_nothing)
 {
     struct gm_folder root = gm_folder_new();
     uint64_t quiet_ms;
-    say(&root, "dev/pts/ptmx", "");
-    say(&root, "dev/ttyS0", "");
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_UNKNOWN);
+    text_file_put(&root, "dev/pts/ptmx", "");
+    text_file_put(&root, "dev/ttyS0", "");
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_UNKNOWN);
     gm_folder_free(&root);
 }
 
@@ -65,13 +67,13 @@ Test(limits_read, the_newest_input_of_any_terminal_counts_and_output_does_not)
 {
     struct gm_folder root = gm_folder_new();
     uint64_t quiet_ms;
-    terminal(&root, "dev/tty1", 8000);
-    terminal(&root, "dev/pts/0", 800);
-    terminal(&root, "dev/pts/17", 4000);
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    terminal_put(&root, "dev/tty1", 8000);
+    terminal_put(&root, "dev/pts/0", 800);
+    terminal_put(&root, "dev/pts/17", 4000);
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_YES);
     cr_assert_eq(quiet_ms, (800 - 7) * 1000);
-    terminal(&root, "dev/pts/17", 0);
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    terminal_put(&root, "dev/pts/17", 0);
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_YES);
     cr_assert_eq(quiet_ms, 0);
     gm_folder_free(&root);
 }
@@ -80,20 +82,22 @@ Test(limits_read, a_desktop_is_not_judged_by_its_terminals)
 {
     struct gm_folder root = gm_folder_new();
     uint64_t quiet_ms;
-    terminal(&root, "dev/pts/0", 8000);
-    say(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 @/tmp/dbus-1\n");
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
-    say(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 /run/user/1000/wayland-0\n");
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO);
-    say(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 @/tmp/.X11-unix/X0\n");
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO);
-    detector(&root, 1, 600);
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    terminal_put(&root, "dev/pts/0", 8000);
+    text_file_put(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 @/tmp/dbus-1\n");
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_YES);
+    text_file_put(&root, "proc/net/unix",
+                  "Num RefCount\n0: 2 0 10000 1 1 99 /run/user/1000/wayland-0\n");
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_NO);
+    text_file_put(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 @/tmp/.X11-unix/X0\n");
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_NO);
+    idle_detector_put(&root, 1, 600);
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_YES);
     cr_assert_eq(quiet_ms, 600000);
-    detector(&root, 11, 600);
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO, "what is not renewed says nothing");
-    put(&root, "dev/shm/idle_detect_shmem", "short", 5);
-    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO);
+    idle_detector_put(&root, 11, 600);
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_NO,
+                 "what is not renewed says nothing");
+    file_put(&root, "dev/shm/idle_detect_shmem", "short", 5);
+    cr_assert_eq(idle_time_read(&root, &quiet_ms), GM_LIMITS_NO);
     gm_folder_free(&root);
 }
 
@@ -101,25 +105,25 @@ Test(limits_read, a_battery_that_empties_is_told_from_a_charged_one_and_from_a_m
 {
     struct gm_folder root = gm_folder_new();
     cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_UNKNOWN);
-    say(&root, "sys/class/power_supply/hidpp_0/type", "Battery\n");
-    say(&root, "sys/class/power_supply/hidpp_0/scope", "Device\n");
-    say(&root, "sys/class/power_supply/hidpp_0/status", "Discharging\n");
+    text_file_put(&root, "sys/class/power_supply/hidpp_0/type", "Battery\n");
+    text_file_put(&root, "sys/class/power_supply/hidpp_0/scope", "Device\n");
+    text_file_put(&root, "sys/class/power_supply/hidpp_0/status", "Discharging\n");
     cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_NO);
-    say(&root, "sys/class/power_supply/BAT0/type", "Battery\n");
-    say(&root, "sys/class/power_supply/BAT0/status", "Discharging\n");
+    text_file_put(&root, "sys/class/power_supply/BAT0/type", "Battery\n");
+    text_file_put(&root, "sys/class/power_supply/BAT0/status", "Discharging\n");
     cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_YES);
-    say(&root, "sys/class/power_supply/AC/type", "Mains\n");
-    say(&root, "sys/class/power_supply/AC/online", "0\n");
+    text_file_put(&root, "sys/class/power_supply/AC/type", "Mains\n");
+    text_file_put(&root, "sys/class/power_supply/AC/online", "0\n");
     cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_YES);
-    say(&root, "sys/class/power_supply/AC/online", "1\n");
+    text_file_put(&root, "sys/class/power_supply/AC/online", "1\n");
     cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_NO);
-    say(&root, "sys/class/power_supply/AC/online", "0\n");
-    say(&root, "sys/class/power_supply/BAT0/status", "Not charging\n");
+    text_file_put(&root, "sys/class/power_supply/AC/online", "0\n");
+    text_file_put(&root, "sys/class/power_supply/BAT0/status", "Not charging\n");
     cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_NO);
     gm_folder_free(&root);
 }
 
-static void look_nowhere(void *ctx, struct gm_limits_readings *readings)
+static void readings_skip(void *ctx, struct gm_limits_readings *readings)
 {
     (void)ctx, (void)readings;
 }
@@ -133,7 +137,7 @@ static void order_ignore(void *ctx, const struct gm_limits_order *order)
 static void order_expect(const struct gm_folder *root, struct gm_limits limits, const char *why)
 {
     const struct gm_keeper_config config = {
-        .limits = limits, .root = root->path, .look = look_nowhere, .order = order_ignore};
+        .limits = limits, .root = root->path, .look = readings_skip, .order = order_ignore};
     struct gm_keeper *keeper;
     struct gm_limits_order order;
     cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
@@ -147,26 +151,27 @@ Test(limits_read, under_wsl_a_quiet_linux_does_not_mean_that_the_owner_is_away)
 {
     const struct gm_limits idle_limit = {.idle_ms = 1000}, alone = {.gpu_alone = true};
     struct gm_folder root = gm_folder_new();
-    terminal(&root, "dev/pts/0", NOW_S - 8);
-    say(&root, "proc/sys/kernel/osrelease", "6.1.0-18-amd64\n");
+    terminal_put(&root, "dev/pts/0", NOW_S - 8);
+    text_file_put(&root, "proc/sys/kernel/osrelease", "6.1.0-18-amd64\n");
     order_expect(&root, idle_limit, NULL);
     order_expect(&root, alone, NULL);
-    say(&root, "proc/sys/kernel/osrelease", "5.15.167.4-microsoft-standard-WSL2\n");
+    text_file_put(&root, "proc/sys/kernel/osrelease", "5.15.167.4-microsoft-standard-WSL2\n");
     order_expect(&root, idle_limit,
                  "--idle cannot see Windows: use --schedule or gradmill pause instead");
     order_expect(&root, alone, "--gpu-alone cannot see Windows");
     order_expect(&root, (struct gm_limits){0}, NULL);
-    say(&root, "proc/sys/kernel/osrelease", "6.6.0-custom\n");
-    say(&root, "dev/dxg", "");
+    text_file_put(&root, "proc/sys/kernel/osrelease", "6.6.0-custom\n");
+    text_file_put(&root, "dev/dxg", "");
     order_expect(&root, idle_limit, "cannot see Windows");
     gm_folder_free(&root);
 }
 
-static struct gm_keeper *keeper_of_two(const struct gm_folder *root, struct gm_limits limits)
+static struct gm_keeper *two_device_keeper_open(const struct gm_folder *root,
+                                                struct gm_limits limits)
 {
     const struct gm_device_info cpu = {.backend = "cpu"}, other = {.backend = "none"};
     const struct gm_keeper_config config = {
-        .limits = limits, .root = root->path, .look = look_nowhere, .order = order_ignore};
+        .limits = limits, .root = root->path, .look = readings_skip, .order = order_ignore};
     struct gm_keeper *keeper;
     cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
     cr_assert_eq(gm_keeper_watch(keeper, &other, "other", NULL), GM_OK);
@@ -188,11 +193,11 @@ Test(limits_read, a_device_without_a_sensor_stops_alone_and_a_hot_one_cools)
 {
     struct gm_folder root = gm_folder_new();
     struct gm_limits_order whole;
-    say(&root, "sys/class/hwmon/hwmon0/name", "coretemp\n");
+    text_file_put(&root, "sys/class/hwmon/hwmon0/name", "coretemp\n");
     for (int hot = 0; hot < 2; hot++) {
-        say(&root, "sys/class/hwmon/hwmon0/temp1_input", hot ? "99000\n" : "50000\n");
+        text_file_put(&root, "sys/class/hwmon/hwmon0/temp1_input", hot ? "99000\n" : "50000\n");
         struct gm_keeper *keeper =
-            keeper_of_two(&root, (struct gm_limits){.temperature_mc = 80000});
+            two_device_keeper_open(&root, (struct gm_limits){.temperature_mc = 80000});
         device_expect(keeper, 0, "cannot read the temperature");
         device_expect(keeper, 1, hot ? "cooling down from 99" : NULL);
         gm_keeper_order(keeper, &whole);
@@ -205,7 +210,7 @@ Test(limits_read, a_device_without_a_sensor_stops_alone_and_a_hot_one_cools)
 Test(limits_read, a_pause_stops_only_the_device_concerned)
 {
     struct gm_folder root = gm_folder_new();
-    struct gm_keeper *keeper = keeper_of_two(&root, (struct gm_limits){0});
+    struct gm_keeper *keeper = two_device_keeper_open(&root, (struct gm_limits){0});
     struct gm_limits_order whole;
     for (uint32_t i = 0; i < 2; i++) {
         gm_keeper_tell_device(keeper, i, (struct gm_limits_event){.kind = GM_LIMITS_PAUSE});

@@ -60,13 +60,13 @@ Test(traffic, a_spent_cap_holds_until_the_reset_whatever_the_clock_does)
     struct gm_traffic_month month = {0};
     char why[GM_LIMITS_WHY_SIZE];
     gm_traffic_count(&month, 15, NEW_YEAR_S, 49 * GB, 49 * GB);
-    cr_assert(!gm_traffic_holds(&caps, &month, &demand, why));
+    cr_assert(!gm_traffic_forbids_lease(&caps, &month, &demand, why));
     gm_traffic_count(&month, 15, 1000, 0, GB); /* booted without the time */
     gm_traffic_count(&month, 15, NEW_YEAR_S + (uint64_t)14 * DAY_S - 1, 0, 0);
-    cr_assert(gm_traffic_holds(&caps, &month, &demand, why));
+    cr_assert(gm_traffic_forbids_lease(&caps, &month, &demand, why));
     cr_assert_not_null(strstr(why, "100 GB; resumes on 2027-01-15"), "%s", why);
     gm_traffic_count(&month, 15, NEW_YEAR_S + (uint64_t)14 * DAY_S, 0, 0);
-    cr_assert(!gm_traffic_holds(&caps, &month, &demand, why) && why[0] == '\0');
+    cr_assert(!gm_traffic_forbids_lease(&caps, &month, &demand, why) && why[0] == '\0');
 }
 
 Test(traffic, a_worker_that_only_gets_large_tasks_asks_again_after_an_hour)
@@ -75,15 +75,15 @@ Test(traffic, a_worker_that_only_gets_large_tasks_asks_again_after_an_hour)
     const struct gm_traffic_month month = {.counted_s = NEW_YEAR_S};
     struct gm_traffic_demand demand = {.declined_count = 2, .declined_bytes = 16 * GB};
     char why[GM_LIMITS_WHY_SIZE];
-    cr_assert(!gm_traffic_holds(&caps, &month, &demand, why));
+    cr_assert(!gm_traffic_forbids_lease(&caps, &month, &demand, why));
     demand.declined_count = 3;
-    cr_assert(gm_traffic_holds(&caps, &month, &demand, why));
+    cr_assert(gm_traffic_forbids_lease(&caps, &month, &demand, why));
     cr_assert_not_null(strstr(why, "16.8 GB"), "%s", why);
-    demand.declined_count = gm_traffic_declined_count(&demand); /* before anybody has looked */
-    cr_assert(gm_traffic_holds(&caps, &month, &demand, why));
+    demand.declined_count = gm_traffic_next_declined_count(&demand); /* before anybody has looked */
+    cr_assert(gm_traffic_forbids_lease(&caps, &month, &demand, why));
     demand.declined_ms = 3600000;
-    cr_assert(!gm_traffic_holds(&caps, &month, &demand, why));
-    cr_assert_eq(gm_traffic_declined_count(&demand), 1);
+    cr_assert(!gm_traffic_forbids_lease(&caps, &month, &demand, why));
+    cr_assert_eq(gm_traffic_next_declined_count(&demand), 1);
 }
 
 Test(traffic, a_month_that_a_wrong_clock_began_ends_on_time_and_keeps_its_count)

@@ -14,7 +14,7 @@ static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct
     return gm_store_apply(ctx, entry, 1, err);
 }
 
-struct backup backup_of(struct gm_store *store, const struct gm_blob_table *blobs)
+struct backup backup_copy(struct gm_store *store, const struct gm_blob_table *blobs)
 {
     const struct gm_entry_key from = {.size_bytes = 0};
     const struct gm_entry_key to = {.kind = GM_ENTRY_REVISION + 1};
@@ -31,7 +31,7 @@ void backup_fini(struct backup *backup)
     gm_blob_table_clear(&backup->blobs);
 }
 
-void store_use(struct gm_sim *sim, struct backup now)
+void broker_restart_on_store(struct gm_sim *sim, struct backup now)
 {
     sim->at->store = now.store;
     sim->at->blobs = now.blobs;
@@ -41,13 +41,13 @@ void store_use(struct gm_sim *sim, struct backup now)
 void restore(struct gm_sim *sim, const struct backup *backup)
 {
     struct backup lost = {.store = sim->at->store, .blobs = sim->at->blobs};
-    const struct backup now = backup_of(backup->store, &backup->blobs);
+    const struct backup now = backup_copy(backup->store, &backup->blobs);
     bool copied = false;
     losses = backup->losses;
     cr_assert_eq(gm_broker_ledger_next(now.store, &losses.first[losses.count], NULL), GM_OK);
     cr_assert_eq(gm_broker_ledger_next(lost.store, &losses.end[losses.count++], NULL), GM_OK);
     cr_assert_eq(gm_broker_ledger_copy(lost.store, now.store, true, &copied, NULL), GM_OK);
-    store_use(sim, now);
+    broker_restart_on_store(sim, now);
     backup_fini(&lost);
 }
 
@@ -56,7 +56,7 @@ void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *
     cr_assert_neq(gm_sim_ask(sim, who, message)->type, GM_MESSAGE_ERROR);
 }
 
-void first_step(struct gm_sim *sim)
+void broker_step_trigger(struct gm_sim *sim)
 {
     ask(sim, &sim->market.requester, &(struct gm_message){.type = GM_MESSAGE_JOB_LIST});
 }

@@ -20,13 +20,13 @@ struct backup {
     struct losses losses;
 };
 
-struct backup backup_of(struct gm_store *store, const struct gm_blob_table *blobs);
+struct backup backup_copy(struct gm_store *store, const struct gm_blob_table *blobs);
 void backup_fini(struct backup *backup);
-void store_use(struct gm_sim *sim, struct backup now);
+void broker_restart_on_store(struct gm_sim *sim, struct backup now);
 /* The lost store stands in for the ledger's replica. */
 void restore(struct gm_sim *sim, const struct backup *backup);
 void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message);
-void first_step(struct gm_sim *sim);
+void broker_step_trigger(struct gm_sim *sim);
 void operator_fund(struct gm_sim *sim, uint64_t nano);
 /* Empties the operator's account; returns what was in it. */
 uint64_t operator_withdraw(struct gm_sim *sim);

@@ -90,8 +90,8 @@ static void lie_choose(struct gm_sim *sim, uint32_t hand, struct gm_sim_conduct 
 }
 
 /* A chain of matmuls takes as long as its operations do. */
-static uint64_t work_ms(struct gm_sim *sim, const struct gm_machine *machine,
-                        const struct gm_simulate_worker *hand, bool lies)
+static uint64_t task_duration_ms(struct gm_sim *sim, const struct gm_machine *machine,
+                                 const struct gm_simulate_worker *hand, bool lies)
 {
     const struct gm_sim_options *options = &sim->options;
     const uint64_t now_ms = sim->market.now_ms;
@@ -128,7 +128,7 @@ void gm_sim_task_conduct(void *ctx, uint32_t index, const struct gm_task *task, 
         (lease->role == GM_BROKER_REPLAY || lease->role == GM_BROKER_REDO) &&
         gm_sim_chance(sim, sim->options.sick_ppm))
         conduct->taint = SICK_TAINT;
-    conduct->compute_ms = (double)work_ms(sim, machine, hand, lies);
+    conduct->compute_ms = (double)task_duration_ms(sim, machine, hand, lies);
     sim->task_counts[index / 2]++;
     sim->chain_count += hand->chain != NULL;
 }
@@ -136,7 +136,7 @@ void gm_sim_task_conduct(void *ctx, uint32_t index, const struct gm_task *task, 
 /* ---- fate ---- */
 
 /* It befalls the whole process, with all its devices. */
-static void process_strike(struct gm_sim *sim, size_t index, enum gm_sim_lid blow)
+static void process_fault_apply(struct gm_sim *sim, size_t index, enum gm_sim_lid blow)
 {
     struct gm_market_sim *market = &sim->market;
     const size_t first = index - market->machines[index].slot;
@@ -147,7 +147,7 @@ static void process_strike(struct gm_sim *sim, size_t index, enum gm_sim_lid blo
         else if (blow == GM_SIM_LID_SLEEPS)
             market->machines[i].wakes_ms = market->now_ms + SLEEP_MS;
         else
-            GM_SIM_MUST(sim, gm_simulate_workers_tell(market, i, GM_WORKER_SUSPEND, &err));
+            GM_SIM_MUST(sim, gm_simulate_workers_notify(market, i, GM_WORKER_SUSPEND, &err));
     }
 }
 
@@ -176,7 +176,7 @@ static void game_start(struct gm_sim *sim, size_t index)
         !gm_simulate_random_fault(market, sim->options.yield_ppm))
         return;
     machine->resumes_ms = market->now_ms + gm_sim_random(sim) % GAME_MS;
-    GM_SIM_MUST(sim, gm_simulate_workers_tell(market, index, GM_WORKER_YIELD, &err));
+    GM_SIM_MUST(sim, gm_simulate_workers_notify(market, index, GM_WORKER_YIELD, &err));
 }
 
 void gm_sim_workers_disturb(struct gm_sim *sim)
@@ -190,14 +190,14 @@ void gm_sim_workers_disturb(struct gm_sim *sim)
         machine->forged_ppm = machine->honest_flops >= honest_flops ? options->forged_ppm : 0;
         if (!machine->trusted && !machine->liar && is_challenged(sim, machine) &&
             gm_sim_chance(sim, options->lid_ppm)) {
-            process_strike(sim, i, options->lid);
+            process_fault_apply(sim, i, options->lid);
             sim->lid_count++;
         }
         sim->at = machine->at;
         game_start(sim, i);
         const bool runs = machine->hands[0].worker != NULL;
         if (runs && gm_sim_chance(sim, options->kill_ppm))
-            process_strike(sim, i, GM_SIM_LID_KILLS);
+            process_fault_apply(sim, i, GM_SIM_LID_KILLS);
         else if (!runs && !gm_sim_banned(sim, gm_sim_key_of(sim, machine)) &&
                  gm_sim_chance(sim, RESTART_PPM))
             GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, i, &err));

@@ -236,7 +236,7 @@ struct gm_faults {
     cr_assert(holds, "seed %llu: " format, (unsigned long long)(faults)->sim->options.seed,        \
               __VA_ARGS__)
 
-static inline uint64_t gm_faults_below(struct gm_faults *faults, uint64_t bound)
+static inline uint64_t gm_faults_random_below(struct gm_faults *faults, uint64_t bound)
 {
     return gm_sim_random(faults->sim) % bound;
 }
@@ -249,7 +249,7 @@ void gm_faults_open(struct gm_faults *faults);
 void gm_faults_start(struct gm_faults *faults);
 /* Stops it in order: ledger.db and the public log are complete. */
 void gm_faults_stop(struct gm_faults *faults);
-void gm_faults_disk_stored(struct gm_faults *faults);
+void gm_faults_commit_record(struct gm_faults *faults);
 /* Hands the newest transactions to the thread of ledger.db. */
 void gm_faults_ledger_write(struct gm_faults *faults);
 void gm_faults_ledger_lose(struct gm_faults *faults);
@@ -277,10 +277,10 @@ const struct gm_msg_job_info *gm_faults_status(struct gm_faults *faults,
 /* Buyers get their credits at the first partition, wherever their jobs run. */
 void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *first);
 /* A credit, debit or bond; or a command that was answered long ago, once more. */
-void gm_faults_money_move(struct gm_faults *faults);
+void gm_faults_money_command_add(struct gm_faults *faults);
 /* Buyers look at their jobs and act, and everybody repeats what has no answer yet. */
 void gm_faults_clients_act(struct gm_faults *faults);
-bool gm_faults_clients_content(const struct gm_faults *faults);
+bool gm_faults_clients_finished(const struct gm_faults *faults);
 
 /* ---- the oracle (faults_oracle.c, faults_ledger.c) ---- */
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event);
@@ -289,9 +289,9 @@ void gm_faults_absence_note(struct gm_faults *faults, uint64_t away_ms);
 void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks);
 bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later);
 /* Whether the broker's state descends from that moment. */
-bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment);
+bool gm_faults_moment_survives(const struct gm_faults *faults, uint64_t moment);
 /* Whether what was posted at that moment was left behind by a standby. */
-bool gm_faults_forked(const struct gm_faults *faults, uint64_t moment);
+bool gm_faults_lost_in_fork(const struct gm_faults *faults, uint64_t moment);
 /* A request that is repeated after a restore makes a second lease with the same id. */
 struct gm_faults_lease *gm_faults_lease_find(struct gm_faults *faults, const uint8_t *id,
                                              uint64_t moment);
@@ -316,7 +316,7 @@ bool gm_faults_lie_is_seconded(const struct gm_faults *faults, size_t job);
 /* After every event: no honest key has lost trust or weight through another one. */
 void gm_faults_trust_check(struct gm_faults *faults);
 /* The last moment of such a note, in the surviving history or in any; 0: there is none. */
-uint64_t gm_faults_noted(const struct gm_faults *faults, const struct gm_faults_lease *lease,
-                         enum gm_faults_note_kind kind, bool surviving);
+uint64_t gm_faults_note_moment(const struct gm_faults *faults, const struct gm_faults_lease *lease,
+                               enum gm_faults_note_kind kind, bool surviving);
 
 #endif

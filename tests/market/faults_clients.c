@@ -53,13 +53,13 @@ static void retry_count(struct gm_faults *faults, const struct gm_faults_command
     if (!command->unheard || command->booked == 0 || type == GM_MESSAGE_CANCEL)
         return;
     faults->counts[type == GM_MESSAGE_SUBMIT ? GM_FAULTS_SUBMIT_RETRY : GM_FAULTS_MONEY_RETRY]++;
-    faults->counts[GM_FAULTS_RETRY_RESTORED] += !gm_faults_survives(faults, command->booked);
+    faults->counts[GM_FAULTS_RETRY_RESTORED] += !gm_faults_moment_survives(faults, command->booked);
 }
 
 static void command_try(struct gm_faults *faults, struct gm_faults_command *command)
 {
     const enum gm_message_type type = command->message.type;
-    const bool booked = command->booked != 0 && !gm_faults_forked(faults, command->booked);
+    const bool booked = command->booked != 0 && !gm_faults_lost_in_fork(faults, command->booked);
     retry_count(faults, command);
     struct gm_sim *sim = faults->sim;
     const struct gm_key_public *sender = &command->sender->public_key;
@@ -88,11 +88,11 @@ static void buyer_make(struct gm_faults *faults, struct gm_faults_buyer *buyer)
     uint8_t seed[GM_KEY_SIZE];
     gm_sim_random_bytes(faults->sim, seed, sizeof seed);
     gm_key_from_seed(&buyer->key, seed);
-    buyer->redo_ppm = GM_REDO_PPM / 2 * gm_faults_below(faults, 3);
-    buyer->recheck = gm_faults_below(faults, GM_RECHECK_KEEP + 1);
+    buyer->redo_ppm = GM_REDO_PPM / 2 * gm_faults_random_below(faults, 3);
+    buyer->recheck = gm_faults_random_below(faults, GM_RECHECK_KEEP + 1);
     const struct gm_recipe *recipe = &faults->sim->options.labs[buyer - faults->buyers].recipe;
-    if (recipe->fed && gm_faults_below(faults, 2) == 0)
-        buyer->stop_step = (uint32_t)gm_faults_below(faults, recipe->step_count);
+    if (recipe->fed && gm_faults_random_below(faults, 2) == 0)
+        buyer->stop_step = (uint32_t)gm_faults_random_below(faults, recipe->step_count);
     gm_sim_admit(faults->sim, &buyer->key, GM_ROLE_BUYER);
     credit_add(faults, &buyer->key, FUNDS_NANO, false);
 }
@@ -114,10 +114,10 @@ void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *fi
 }
 
 /* The same id with another amount books nothing. */
-static void id_reuse(struct gm_faults *faults, const struct gm_faults_command *command)
+static void id_reuse_check(struct gm_faults *faults, const struct gm_faults_command *command)
 {
     struct gm_message other = command->message;
-    if (other.type != GM_MESSAGE_CREDIT || gm_faults_forked(faults, command->booked))
+    if (other.type != GM_MESSAGE_CREDIT || gm_faults_lost_in_fork(faults, command->booked))
         return;
     other.credit.nano += GM_FAULTS_COMMANDS_MAX;
     const enum gm_message_type type = gm_sim_ask(faults->sim, command->sender, &other)->type;
@@ -126,20 +126,20 @@ static void id_reuse(struct gm_faults *faults, const struct gm_faults_command *c
                     gm_message_name(type));
 }
 
-void gm_faults_money_move(struct gm_faults *faults)
+void gm_faults_money_command_add(struct gm_faults *faults)
 {
     struct gm_sim *sim = faults->sim;
     const struct gm_key *worker =
-        &sim->market.machines[sim->options.house_count + gm_faults_below(faults, 2)].key;
+        &sim->market.machines[sim->options.house_count + gm_faults_random_below(faults, 2)].key;
     struct gm_faults_command *old =
-        &faults->commands[gm_faults_below(faults, faults->command_count)];
-    switch (gm_faults_below(faults, 5)) {
+        &faults->commands[gm_faults_random_below(faults, faults->command_count)];
+    switch (gm_faults_random_below(faults, 5)) {
     case 0:
         credit_add(faults, worker, 1000000, false);
         break;
     case 1:
-        credit_add(faults, &faults->buyers[gm_faults_below(faults, GM_FAULTS_BUYERS)].key, 1000,
-                   true);
+        credit_add(faults, &faults->buyers[gm_faults_random_below(faults, GM_FAULTS_BUYERS)].key,
+                   1000, true);
         break;
     case 2: {
         struct gm_msg_bond *bond = &command_add(faults, worker, SIZE_MAX, GM_MESSAGE_BOND)->bond;
@@ -150,7 +150,7 @@ void gm_faults_money_move(struct gm_faults *faults)
     default:
         if (old->booked == 0)
             break;
-        id_reuse(faults, old);
+        id_reuse_check(faults, old);
         old->pending = true;
     }
 }
@@ -164,7 +164,8 @@ static uint64_t budget_draw(struct gm_faults *faults, size_t buyer)
     const uint64_t flops = (uint64_t)gm_cost_job_flops(&lab->recipe, &lab->programs);
     uint64_t rest = 0;
     const uint64_t nano = gm_cost_nano(flops, faults->sim->options.price, &rest);
-    return nano == 0 ? 0 : amount_mark(faults, nano / 2 + gm_faults_below(faults, nano * 3 / 2));
+    return nano == 0 ? 0
+                     : amount_mark(faults, nano / 2 + gm_faults_random_below(faults, nano * 3 / 2));
 }
 
 static void submit_add(struct gm_faults *faults, size_t buyer)
@@ -200,10 +201,10 @@ static void recheck_add(struct gm_faults *faults, const struct gm_faults_job *jo
     budget->nano = budget->recheck == GM_RECHECK_PAY ? budget_draw(faults, job->buyer) : 0;
 }
 
-static void running_tend(struct gm_faults *faults, struct gm_faults_job *job,
-                         const struct gm_msg_job_info *info, bool wanted)
+static void running_job_manage(struct gm_faults *faults, struct gm_faults_job *job,
+                               const struct gm_msg_job_info *info, bool wanted)
 {
-    GM_FAULTS_CHECK(faults, job->cancelled == 0 || gm_faults_forked(faults, job->cancelled),
+    GM_FAULTS_CHECK(faults, job->cancelled == 0 || gm_faults_lost_in_fork(faults, job->cancelled),
                     "cancel: job %zu was cancelled and runs again", (size_t)(job - faults->jobs));
     if (!wanted) {
         memcpy(command_add(faults, &faults->buyers[job->buyer].key, job->buyer, GM_MESSAGE_CANCEL)
@@ -263,8 +264,8 @@ static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
     struct gm_message feed;
     if (!own->recipe.fed || sim->market.now_ms < buyer->dead_until_ms)
         return;
-    const struct gm_message *old = &job->fed[gm_faults_below(faults, 2)];
-    if (old->type == GM_MESSAGE_FEED && gm_faults_below(faults, 4) == 0) {
+    const struct gm_message *old = &job->fed[gm_faults_random_below(faults, 2)];
+    if (old->type == GM_MESSAGE_FEED && gm_faults_random_below(faults, 4) == 0) {
         faults->counts[GM_FAULTS_FEED_REPEATED]++;
         feed_send(faults, job, old);
     }
@@ -272,8 +273,8 @@ static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
                 gm_simulate_feed_next(sim->at, &buyer->key.public_key, own, job->id, &feed, &err));
     if (feed.type != GM_MESSAGE_FEED)
         return;
-    if (gm_faults_below(faults, 16) == 0) {
-        buyer->dead_until_ms = sim->market.now_ms + gm_faults_below(faults, 120000);
+    if (gm_faults_random_below(faults, 16) == 0) {
+        buyer->dead_until_ms = sim->market.now_ms + gm_faults_random_below(faults, 120000);
         faults->counts[GM_FAULTS_BUYER_DIED]++;
         return;
     }
@@ -282,7 +283,7 @@ static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
         return;
     }
     faults->counts[GM_FAULTS_FEEDS_DROPPED] += feed.feed.step < job->fed[0].feed.step;
-    job->fed[1] = gm_faults_below(faults, 3) == 0 ? job->fed[0] : job->fed[1];
+    job->fed[1] = gm_faults_random_below(faults, 3) == 0 ? job->fed[0] : job->fed[1];
     job->fed[0] = feed;
     feed_send(faults, job, &feed);
 }
@@ -316,7 +317,7 @@ static void buyer_act(struct gm_faults *faults, size_t index)
                         "progress: job %zu has failed: %.*s", i, (int)info->text.size_bytes,
                         (const char *)info->text.data);
         if (info->state == GM_JOB_RUNNING) {
-            running_tend(faults, job, info, !served);
+            running_job_manage(faults, job, info, !served);
             buyer->content = false;
         } else if (info->rechecking) {
             buyer->content = false;
@@ -350,12 +351,12 @@ void gm_faults_clients_act(struct gm_faults *faults)
     }
     for (size_t i = 0; i < faults->command_count; i++) {
         struct gm_faults_command *command = &faults->commands[i];
-        if (command->pending && (!command->unheard || gm_faults_below(faults, 2) == 0))
+        if (command->pending && (!command->unheard || gm_faults_random_below(faults, 2) == 0))
             command_try(faults, command);
     }
 }
 
-bool gm_faults_clients_content(const struct gm_faults *faults)
+bool gm_faults_clients_finished(const struct gm_faults *faults)
 {
     bool content = !is_waiting(faults, SIZE_MAX);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)

@@ -124,7 +124,7 @@ void gm_faults_open(struct gm_faults *faults)
 
 /* ---- ledger.db ---- */
 
-void gm_faults_disk_stored(struct gm_faults *faults)
+void gm_faults_commit_record(struct gm_faults *faults)
 {
     struct gm_faults_disk *disk = &faults->disk;
     const struct gm_broker_out *out = &faults->sim->at->decided;
@@ -194,7 +194,7 @@ void gm_faults_backup(struct gm_faults *faults)
 }
 
 /* The rehearsal of `broker check`, which must not call damaged what starts. */
-static void start_rehearse(struct gm_faults *faults)
+static void trial_start_check(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
     struct gm_store *look = NULL;
@@ -214,15 +214,15 @@ void gm_faults_restore(struct gm_faults *faults, size_t number)
     gm_log(&faults->log, GM_LOG_INFO, "== restore of backup %zu", number);
     faults->counts[GM_FAULTS_RESTORE]++;
     faults->counts[GM_FAULTS_RESTORE_OLDER] += number + 1 < faults->disk.backup_count;
-    faults->counts[GM_FAULTS_RESTORE_BRANCH] += !gm_faults_survives(faults, backup->moment);
+    faults->counts[GM_FAULTS_RESTORE_BRANCH] += !gm_faults_moment_survives(faults, backup->moment);
     gm_faults_stop(faults);
     gm_tree_remove(faults->disk.broker_folder);
     MUST(faults, gm_broker_restore(&names, &err));
     gm_blob_table_clear(&faults->sim->at->blobs);
     gm_sim_blobs_add(&faults->sim->at->blobs, &backup->blobs);
     gm_faults_branch(faults, backup->moment, false);
-    if (gm_faults_below(faults, 4) == 0)
-        start_rehearse(faults);
+    if (gm_faults_random_below(faults, 4) == 0)
+        trial_start_check(faults);
     gm_faults_start(faults);
 }
 

@@ -39,20 +39,20 @@ static bool is_step_paid(const struct gm_faults *faults, size_t job, uint32_t st
 {
     for (const struct gm_faults_lease *lease = faults->leases;
          lease < faults->leases + faults->lease_count; lease++) {
-        const uint64_t accepted = gm_faults_noted(faults, lease, GM_FAULTS_ATTESTED, false);
+        const uint64_t accepted = gm_faults_note_moment(faults, lease, GM_FAULTS_ATTESTED, false);
         if (lease->job != job || accepted == 0 ||
             (lease->purpose == 0
                  ? lease->step != step
                  : lease->purpose != GM_SEGMENT_TRAIN || step - lease->step >= lease->step_count))
             continue;
         if (lease->pay_count > 0 || lease->holder->trusted || lease->holder->liar ||
-            gm_faults_forked(faults, accepted))
+            gm_faults_lost_in_fork(faults, accepted))
             return true;
     }
     return false;
 }
 
-static void steps_check(struct gm_faults *faults, size_t job, uint64_t steps)
+static void steps_paid_check(struct gm_faults *faults, size_t job, uint64_t steps)
 {
     const struct gm_recipe *recipe = &faults->sim->market.jobs[faults->jobs[job].buyer].recipe;
     for (uint32_t step = 0; recipe->site_count == 0 && !gm_diloco_is_outer(recipe) && step < steps;
@@ -76,11 +76,11 @@ static bool has_accomplice(const struct gm_faults *faults, const struct gm_fault
 }
 
 /* No first worker has delivered the twin's last step, so the job has ended early. */
-static bool is_paid_on_its_word(const struct gm_faults *faults, const struct gm_faults_lease *twin)
+static bool is_paid_uncompared(const struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
     const uint32_t last = twin->step + twin->step_count - 1;
     if (twin->purpose != GM_SEGMENT_REPLAY || !twin->untraced || twin->pay_count == 0 ||
-        gm_faults_noted(faults, twin, GM_FAULTS_ATTESTED, true) == 0)
+        gm_faults_note_moment(faults, twin, GM_FAULTS_ATTESTED, true) == 0)
         return false;
     for (const struct gm_faults_lease *first = faults->leases;
          first < faults->leases + faults->lease_count; first++) {
@@ -88,8 +88,9 @@ static bool is_paid_on_its_word(const struct gm_faults *faults, const struct gm_
                                              : first->purpose == GM_SEGMENT_TRAIN &&
                                                    last - first->step < first->step_count;
         if (first->job == twin->job && has &&
-            gm_faults_noted(faults, first, GM_FAULTS_DELIVERED, false) +
-                    gm_faults_noted(faults, first, GM_FAULTS_ACCEPTED, false) + first->pay_count >
+            gm_faults_note_moment(faults, first, GM_FAULTS_DELIVERED, false) +
+                    gm_faults_note_moment(faults, first, GM_FAULTS_ACCEPTED, false) +
+                    first->pay_count >
                 0)
             return false;
     }
@@ -97,22 +98,22 @@ static bool is_paid_on_its_word(const struct gm_faults *faults, const struct gm_
 }
 
 /* The bound is one twin for each job. */
-static void words_check(struct gm_faults *faults, size_t job, uint64_t stored_steps)
+static void uncompared_pay_check(struct gm_faults *faults, size_t job, uint64_t stored_steps)
 {
     uint64_t count = 0;
     for (const struct gm_faults_lease *twin = faults->leases;
          twin < faults->leases + faults->lease_count; twin++)
         count += twin->job == job && twin->step + twin->step_count > stored_steps &&
-                 is_paid_on_its_word(faults, twin);
+                 is_paid_uncompared(faults, twin);
     faults->counts[GM_FAULTS_PAID_WORD] += count;
     GM_FAULTS_CHECK(faults, count <= 1, "pay: job %zu has paid several twins on their word", job);
 }
 
 /* A twin can skip a backward pass only for a root that it learns, and leases alone tell roots. The
    bound is one for each run that has ended within its steps. */
-static void told_roots_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
+static void revealed_roots_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
-    const uint64_t attested = gm_faults_noted(faults, twin, GM_FAULTS_ATTESTED, false);
+    const uint64_t attested = gm_faults_note_moment(faults, twin, GM_FAULTS_ATTESTED, false);
     for (const struct gm_faults_lease *told = twin;
          told < faults->leases + faults->lease_count && told->granted < attested; told++) {
         bool bounded = told->job != twin->job || told->step - twin->step - 1 >= twin->step_count;
@@ -128,8 +129,8 @@ static void told_roots_check(struct gm_faults *faults, const struct gm_faults_le
 static void twin_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
     faults->counts[GM_FAULTS_PAID_TWIN] += !twin->holder->liar;
-    told_roots_check(faults, twin);
-    if (faults->jobs[twin->job].cancelled != 0 && is_paid_on_its_word(faults, twin))
+    revealed_roots_check(faults, twin);
+    if (faults->jobs[twin->job].cancelled != 0 && is_paid_uncompared(faults, twin))
         return;
     faults->counts[GM_FAULTS_PAID_PAIR] += twin->lied;
     GM_FAULTS_CHECK(faults, !twin->lied || has_accomplice(faults, twin),
@@ -148,8 +149,8 @@ void gm_faults_invariants_check(struct gm_faults *faults)
                         "progress: job %zu has ended in state %d", i, (int)info->state);
         GM_FAULTS_CHECK(faults, info->disputes == 0, "progress: job %zu is still in dispute", i);
         if (!faults->sim->options.pool)
-            steps_check(faults, i, info->step);
-        words_check(faults, i, info->stored_steps);
+            steps_paid_check(faults, i, info->step);
+        uncompared_pay_check(faults, i, info->stored_steps);
         gm_faults_report_check(faults, &faults->jobs[i], info);
     }
     for (size_t i = 0; i < faults->lease_count; i++) {

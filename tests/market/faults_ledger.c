@@ -82,9 +82,9 @@ static void committed_check(struct reading *reading)
         size_t at = kept;
         while (at < reading->count && !gm_hash_equal(&reading->postings[at].hash, &committed->hash))
             at++;
-        GM_FAULTS_CHECK(faults, at < reading->count || gm_faults_forked(faults, committed->moment),
-                        "ledger: a posting of event %llu is lost",
-                        (unsigned long long)committed->moment);
+        GM_FAULTS_CHECK(
+            faults, at < reading->count || gm_faults_lost_in_fork(faults, committed->moment),
+            "ledger: a posting of event %llu is lost", (unsigned long long)committed->moment);
         if (at == reading->count) {
             forked = true;
             faults->forked_nano += (uint64_t)transfer_nano(&committed->token);
@@ -137,8 +137,8 @@ static int64_t commands_check(struct reading *reading)
             count = bookings_count(reading, GM_POSTING_STAKE, message->bond.nano);
         }
         GM_FAULTS_CHECK(faults,
-                        count == wanted ||
-                            (count == 0 && !reposted && gm_faults_forked(faults, command->booked)),
+                        count == wanted || (count == 0 && !reposted &&
+                                            gm_faults_lost_in_fork(faults, command->booked)),
                         "retry: command %zu, a %s, is booked %zu times instead of %zu", i,
                         gm_message_name(message->type), count, wanted);
     }
@@ -157,8 +157,8 @@ static int64_t commands_check(struct reading *reading)
 }
 
 /* What `gradmill account` would print. */
-static void told_check(struct reading *reading, const struct gm_key *key,
-                       const struct gm_msg_account *told)
+static void reported_balance_check(struct reading *reading, const struct gm_key *key,
+                                   const struct gm_msg_account *told)
 {
     const uint8_t *id = key->public_key.bytes;
     const struct gm_account free_account = key == &reading->faults->sim->market.key
@@ -186,7 +186,7 @@ static enum gm_status copy_compare(void *ctx, const struct gm_entry *entry, stru
     return GM_OK;
 }
 
-static void copy_check(struct reading *reading)
+static void ledger_mirror_check(struct reading *reading)
 {
     char path[GM_FAULTS_PATH_SIZE];
     struct gm_store *copy = NULL;
@@ -214,7 +214,7 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
 }
 
 /* As anybody can: the log's hashes, its rules, and the balances at the end of its last day. */
-static void public_check(struct reading *reading)
+static void transparency_log_check(struct reading *reading)
 {
     char folder[GM_FAULTS_PATH_SIZE], name[GM_ACCOUNT_CHARS];
     struct gm_faults *faults = reading->faults;
@@ -299,10 +299,10 @@ int64_t gm_faults_ledger_check(struct gm_faults *faults)
     committed_check(reading);
     const int64_t sent_nano = commands_check(reading);
     for (size_t i = 0; i < key_count; i++)
-        told_check(reading, keys[i], &told[i]);
+        reported_balance_check(reading, keys[i], &told[i]);
     forfeits_check(reading);
-    copy_check(reading);
-    public_check(reading);
+    ledger_mirror_check(reading);
+    transparency_log_check(reading);
     gm_faults_start(faults);
     free(faults->postings);
     faults->postings = reading->postings;

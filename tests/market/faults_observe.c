@@ -32,12 +32,12 @@ bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint
     return moment <= later;
 }
 
-bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment)
+bool gm_faults_moment_survives(const struct gm_faults *faults, uint64_t moment)
 {
     return gm_faults_is_ancestor(faults, moment, UINT64_MAX);
 }
 
-bool gm_faults_forked(const struct gm_faults *faults, uint64_t moment)
+bool gm_faults_lost_in_fork(const struct gm_faults *faults, uint64_t moment)
 {
     for (size_t i = 0; i < faults->branch_count; i++) {
         const struct gm_faults_branch *branch = &faults->branches[i];
@@ -150,7 +150,7 @@ uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_si
                               uint32_t step, bool decodes)
 {
     struct gm_feed feed = gm_simulate_feed_make(&faults->sim->market, job, step, 0);
-    const struct gm_hash honest = gm_simulate_answers_name(job, step, 0);
+    const struct gm_hash honest = gm_simulate_answers_hash(job, step, 0);
     uint8_t lengths[GM_SIM_LENGTHS_BYTES];
     /* Lengthened answers that no replay finds are paid, but never above the price of the limit. */
     if (faults->sim->options.misconduct != GM_LENGTHENS_ANSWERS)
@@ -174,7 +174,7 @@ static void step_observe(struct gm_faults *faults, const struct gm_faults_lease 
     const struct gm_sim_job *job = gm_faults_job_of(faults, lease);
     if (!gm_diloco_is_outer(&job->recipe)) {
         signature_add(faults, lease, step, GM_FAULTS_WHOLE, root);
-    } else if (gm_segment_packs(&job->inner, step)) {
+    } else if (gm_segment_step_ends_replica(&job->inner, step)) {
         const struct gm_task_id task = gm_diloco_run_at(&job->recipe.diloco, step).task;
         signature_add(faults, lease, task.step, task.index, root);
     }
@@ -188,7 +188,7 @@ static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lea
     struct gm_bytes rest = said->steps;
     for (uint32_t step = (uint32_t)said->first; rest.size_bytes > 0; step++) {
         struct gm_step_commit commit;
-        cr_assert_eq(gm_step_commit_take(&job->inner, step, &rest, &commit, NULL), GM_OK);
+        cr_assert_eq(gm_step_commit_decode_next(&job->inner, step, &rest, &commit, NULL), GM_OK);
         if (step < lease->step + taken->count && lease->purpose != GM_SEGMENT_DISPUTE)
             step_observe(faults, lease, step, commit.state);
         lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
@@ -311,7 +311,7 @@ static void command_observe(struct gm_faults *faults, struct gm_faults_command *
         return;
     if (reply->type == GM_MESSAGE_SUBMITTED && says_unbooked(reply->submitted.warning))
         return;
-    if (command->booked == 0 || gm_faults_forked(faults, command->booked))
+    if (command->booked == 0 || gm_faults_lost_in_fork(faults, command->booked))
         command->booked = faults->sim->figures.decisions;
     if (request->type == GM_MESSAGE_SUBMIT &&
         gm_faults_job_find(faults, reply->submitted.job) == NULL) {

@@ -8,13 +8,13 @@
 #include "job/cost.h"
 #include "trust/sha256.h"
 
-uint64_t gm_faults_noted(const struct gm_faults *faults, const struct gm_faults_lease *lease,
-                         enum gm_faults_note_kind kind, bool surviving)
+uint64_t gm_faults_note_moment(const struct gm_faults *faults, const struct gm_faults_lease *lease,
+                               enum gm_faults_note_kind kind, bool surviving)
 {
     for (size_t i = faults->note_count; i-- > 0;) {
         const struct gm_faults_note *note = &faults->notes[i];
         if (note->kind == kind && &faults->leases[note->lease] == lease &&
-            (!surviving || gm_faults_survives(faults, note->moment)))
+            (!surviving || gm_faults_moment_survives(faults, note->moment)))
             return note->moment;
     }
     return 0;
@@ -24,7 +24,7 @@ uint64_t gm_faults_noted(const struct gm_faults *faults, const struct gm_faults_
 
 /* The last moment at which the ledger says that this liar, or with NULL any, was found out; 0: it
    never does. */
-static uint64_t forfeit_moment(const struct gm_faults *faults, const struct gm_machine *liar)
+static uint64_t last_slash_moment(const struct gm_faults *faults, const struct gm_machine *liar)
 {
     for (size_t i = faults->posting_count; i-- > 0;) {
         const struct gm_posting_token *posting = &faults->postings[i].token;
@@ -40,21 +40,21 @@ static bool is_delivered_lie(const struct gm_faults *faults, const struct gm_fau
                              size_t job)
 {
     const struct gm_faults_lease *lease = &faults->leases[note->lease];
-    return lease->job == job && lease->lied && gm_faults_survives(faults, note->moment) &&
+    return lease->job == job && lease->lied && gm_faults_moment_survives(faults, note->moment) &&
            (note->kind == GM_FAULTS_DELIVERED || note->kind == GM_FAULTS_ACCEPTED);
 }
 
 /* An honest key was summoned to a dispute about it. A restore must not forget that. */
 static bool was_contested(const struct gm_faults *faults, const struct gm_faults_lease *lie)
 {
-    const uint64_t attested = gm_faults_noted(faults, lie, GM_FAULTS_ATTESTED, true);
+    const uint64_t attested = gm_faults_note_moment(faults, lie, GM_FAULTS_ATTESTED, true);
     for (const struct gm_faults_lease *rerun = faults->leases;
          rerun < faults->leases + faults->lease_count; rerun++) {
         /* Later reruns may belong to a dispute about an earlier run of the same steps. */
         if (rerun->purpose == GM_SEGMENT_DISPUTE && rerun->job == lie->job &&
             !rerun->holder->liar && rerun->step == lie->step)
             return gm_faults_is_ancestor(faults, attested, rerun->granted) &&
-                   !gm_faults_forked(faults, rerun->granted);
+                   !gm_faults_lost_in_fork(faults, rerun->granted);
     }
     return false;
 }
@@ -65,14 +65,15 @@ static bool has_unfound_lie(const struct gm_faults *faults, size_t job)
          note < faults->notes + faults->note_count; note++) {
         const struct gm_faults_lease *lease = &faults->leases[note->lease];
         if (is_delivered_lie(faults, note, job) && !gm_sim_banned(faults->sim, lease->key) &&
-            forfeit_moment(faults, lease->holder) < note->moment && !was_contested(faults, lease))
+            last_slash_moment(faults, lease->holder) < note->moment &&
+            !was_contested(faults, lease))
             return true;
     }
     return false;
 }
 
 /* The last moment at which a lie was delivered in full to this job; 0: none was. */
-static uint64_t lie_moment(const struct gm_faults *faults, size_t job)
+static uint64_t last_lie_moment(const struct gm_faults *faults, size_t job)
 {
     for (size_t i = faults->note_count; i-- > 0;) {
         if (is_delivered_lie(faults, &faults->notes[i], job))
@@ -88,7 +89,7 @@ static void answers_compare(struct gm_faults *faults, size_t index, uint32_t ste
     struct gm_message ask = {.type = GM_MESSAGE_FEEDS_ASK};
     memcpy(ask.feeds_ask.job, job->id, GM_ID_BYTES);
     for (uint32_t step = 0; step < steps; step++) {
-        const struct gm_hash right = gm_simulate_answers_name(own, step, 0);
+        const struct gm_hash right = gm_simulate_answers_hash(own, step, 0);
         if (gm_simulate_feed_make(&faults->sim->market, own, step, 0).rollout_count == 0)
             continue;
         ask.feeds_ask.step = step;
@@ -104,7 +105,7 @@ static void answers_compare(struct gm_faults *faults, size_t index, uint32_t ste
     }
     faults->counts[GM_FAULTS_CLEAN_FED]++;
     faults->counts[GM_FAULTS_TOKENS_CAUGHT] +=
-        faults->sim->options.misconduct >= GM_FORGES_TOKENS && lie_moment(faults, index) != 0;
+        faults->sim->options.misconduct >= GM_FORGES_TOKENS && last_lie_moment(faults, index) != 0;
 }
 
 static void weights_compare(struct gm_faults *faults, size_t index)
@@ -144,7 +145,7 @@ static void weights_compare(struct gm_faults *faults, size_t index)
 }
 
 /* Marking every job would pass the comparison. */
-static void mark_check(struct gm_faults *faults, size_t job, bool suspected)
+static void doubtful_mark_check(struct gm_faults *faults, size_t job, bool suspected)
 {
     bool touched = false;
     for (size_t i = 0; i < faults->lease_count; i++) {
@@ -153,7 +154,7 @@ static void mark_check(struct gm_faults *faults, size_t job, bool suspected)
         suspected |= lease->job == job && lease->purpose != 0 &&
                      (lease->lied || (lease->claims_nan && lease->holder->liar));
         touched |= lease->job == job && lease->holder->liar &&
-                   gm_faults_noted(faults, lease, GM_FAULTS_ATTESTED, true) != 0;
+                   gm_faults_note_moment(faults, lease, GM_FAULTS_ATTESTED, true) != 0;
     }
     GM_FAULTS_CHECK(faults, touched && suspected, "weights: job %zu is marked without a reason",
                     job);
@@ -167,14 +168,14 @@ void gm_faults_weights_check(struct gm_faults *faults)
     const struct gm_message ask = {.type = GM_MESSAGE_BROKER_ASK};
     const bool banned =
         gm_sim_ask(faults->sim, &faults->sim->market.key, &ask)->broker_info.banned.size_bytes;
-    const uint64_t forfeit = forfeit_moment(faults, NULL);
+    const uint64_t forfeit = last_slash_moment(faults, NULL);
     for (size_t i = 0; i < faults->job_count; i++) {
         const struct gm_msg_job_info *info = gm_faults_status(faults, &faults->jobs[i]);
-        const uint64_t lie = lie_moment(faults, i);
+        const uint64_t lie = last_lie_moment(faults, i);
         if (info != NULL && info->doubtful_steps != 0)
-            mark_check(faults, i,
-                       faults->sim->caught_count + faults->sim->market.evasions != 0 || banned ||
-                           forfeit != 0);
+            doubtful_mark_check(faults, i,
+                                faults->sim->caught_count + faults->sim->market.evasions != 0 ||
+                                    banned || forfeit != 0);
         if (info == NULL || (has_unfound_lie(faults, i) &&
                              (info->single_steps != 0 || (faults->sim->options.colludes &&
                                                           gm_faults_lie_is_seconded(faults, i)))))
@@ -218,7 +219,7 @@ static bool follows_undelivered(const struct gm_faults *faults, const struct gm_
             continue;
         return before->job == lease->job && before->purpose == GM_SEGMENT_TRAIN &&
                before->step + before->step_count == lease->step && before->pay_count == 0 &&
-               (gm_faults_noted(faults, before, GM_FAULTS_DELIVERED, true) == 0 ||
+               (gm_faults_note_moment(faults, before, GM_FAULTS_DELIVERED, true) == 0 ||
                 follows_undelivered(faults, before));
     }
     return false;
@@ -228,10 +229,10 @@ static bool follows_undelivered(const struct gm_faults *faults, const struct gm_
 static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease *lease)
 {
     const size_t index = (size_t)(lease - faults->leases);
-    const uint64_t accepted = gm_faults_noted(faults, lease, GM_FAULTS_ACCEPTED, false);
-    const uint64_t refused = gm_faults_noted(faults, lease, GM_FAULTS_REFUSED, false);
+    const uint64_t accepted = gm_faults_note_moment(faults, lease, GM_FAULTS_ACCEPTED, false);
+    const uint64_t refused = gm_faults_note_moment(faults, lease, GM_FAULTS_REFUSED, false);
     /* "Lost work is redone and paid anew": docs/reference/broker.md, PostgreSQL failover. */
-    if (accepted != 0 && gm_faults_forked(faults, accepted)) {
+    if (accepted != 0 && gm_faults_lost_in_fork(faults, accepted)) {
         faults->counts[GM_FAULTS_UNPAID_FORK]++;
         return;
     }
@@ -245,7 +246,7 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         return;
     }
     /* A result cannot be audited once its blobs are lost, or while its job lacks other blobs. */
-    const bool delivered = gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, true) != 0;
+    const bool delivered = gm_faults_note_moment(faults, lease, GM_FAULTS_DELIVERED, true) != 0;
     const uint64_t voided = refused != 0 ? refused : faults->jobs[lease->job].cut_short;
     GM_FAULTS_CHECK(faults, !delivered || was_restored(faults, lease->granted, voided, true),
                     "pay: lease %zu was delivered in time and is not paid%s", index,
@@ -257,7 +258,7 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         return;
     }
     /* A result without a verdict is in the state alone, so it is lost with it. */
-    if (gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, false) != 0 ||
+    if (gm_faults_note_moment(faults, lease, GM_FAULTS_DELIVERED, false) != 0 ||
         (refused != 0 && was_restored(faults, lease->granted, refused, false)))
         faults->counts[GM_FAULTS_UNPAID_LOST]++;
     else /* else its worker never finished it */
@@ -304,7 +305,7 @@ void gm_faults_pay_check(struct gm_faults *faults)
 
 /* ---- cost ---- */
 
-static bool is_same_place(const struct gm_faults_lease *a, const struct gm_faults_lease *b)
+static bool is_same_task(const struct gm_faults_lease *a, const struct gm_faults_lease *b)
 {
     return a->job == b->job && a->step == b->step && a->position == b->position &&
            gm_hash_equal(&a->program, &b->program);
@@ -368,7 +369,7 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         const uint64_t attested =
-            lease->job == job ? gm_faults_noted(faults, lease, GM_FAULTS_ATTESTED, true) : 0;
+            lease->job == job ? gm_faults_note_moment(faults, lease, GM_FAULTS_ATTESTED, true) : 0;
         const bool asked_for = approved != 0 && attested > approved;
         sum += asked_for ? lease_nano(lease, faults->sim->options.price) + 1 : 0;
         counts[i] = attested != 0 && !asked_for;
@@ -378,7 +379,7 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
     for (size_t i = 0; i < faults->lease_count; i++) {
         uint64_t most = 0;
         for (size_t j = i; j < faults->lease_count && (j > i || !seen[i]); j++) {
-            if (seen[j] || !is_same_place(&faults->leases[i], &faults->leases[j]))
+            if (seen[j] || !is_same_task(&faults->leases[i], &faults->leases[j]))
                 continue;
             const uint64_t nano = once_nano(faults, counts, &faults->leases[j]);
             most = nano > most ? nano : most;
@@ -394,7 +395,7 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
    the winner's rerun in a dispute: docs/internals/segments.md. */
 static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
 {
-    const uint64_t caught = forfeit_moment(faults, NULL);
+    const uint64_t caught = last_slash_moment(faults, NULL);
     uint64_t sum = 0;
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *first = &faults->leases[i];
@@ -446,7 +447,7 @@ static uint64_t orphan_twins_nano(const struct gm_faults *faults, size_t job)
     for (const struct gm_faults_lease *first = faults->leases; first < end; first++) {
         if (first->job != job || first->purpose != GM_SEGMENT_TRAIN ||
             (first->step_count == first->plan_count &&
-             gm_faults_noted(faults, first, GM_FAULTS_DELIVERED, true) != 0))
+             gm_faults_note_moment(faults, first, GM_FAULTS_DELIVERED, true) != 0))
             continue;
         const struct gm_faults_lease *twin = first + 1;
         while (twin < end && (twin->job != job || twin->step != first->step))
@@ -459,7 +460,7 @@ static uint64_t orphan_twins_nano(const struct gm_faults *faults, size_t job)
 }
 
 /* What the buyer chose to give to the job. */
-static uint64_t given_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
+static uint64_t budget_given_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < faults->posting_count; i++) {
@@ -491,16 +492,16 @@ static int64_t cost_nano(const struct gm_faults *faults, const struct gm_faults_
 
 /* The pay for honest segments that no restore has taken from the job, less what liars' stakes have
    paid in the buyer's place. */
-static int64_t kept_nano(struct gm_faults *faults, size_t job)
+static int64_t surviving_pay_nano(struct gm_faults *faults, size_t job)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         if (lease->job != job || lease->purpose != GM_SEGMENT_TRAIN || lease->holder->liar ||
-            gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, true) == 0)
+            gm_faults_note_moment(faults, lease, GM_FAULTS_DELIVERED, true) == 0)
             continue;
         sum += (int64_t)lease->pay_nano;
-        faults->counts[GM_FAULTS_KEPT_PAID] += !gm_faults_survives(faults, lease->paid);
+        faults->counts[GM_FAULTS_KEPT_PAID] += !gm_faults_moment_survives(faults, lease->paid);
     }
     for (size_t i = 0; i < faults->posting_count; i++) {
         const struct gm_posting_token *posting = &faults->postings[i].token;
@@ -518,14 +519,14 @@ void gm_faults_cost_check(struct gm_faults *faults)
         const int64_t cost = cost_nano(faults, job);
         const uint64_t once = job_once_nano(faults, i);
         const bool lost = gm_faults_status(faults, job) == NULL;
-        const uint64_t redo = lost ? 0 : given_nano(faults, job) * job->redo_ppm / GM_PPM;
+        const uint64_t redo = lost ? 0 : budget_given_nano(faults, job) * job->redo_ppm / GM_PPM;
         gm_log(&faults->log, GM_LOG_INFO, "job %zu cost %lld of %llu + %llu", i, (long long)cost,
                (unsigned long long)once, (unsigned long long)redo);
         const uint64_t replicas = lost ? 0
                                        : liar_replicas_nano(faults, i) +
                                              disputes_nano(faults, i, once) +
                                              orphan_twins_nano(faults, i);
-        const int64_t kept = kept_nano(faults, i);
+        const int64_t kept = surviving_pay_nano(faults, i);
         GM_FAULTS_CHECK(faults, lost || cost >= kept,
                         "cost: job %zu cost %lld, but keeps segments that were paid %lld", i,
                         (long long)cost, (long long)kept);

@@ -8,20 +8,21 @@
 
 enum backing { ONE_KEY, TWO_KEYS, TRUSTED };
 
-static bool stands(const struct gm_faults *faults, const struct gm_faults_signature *signature,
-                   size_t job, uint32_t step)
+static bool signature_counts_for_step(const struct gm_faults *faults,
+                                      const struct gm_faults_signature *signature, size_t job,
+                                      uint32_t step)
 {
     const struct gm_faults_lease *lease = &faults->leases[signature->lease];
     if (signature->step != step || lease->job != job ||
-        !gm_faults_survives(faults, signature->moment))
+        !gm_faults_moment_survives(faults, signature->moment))
         return false;
     struct gm_broker_standing standing;
     return !gm_broker_standing(faults->at->broker, &lease->holder->key.public_key, &standing) ||
            !standing.banned;
 }
 
-static enum backing result_backing(const struct gm_faults *faults,
-                                   const struct gm_faults_signature *own)
+static enum backing verification_level_of(const struct gm_faults *faults,
+                                          const struct gm_faults_signature *own)
 {
     const struct gm_faults_lease *lease = &faults->leases[own->lease];
     if (lease->holder->trusted)
@@ -30,20 +31,22 @@ static enum backing result_backing(const struct gm_faults *faults,
         const struct gm_faults_signature *other = &faults->signatures[i];
         if (other->part == own->part && gm_hash_equal(&other->root, &own->root) &&
             faults->leases[other->lease].key != lease->key &&
-            stands(faults, other, lease->job, own->step))
+            signature_counts_for_step(faults, other, lease->job, own->step))
             return TWO_KEYS;
     }
     return ONE_KEY;
 }
 
 /* Whether the whole step, or each of its parts, has at least this backing. */
-static bool is_backed(const struct gm_faults *faults, size_t job, uint32_t step, enum backing least)
+static bool is_step_verified(const struct gm_faults *faults, size_t job, uint32_t step,
+                             enum backing least)
 {
     uint64_t parts[16];
     size_t count = 0;
     for (size_t i = 0; i < faults->signature_count; i++) {
         const struct gm_faults_signature *own = &faults->signatures[i];
-        if (!stands(faults, own, job, step) || result_backing(faults, own) < least)
+        if (!signature_counts_for_step(faults, own, job, step) ||
+            verification_level_of(faults, own) < least)
             continue;
         if (own->part == GM_FAULTS_WHOLE)
             return true;
@@ -77,8 +80,8 @@ void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,
         return;
     memcpy(job->judged, now, sizeof now);
     for (uint32_t step = 0; step < info->stored_steps; step++) {
-        trusted += is_backed(faults, index, step, TRUSTED);
-        backed += is_backed(faults, index, step, TWO_KEYS);
+        trusted += is_step_verified(faults, index, step, TRUSTED);
+        backed += is_step_verified(faults, index, step, TWO_KEYS);
     }
     GM_FAULTS_CHECK(
         faults, info->trusted_steps <= trusted && checked <= backed,
@@ -91,8 +94,9 @@ bool gm_faults_lie_is_seconded(const struct gm_faults *faults, size_t job)
 {
     for (size_t i = 0; i < faults->signature_count; i++) {
         const struct gm_faults_signature *own = &faults->signatures[i];
-        if (faults->leases[own->lease].lied && stands(faults, own, job, own->step) &&
-            result_backing(faults, own) == TWO_KEYS)
+        if (faults->leases[own->lease].lied &&
+            signature_counts_for_step(faults, own, job, own->step) &&
+            verification_level_of(faults, own) == TWO_KEYS)
             return true;
     }
     return false;

@@ -12,8 +12,8 @@ struct results {
     struct gm_hash task; /* that gave them */
 };
 
-static struct results run(const struct gm_lab *lab, struct gm_task_id id,
-                          const struct results *inputs)
+static struct results fake_task_run(const struct gm_lab *lab, struct gm_task_id id,
+                                    const struct results *inputs)
 {
     const struct gm_program *program = gm_graph_program(&lab->recipe, &lab->programs, id);
     struct results results = {.roots = calloc(program->output_count, sizeof(struct gm_hash)),
@@ -29,7 +29,7 @@ static struct results run(const struct gm_lab *lab, struct gm_task_id id,
     return results;
 }
 
-static void join(struct results *to, const struct gm_hash *roots, size_t count)
+static void results_append(struct results *to, const struct gm_hash *roots, size_t count)
 {
     struct gm_hash *more = realloc(to->roots, (to->count + count) * sizeof *roots);
     cr_assert_not_null(more);
@@ -51,21 +51,21 @@ static struct results replica_run(const struct gm_lab *lab, struct gm_task_id id
 }
 
 /* `inputs`, and after them what a reduction or an update adds up, by recursion over the tree. */
-static struct results add_up(const struct gm_lab *lab, struct gm_task_id id,
-                             const struct results *params, struct results inputs)
+static struct results reduction_run(const struct gm_lab *lab, struct gm_task_id id,
+                                    const struct results *params, struct results inputs)
 {
     const struct gm_graph_span operands = gm_graph_operands(&lab->recipe, id);
     for (uint32_t i = 0; i < operands.count; i++) {
         const struct gm_task_id below =
             gm_graph_result(&lab->recipe, id.step, operands.level, operands.first + i);
         const struct results operand =
-            below.kind != GM_TASK_GRADIENT     ? add_up(lab, below, params, (struct results){0})
+            below.kind != GM_TASK_GRADIENT ? reduction_run(lab, below, params, (struct results){0})
             : gm_diloco_is_outer(&lab->recipe) ? replica_run(lab, below, params)
-                                               : run(lab, below, params);
-        join(&inputs, operand.roots, operand.count);
+                                               : fake_task_run(lab, below, params);
+        results_append(&inputs, operand.roots, operand.count);
         free(operand.roots);
     }
-    const struct results sum = run(lab, id, &inputs);
+    const struct results sum = fake_task_run(lab, id, &inputs);
     free(inputs.roots);
     return sum;
 }
@@ -75,9 +75,9 @@ static struct gm_hash step_run(const struct gm_lab *lab, uint32_t step, struct g
 {
     const struct results params = {.roots = state, .count = lab->recipe.param_count};
     struct results inputs = {0};
-    join(&inputs, state, lab->recipe.state_count);
+    results_append(&inputs, state, lab->recipe.state_count);
     const struct results updated =
-        add_up(lab, (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0}, &params, inputs);
+        reduction_run(lab, (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0}, &params, inputs);
     memcpy(state, updated.roots, lab->recipe.state_count * sizeof *state);
     free(updated.roots);
     return updated.task;
@@ -94,7 +94,7 @@ void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out)
         return;
     }
     const struct results made =
-        run(lab, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, &(struct results){0});
+        fake_task_run(lab, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, &(struct results){0});
     for (uint32_t i = 0; i < recipe->state_count; i++)
         out[i] = i < recipe->given_count ? recipe->given[i] : made.roots[i - recipe->given_count];
     free(made.roots);
@@ -117,7 +117,7 @@ bool gm_lab_task_fits(const struct gm_lab *lab, const struct gm_task *task)
     if (updates)
         own.task = step_run(lab, task->step, params.roots);
     else
-        own = run(
+        own = fake_task_run(
             lab,
             (struct gm_task_id){GM_TASK_EVALUATE, task->step, 0, gm_fake_evaluation_index(task)},
             &params);

@@ -24,7 +24,7 @@ static void file_write(char path[static PATH_SIZE], const char *folder, const ch
     cr_assert_eq(fclose(file), 0);
 }
 
-static void rounds_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
+static void diloco_job_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
 {
     static char data[4000];
     const struct gm_lab_rounds *given = ctx;
@@ -52,7 +52,7 @@ static void rounds_write(const void *ctx, const char *folder, char path[static P
     file_write(path, folder, "job.json", job);
 }
 
-static void fed_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
+static void fed_job_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
 {
     const struct gm_lab_fed *given = ctx;
     char prompts[8192] = "", job[1024];
@@ -114,10 +114,10 @@ static void lab_compose(struct gm_lab *lab, uint64_t seed, const void *ctx,
 
 void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
 {
-    lab_compose(lab, rounds->seed, rounds, rounds_write);
+    lab_compose(lab, rounds->seed, rounds, diloco_job_write);
 }
 
 void gm_lab_fed_init(struct gm_lab *lab, const struct gm_lab_fed *fed)
 {
-    lab_compose(lab, fed->seed, fed, fed_write);
+    lab_compose(lab, fed->seed, fed, fed_job_write);
 }

@@ -59,7 +59,7 @@ void gm_sim_pool_disturb(struct gm_sim *sim)
             !gm_sim_chance(sim, sim->options.pause_ppm))
             continue;
         card->resumes_ms = market->now_ms + gm_sim_random(sim) % PAUSE_MS;
-        GM_SIM_MUST(sim, gm_simulate_workers_tell(market, i, GM_WORKER_SUSPEND, &err));
+        GM_SIM_MUST(sim, gm_simulate_workers_notify(market, i, GM_WORKER_SUSPEND, &err));
     }
 }
 

@@ -82,7 +82,7 @@ void gm_sim_treasure(struct gm_sim *sim)
         (void)gm_sim_ask(sim, &sim->market.key, &settle);
 }
 
-static struct gm_hash name_of(const uint8_t lease[static GM_ID_BYTES])
+static struct gm_hash lease_id_to_hash(const uint8_t lease[static GM_ID_BYTES])
 {
     struct gm_hash name = {{0}};
     memcpy(name.bytes, lease, GM_ID_BYTES);
@@ -98,7 +98,7 @@ void gm_sim_paid_note(struct gm_sim *sim)
             gm_posting_token_open(&posting, entry->value, NULL) != GM_OK ||
             posting.kind != GM_POSTING_PAY)
             continue;
-        const struct gm_hash lease = name_of(posting.lease);
+        const struct gm_hash lease = lease_id_to_hash(posting.lease);
         GM_SIM_CHECK(sim, !gm_blob_set_has(&sim->paid, &lease), "a result is paid twice");
         gm_blob_set_add(&sim->paid, &lease);
     }
@@ -117,7 +117,7 @@ static void accounts_check(struct gm_sim *sim)
 }
 
 /* What is held of a key's pay, in its lots, its purse and its account. */
-static void purse_check(struct gm_sim *sim, const struct gm_broker_worker *worker)
+static void escrow_check(struct gm_sim *sim, const struct gm_broker_worker *worker)
 {
     uint64_t lots = 0;
     for (size_t i = 0; i < sim->at->broker->ledger.lot_count; i++) {
@@ -133,7 +133,7 @@ static void purse_check(struct gm_sim *sim, const struct gm_broker_worker *worke
 static void lease_check(struct gm_sim *sim, const struct gm_broker_lease *lease)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(sim->at->broker, &lease->key);
-    const struct gm_hash name = name_of(lease->id.bytes);
+    const struct gm_hash name = lease_id_to_hash(lease->id.bytes);
     if (lease->price == 0 || lease->verdict != GM_VERDICT_ACCEPTED || worker->banned ||
         gm_broker_is_house(sim->at->broker, &lease->key))
         return;
@@ -144,7 +144,7 @@ void gm_sim_ledger_check(struct gm_sim *sim)
 {
     accounts_check(sim);
     for (size_t i = 0; i < sim->at->broker->worker_count; i++)
-        purse_check(sim, sim->at->broker->workers[i]);
+        escrow_check(sim, sim->at->broker->workers[i]);
     for (size_t i = 0; sim->options.hooks == NULL && i < sim->at->broker->lease_count; i++)
         lease_check(sim, sim->at->broker->leases[i]);
     for (size_t i = 0; i < sim->at->broker->job_count; i++) {

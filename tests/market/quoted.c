@@ -18,7 +18,7 @@
 
 enum { SEEDS_MAX = 100, GIGA = 1000000000 };
 
-static uint64_t number(const char *text)
+static uint64_t number_parse(const char *text)
 {
     return strtoull(text, NULL, 10);
 }
@@ -27,25 +27,25 @@ static struct gm_simulate_options options_read(char **argv)
 {
     const char *cards = strchr(argv[2], 'x');
     return (struct gm_simulate_options){
-        .worker_count = (uint32_t)number(argv[2]),
+        .worker_count = (uint32_t)number_parse(argv[2]),
         .house_count = 1,
-        .slot_count = cards != NULL ? (uint32_t)number(cards + 1) : 1,
+        .slot_count = cards != NULL ? (uint32_t)number_parse(cards + 1) : 1,
         .groups = cards != NULL,
-        .flops_per_s = number(argv[3]) * GIGA,
-        .up_bytes_per_s = number(argv[4]) * 125000,
-        .down_bytes_per_s = number(argv[4]) * 125000 * 5,
+        .flops_per_s = number_parse(argv[3]) * GIGA,
+        .up_bytes_per_s = number_parse(argv[4]) * 125000,
+        .down_bytes_per_s = number_parse(argv[4]) * 125000 * 5,
         .identical = true,
         .memory_bytes = UINT64_C(24) << 30,
         .segment_bytes = UINT64_C(16) << 30,
-        .trusted_flops_per_s = number(argv[5]) * GIGA,
-        .trusted_memory_bytes = number(argv[6]) << 30,
+        .trusted_flops_per_s = number_parse(argv[5]) * GIGA,
+        .trusted_memory_bytes = number_parse(argv[6]) << 30,
         .copy_count = 1,
         .segments = strcmp(argv[7], "always") == 0  ? GM_SEGMENTS_ALWAYS
                     : strcmp(argv[7], "never") == 0 ? GM_SEGMENTS_NEVER
                                                     : GM_SEGMENTS_AUTO,
         .segment_ms = GM_DEFAULT_SEGMENT_MINUTES * UINT64_C(60000),
         .broker_bytes_per_s = 1250000000,
-        .price = UINT64_C(1000000) * GIGA / number(argv[3]),
+        .price = UINT64_C(1000000) * GIGA / number_parse(argv[3]),
         .limit_ms = UINT64_C(7) * 24 * 3600000};
 }
 
@@ -54,7 +54,8 @@ static int doubles_compare(const void *a, const void *b)
     return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
 
-static enum gm_status compare(char **argv, const struct gm_composed *composed, struct gm_error *err)
+static enum gm_status quote_compare(char **argv, const struct gm_composed *composed,
+                                    struct gm_error *err)
 {
     static struct gm_estimate_market market;
     struct gm_simulate_options options = options_read(argv);
@@ -62,8 +63,8 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
                                           .programs = &composed->programs,
                                           .blobs = composed->blobs,
                                           .blob_count = composed->blob_count,
-                                          .files = gm_simulate_files_of(composed->store)};
-    const size_t count = number(argv[8]);
+                                          .files = gm_simulate_files_from_store(composed->store)};
+    const size_t count = number_parse(argv[8]);
     double costs[SEEDS_MAX], seconds[SEEDS_MAX];
     size_t near = 0, segmented = 0;
     struct gm_estimate_job job;
@@ -101,7 +102,7 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
     if (fabs(median) > 0.1 || costs[count - 1] > (double)quote.budget_nano)
         return gm_error_set(err, GM_INVALID, "the cost is too far from the quote");
     if (argv[9] != NULL &&
-        fabs(quote.seconds / seconds[count / 2] - 1) > (double)number(argv[9]) / 100)
+        fabs(quote.seconds / seconds[count / 2] - 1) > (double)number_parse(argv[9]) / 100)
         return gm_error_set(err, GM_INVALID, "the duration is too far from the quote");
     return GM_OK;
 }
@@ -113,7 +114,7 @@ static enum gm_status run(char **argv, const char *scratch, struct gm_error *err
     GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
     enum gm_status status = gm_compose(argv[1], GM_COMPOSE_OUTLINE, store, &composed, err);
     if (status == GM_OK) {
-        status = compare(argv, &composed, err);
+        status = quote_compare(argv, &composed, err);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);

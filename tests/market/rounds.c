@@ -70,8 +70,8 @@ static enum gm_status buyer_send(struct gm_market_sim *sim, const struct gm_mess
     return gm_simulate_request(sim->brokers, &sim->requester.public_key, message, &reply, err);
 }
 
-static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim *sim,
-                                  struct gm_error *err)
+static enum gm_status fault_inject(struct telling *telling, struct gm_market_sim *sim,
+                                   struct gm_error *err)
 {
     const enum gm_rounds_blow blow = telling->story.blow;
     const size_t machine = blow != GM_ROUNDS_KILL_HOUSE;
@@ -84,15 +84,15 @@ static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim 
         return backup_restore(telling, sim, err);
     if (blow == GM_ROUNDS_CANCEL || blow == GM_ROUNDS_INTERRUPT)
         return buyer_send(sim, &cancel, err);
-    GM_TRY(gm_simulate_broker_leave(sim, machine, err));
+    GM_TRY(gm_simulate_connections_close(sim, machine, err));
     gm_simulate_workers_stop(sim, machine);
     return blow == GM_ROUNDS_SILENCE || blow == GM_ROUNDS_ABSCOND
                ? GM_OK
                : gm_simulate_workers_start(sim, machine, err);
 }
 
-static bool moment_has_come(const struct telling *telling, const struct gm_market_sim *sim,
-                            const struct gm_broker_job *job)
+static bool is_fault_due(const struct telling *telling, const struct gm_market_sim *sim,
+                         const struct gm_broker_job *job)
 {
     if (telling->story.moment == GM_ROUNDS_AT_CLAIM)
         return job->segments.count > 0 && job->segments.at[job->segments.count - 1]->is_claim;
@@ -100,7 +100,7 @@ static bool moment_has_come(const struct telling *telling, const struct gm_marke
         return telling->story.moment == GM_ROUNDS_AT_ONCE || telling->replaced;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (run->lease->task.kind == GM_TASK_EVALUATE && gm_broker_disputes(run) &&
+        if (run->lease->task.kind == GM_TASK_EVALUATE && gm_broker_is_challenger(run) &&
             gm_key_public_equal(&run->lease->key, &sim->machines[1].key.public_key))
             return true;
     }
@@ -132,7 +132,7 @@ static enum gm_status budget_refill(struct telling *telling, struct gm_market_si
     return buyer_send(sim, &more, err);
 }
 
-static void machines_cast(const struct gm_rounds_story *story, struct gm_market_sim *sim)
+static void machines_configure(const struct gm_rounds_story *story, struct gm_market_sim *sim)
 {
     const uint64_t claimed = sim->jobs->cost.step_flops * 1000 / GM_ROUNDS_STEP_MS;
     const uint64_t newest = story->version_3 ? GM_FEATURE_VERSION_3 : GM_FEATURE_DILOCO;
@@ -176,8 +176,8 @@ static void losses_note(struct telling *telling, const struct gm_broker_job *job
     }
 }
 
-static void end_note(struct telling *telling, const struct gm_market_sim *sim,
-                     const struct gm_broker_job *job)
+static void outcome_record(struct telling *telling, const struct gm_market_sim *sim,
+                           const struct gm_broker_job *job)
 {
     struct gm_rounds_end *end = &telling->end;
     const struct gm_sim_job *own = sim->jobs;
@@ -221,19 +221,19 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
     end->right = gm_hash_equal(&hash, &wanted);
 }
 
-static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_error *err)
+static enum gm_status scenario_watch(void *ctx, struct gm_market_sim *sim, struct gm_error *err)
 {
     struct telling *telling = ctx;
     const struct gm_rounds_story *story = &telling->story;
     if (!telling->begun)
-        machines_cast(story, sim);
+        machines_configure(story, sim);
     telling->begun = true;
     if (sim->out->decisions == telling->decisions)
         return GM_OK;
     const bool changed = sim->brokers->decided.entry_count > 0;
     const uint64_t event = telling->end.events += changed;
     const struct gm_broker_job *job = gm_simulate_broker_job(sim, 0);
-    end_note(telling, sim, job);
+    outcome_record(telling, sim, job);
     if (changed && (event + story->seed) % COMPARE_EVERY == 0)
         cr_assert(gm_sim_is_stored(sim->brokers, sim->brokers->broker), "seed %llu",
                   (unsigned long long)story->seed);
@@ -243,8 +243,8 @@ static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_erro
         event >= story->blow_event * 2 / 3)
         GM_TRY(backup_make(telling, sim, err));
     if (story->blow != GM_ROUNDS_CALM && !telling->struck && event >= story->blow_event &&
-        moment_has_come(telling, sim, job))
-        GM_TRY(blow_strike(telling, sim, err));
+        is_fault_due(telling, sim, job))
+        GM_TRY(fault_inject(telling, sim, err));
     if (story->blow == GM_ROUNDS_INTERRUPT && !telling->reopened && job->state == GM_JOB_CANCELLED)
         GM_TRY(recheck_ask(telling, sim, err));
     if (story->blow == GM_ROUNDS_ABSCOND && gm_broker_job_over(job)) {
@@ -253,7 +253,7 @@ static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_erro
         if (!telling->reopened)
             GM_TRY(recheck_ask(telling, sim, err));
     }
-    end_note(telling, sim, gm_simulate_broker_job(sim, 0));
+    outcome_record(telling, sim, gm_simulate_broker_job(sim, 0));
     telling->decisions = sim->out->decisions;
     return GM_OK;
 }
@@ -301,7 +301,7 @@ static struct gm_simulate_options options_make(struct telling *telling, const st
         .price = GM_COST_UNIT, /* an operation costs a nano-credit */
         .limit_ms = story->limit_ms == 0 ? LIMIT_MS : story->limit_ms,
         .tell = getenv("GM_MARKETS_LOG") != NULL ? line_print : NULL,
-        .watch = watch,
+        .watch = scenario_watch,
         .watch_ctx = telling};
 }
 
@@ -314,7 +314,7 @@ static struct gm_rounds_story defaults_fill(struct gm_rounds_story story)
     return story;
 }
 
-struct gm_rounds_end gm_rounds_tell(const struct gm_rounds_story *story)
+struct gm_rounds_end gm_rounds_story_run(const struct gm_rounds_story *story)
 {
     struct telling telling = {.story = defaults_fill(*story)};
     const size_t count = story->neighbour != 0 ? 2 : 1;
@@ -379,9 +379,9 @@ void gm_rounds_expect_done(const struct gm_rounds_story *story, const struct gm_
     }
 }
 
-struct gm_rounds_end gm_rounds_tell_done(const struct gm_rounds_story *story)
+struct gm_rounds_end gm_rounds_run_to_done(const struct gm_rounds_story *story)
 {
-    const struct gm_rounds_end end = gm_rounds_tell(story);
+    const struct gm_rounds_end end = gm_rounds_story_run(story);
     gm_rounds_expect_done(story, &end);
     return end;
 }

@@ -79,11 +79,11 @@ struct gm_rounds_end {
     } workers[GM_ROUNDS_WORKERS_MAX];
 };
 
-struct gm_rounds_end gm_rounds_tell(const struct gm_rounds_story *story);
+struct gm_rounds_end gm_rounds_story_run(const struct gm_rounds_story *story);
 /* Asserts that the job is done with the right weights, that no honest key is banned, and that
    nobody has earned more than their honest work. */
 void gm_rounds_expect_done(const struct gm_rounds_story *story, const struct gm_rounds_end *end);
 /* Both. */
-struct gm_rounds_end gm_rounds_tell_done(const struct gm_rounds_story *story);
+struct gm_rounds_end gm_rounds_run_to_done(const struct gm_rounds_story *story);
 
 #endif

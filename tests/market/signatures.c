@@ -22,7 +22,7 @@ static struct gm_hash triple_hash(const uint8_t *key, const uint8_t *signature,
     return gm_blake3_final(&hasher);
 }
 
-static struct gm_hash *slot_of(const struct gm_hash *triple)
+static struct gm_hash *cache_slot_of(const struct gm_hash *triple)
 {
     return &valid[gm_load_u64(triple->bytes) % REMEMBERED];
 }
@@ -48,7 +48,7 @@ int __wrap_crypto_sign_detached(uint8_t *signature, unsigned long long *signatur
         __real_crypto_sign_detached(signature, signature_bytes, message, size_bytes, secret);
     const struct gm_hash triple = triple_hash(key, signature, message, size_bytes);
     if (code == 0 && memcmp(key, wiped, sizeof wiped) != 0)
-        *slot_of(&triple) = triple;
+        *cache_slot_of(&triple) = triple;
     return code;
 }
 
@@ -56,7 +56,7 @@ int __wrap_crypto_sign_verify_detached(const uint8_t *signature, const uint8_t *
                                        unsigned long long size_bytes, const uint8_t *key)
 {
     const struct gm_hash triple = triple_hash(key, signature, message, size_bytes);
-    if (gm_hash_equal(slot_of(&triple), &triple))
+    if (gm_hash_equal(cache_slot_of(&triple), &triple))
         return 0;
     return __real_crypto_sign_verify_detached(signature, message, size_bytes, key);
 }

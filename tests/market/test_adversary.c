@@ -26,8 +26,8 @@ static void lab_make(struct gm_lab *lab, uint32_t step_count, uint32_t replicate
                                               .diverge_step = UINT32_MAX});
 }
 
-static struct gm_sim_options market_of(struct gm_lab *lab, uint64_t seed, size_t honest,
-                                       size_t liars)
+static struct gm_sim_options market_options_make(struct gm_lab *lab, uint64_t seed, size_t honest,
+                                                 size_t liars)
 {
     struct gm_sim_options options = gm_sim_calm(lab, 1, seed);
     options.segments = options.unsubmitted = options.colludes = true;
@@ -82,11 +82,11 @@ static bool is_forged(const struct gm_sim *sim)
 
 /* ---- delay ---- */
 
-static uint64_t duration_ms(enum gm_misconduct how, size_t liars, uint32_t replicate_ppm)
+static uint64_t job_duration_ms(enum gm_misconduct how, size_t liars, uint32_t replicate_ppm)
 {
     struct gm_lab lab;
     lab_make(&lab, 24, replicate_ppm);
-    struct gm_sim_options options = market_of(&lab, 1 + liars, 2, liars);
+    struct gm_sim_options options = market_options_make(&lab, 1 + liars, 2, liars);
     options.misconduct = how;
     options.boast = 8; /* so that they are asked first */
     options.catch_ppm = GM_PPM;
@@ -107,10 +107,10 @@ Test(adversary, new_keys_delay_a_job_by_a_bound_whatever_their_number)
     static const enum gm_misconduct hows[] = {GM_FORGES_STEPS, GM_CLAIMS_DIVERGENCE, GM_STALLS,
                                               GM_WITHHOLDS_RESULTS, GM_WITHHOLDS_EVIDENCE};
     for (uint32_t replicate_ppm = 0; replicate_ppm <= GM_PPM; replicate_ppm += GM_PPM) {
-        const uint64_t alone_ms = duration_ms(GM_STALLS, 0, replicate_ppm);
+        const uint64_t alone_ms = job_duration_ms(GM_STALLS, 0, replicate_ppm);
         for (size_t i = 0; i < sizeof hows / sizeof *hows; i++) {
             for (size_t liars = 2; liars <= 32; liars *= 16) {
-                const uint64_t ms = duration_ms(hows[i], liars, replicate_ppm);
+                const uint64_t ms = job_duration_ms(hows[i], liars, replicate_ppm);
                 cr_expect_leq(ms, alone_ms + 180000, "misconduct %d of %zu keys: %llu ms",
                               (int)hows[i], liars, (unsigned long long)ms);
             }
@@ -122,11 +122,11 @@ Test(adversary, new_keys_delay_a_job_by_a_bound_whatever_their_number)
 
 /* It forges every step where no audit finds it, and is given the job because it boasts. Its keys
    leave whenever an honest key is drawn beside them, and return. */
-static bool job_corrupt(uint64_t seed, size_t liars)
+static bool is_job_corrupted(uint64_t seed, size_t liars)
 {
     struct gm_lab lab;
     lab_make(&lab, 2, GM_PPM);
-    struct gm_sim_options options = market_of(&lab, seed, 3, liars);
+    struct gm_sim_options options = market_options_make(&lab, seed, 3, liars);
     options.boast = 3;
     options.catch_ppm = 0;
     struct gm_sim *sim = market_open(&options, 0.9, 0.1);
@@ -137,7 +137,7 @@ static bool job_corrupt(uint64_t seed, size_t liars)
             watched |= gm_key_public_equal(&job->segments.second.key,
                                            &sim->market.machines[i].key.public_key);
         for (size_t i = 4; watched && leaves < 8 && i < sim->market.machine_count; i++) {
-            GM_SIM_MUST(sim, gm_simulate_broker_leave(&sim->market, i, &err));
+            GM_SIM_MUST(sim, gm_simulate_connections_close(&sim->market, i, &err));
             gm_simulate_workers_stop(&sim->market, i);
         }
         leaves += watched;
@@ -156,7 +156,7 @@ Test(adversary, a_tenth_of_the_weight_corrupts_at_most_15_percent_of_the_jobs)
     for (size_t liars = 4; liars <= (gm_trials_few() ? 4 : 16); liars *= 4) {
         uint64_t corrupt = 0;
         for (uint64_t seed = 1; seed <= jobs; seed++)
-            corrupt += job_corrupt(seed, liars);
+            corrupt += is_job_corrupted(seed, liars);
         (void)fprintf(stderr, "%zu keys corrupt %llu of %llu jobs\n", liars,
                       (unsigned long long)corrupt, (unsigned long long)jobs);
         cr_assert(corrupt > 0 && corrupt * 100 <= jobs * 15);
@@ -202,7 +202,7 @@ Test(adversary, false_tokens_earn_no_more_than_the_work_that_is_done)
         uint64_t sums[2] = {0, 0};
         gm_lab_fed_init(&lab,
                         &(struct gm_lab_fed){.steps = 24, .shards = 1, .generates = strategy & 1});
-        struct gm_sim_options options = market_of(&lab, 0, 2, 1);
+        struct gm_sim_options options = market_options_make(&lab, 0, 2, 1);
         options.misconduct = GM_FORGES_TOKENS;
         options.shuns_disputes = !(strategy & 2);
         options.forged_ppm = strategy & 4 ? GM_PPM / 4 : GM_PPM;
@@ -226,7 +226,7 @@ Test(adversary, lengthened_and_shortened_answers_earn_no_more_than_the_work_that
                                                    .shards = 1,
                                                    .generates = (strategy + strategy / 2) & 1,
                                                    .version_3 = true});
-        struct gm_sim_options options = market_of(&lab, 0, 2, 1);
+        struct gm_sim_options options = market_options_make(&lab, 0, 2, 1);
         options.misconduct = strategy & 1 ? GM_SHORTENS_ANSWERS : GM_LENGTHENS_ANSWERS;
         options.shuns_disputes = !(strategy & 4);
         options.forged_ppm = strategy & 4 ? GM_PPM / 4 : GM_PPM;
@@ -246,7 +246,7 @@ Test(adversary, established_keys_that_skip_steps_earn_no_more_than_they_compute)
         struct gm_lab lab;
         uint64_t sums[2] = {0, 0}; /* earned, and computed */
         lab_make(&lab, 24, strategy & 1 ? GM_PPM : 0);
-        struct gm_sim_options options = market_of(&lab, 0, 2, 3);
+        struct gm_sim_options options = market_options_make(&lab, 0, 2, 3);
         options.colludes = strategy & 2;
         options.shuns_disputes = strategy & 4;
         options.forged_ppm = strategy & 8 ? GM_PPM / 2 : GM_PPM / 8;

@@ -96,7 +96,7 @@ static struct gm_simulated_job job_run(void)
                                           .programs = &composed.programs,
                                           .blobs = composed.blobs,
                                           .blob_count = composed.blob_count,
-                                          .files = gm_simulate_files_of(store)};
+                                          .files = gm_simulate_files_from_store(store)};
     struct gm_simulated out;
     cr_assert_eq(gm_simulate(&options, &given, 1, &out, &err), GM_OK, "%s", err.text);
     struct gm_simulated_job ran = *out.jobs;
@@ -109,7 +109,7 @@ static void near_expect(double value, double wanted, double share, const char *w
     cr_assert_float_eq(value / wanted, 1, share, "%s: %g in the place of %g", what, value, wanted);
 }
 
-static enum gm_advice_verdict verdict(void)
+static enum gm_advice_verdict advice_verdict(void)
 {
     return gm_advice_make(&job, &market).verdict;
 }
@@ -136,7 +136,7 @@ Test(advice, the_suggested_line_makes_the_job_faster_and_its_quote_is_right)
     cr_assert_eq(advice.replicas, 4);
     cr_assert_eq(advice.inner_steps, 30);
     replicas_add(long_job, &advice);
-    cr_assert_eq(verdict(), GM_ADVICE_NONE);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_NONE);
     near_expect(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02, "advised time");
     job_make(short_job);
     const double plain_ms = (double)job_run().ended_ms;
@@ -182,7 +182,7 @@ Test(advice, replicas_divide_the_batch_and_the_shards)
     cr_assert_eq(advice.replicas, 3);
     cr_assert_eq(advice.shards, 15);
     job_make("\"steps\": 2000, \"batch\": 1, \"shards\": 1");
-    cr_assert_eq(verdict(), GM_ADVICE_BATCH);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_BATCH);
 }
 
 Test(advice, a_batch_that_nobody_divides_grows_a_little)
@@ -213,7 +213,7 @@ Test(advice, slow_devices_are_not_called_unable)
     const struct gm_advice advice = gm_advice_make(&job, &market);
     cr_assert_eq(advice.verdict, GM_ADVICE_UNEQUAL);
     cr_assert_not_null(strstr(gm_advice_text(&advice, text), " with 2 replicas, and "), "%s", text);
-    const struct gm_estimate_job divided = gm_estimate_job_divide(&job, 4, 30);
+    const struct gm_estimate_job divided = gm_estimate_job_with_diloco(&job, 4, 30);
     const struct gm_estimate quote = gm_estimate_make(&divided, &market, 0);
     cr_assert_eq(quote.device_count, 1);
     cr_assert_eq(quote.rounds.slow_count, 4);
@@ -222,23 +222,23 @@ Test(advice, slow_devices_are_not_called_unable)
 Test(advice, a_no_has_its_reason)
 {
     job_make(short_job);
-    cr_assert_eq(verdict(), GM_ADVICE_SHORT_JOB);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_SHORT_JOB);
     job_make(long_job);
     for (size_t i = 1; i < market.device_count; i++)
         market.devices[i].flops_per_s *= 1000;
-    cr_assert_eq(verdict(), GM_ADVICE_LITTLE_GAIN);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_LITTLE_GAIN);
     for (size_t i = 0; i < market.device_count; i++) {
         market.devices[i].flops_per_s = options.flops_per_s;
         market.devices[i].up_bytes_per_s = UINT64_MAX;
     }
-    cr_assert_eq(verdict(), GM_ADVICE_FAST_LINKS);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_FAST_LINKS);
     market.devices[1].flops_per_s = 0;
-    cr_assert_eq(verdict(), GM_ADVICE_UNKNOWN_SPEED);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_UNKNOWN_SPEED);
     market.devices[0].memory_bytes = 1 << 20;
-    cr_assert_eq(verdict(), GM_ADVICE_NO_TRUSTED);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_NO_TRUSTED);
     for (size_t i = 2; i < market.device_count; i++)
         market.devices[i].features &= ~GM_FEATURE_DILOCO;
-    cr_assert_eq(verdict(), GM_ADVICE_FEW_WORKERS);
+    cr_assert_eq(advice_verdict(), GM_ADVICE_FEW_WORKERS);
 }
 
 Test(advice, an_old_broker_is_not_advised_to_use_replicas)

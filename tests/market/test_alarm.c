@@ -35,8 +35,8 @@ static uint64_t alarm_count(const struct gm_broker_alarms *all)
     return sum;
 }
 
-static void night_pass(const struct night *night, const struct gm_lab *lab, uint64_t seed,
-                       struct found *found)
+static void night_simulate(const struct night *night, const struct gm_lab *lab, uint64_t seed,
+                           struct found *found)
 {
     struct gm_sim_options options = gm_sim_calm((struct gm_lab *)lab, 1, seed);
     options.rebuild_every = 0;
@@ -59,7 +59,7 @@ static void night_pass(const struct night *night, const struct gm_lab *lab, uint
     gm_sim_free(sim);
 }
 
-static struct found nights_pass(const struct night *night)
+static struct found nights_simulate(const struct night *night)
 {
     const struct gm_lab_options job = {.name = "night",
                                        .seed = 3,
@@ -71,7 +71,7 @@ static struct found nights_pass(const struct night *night)
     struct gm_lab lab;
     gm_lab_init(&lab, &job);
     for (uint64_t seed = 1; seed <= nights_count(); seed++)
-        night_pass(night, &lab, seed, &found);
+        night_simulate(night, &lab, seed, &found);
     gm_lab_fini(&lab);
     (void)fprintf(stderr, "%-40s found in %u of %u nights; %.2f false alarms a day\n", night->what,
                   found.told, night->kind < GM_ALARM_KINDS ? found.nights : 0,
@@ -82,7 +82,7 @@ static struct found nights_pass(const struct night *night)
 Test(market_alarm, a_quiet_night_raises_none)
 {
     const struct night night = {.what = "nothing", .kind = GM_ALARM_KINDS};
-    cr_assert_eq(nights_pass(&night).wolf, 0);
+    cr_assert_eq(nights_simulate(&night).wolf, 0);
 }
 
 Test(market_alarm, what_goes_wrong_is_told)
@@ -93,7 +93,7 @@ Test(market_alarm, what_goes_wrong_is_told)
         {"the broker's clock jumps", GM_ALARM_CLOCK, .clock_ppm = 2000},
     };
     for (size_t i = 0; i < sizeof nights / sizeof *nights; i++) {
-        const struct found found = nights_pass(&nights[i]);
+        const struct found found = nights_simulate(&nights[i]);
         cr_assert_eq(found.told, found.nights, "%s: told in %u of %u nights", nights[i].what,
                      found.told, found.nights);
     }

@@ -42,7 +42,7 @@ static void losses_expect(const struct gm_sim_options *options, struct tally *ta
     gm_sim_free(sim);
 }
 
-static void storms_run(struct gm_lab_options job, bool segments)
+static void faulty_markets_run(struct gm_lab_options job, bool segments)
 {
     struct tally tally = {0};
     for (uint64_t seed = 1; seed <= gm_sim_seeds(24); seed++) {
@@ -66,19 +66,19 @@ static void storms_run(struct gm_lab_options job, bool segments)
 
 Test(evaluation, trusted_workers_share_its_tasks_through_crashes)
 {
-    storms_run(usual, false);
+    faulty_markets_run(usual, false);
 }
 
 Test(evaluation, segments_give_the_same_losses)
 {
-    storms_run(usual, true);
+    faulty_markets_run(usual, true);
 }
 
 Test(evaluation, twins_give_the_same_losses)
 {
     struct gm_lab_options job = usual;
     job.replicate_ppm = GM_PPM;
-    storms_run(job, true);
+    faulty_markets_run(job, true);
 }
 
 Test(evaluation, the_largest_one_fits_every_message)

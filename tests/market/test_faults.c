@@ -98,7 +98,7 @@ static void start(struct gm_sim *sim)
 
 static void stored(struct gm_sim *sim, const struct gm_broker_event *event)
 {
-    gm_faults_disk_stored(faults_at(sim));
+    gm_faults_commit_record(faults_at(sim));
     gm_faults_observe(faults_at(sim), event);
     gm_faults_trust_check(faults_at(sim));
 }
@@ -111,7 +111,7 @@ static void failover_advance(struct part *part)
         const bool blobs_kept = one_in(faults->sim, 2);
         if (blobs_kept)
             gm_faults_blobs_return(faults);
-        gm_faults_failover(faults, (enum gm_faults_failover)gm_faults_below(faults, 4));
+        gm_faults_failover(faults, (enum gm_faults_failover)gm_faults_random_below(faults, 4));
         part->lag = LAG_PROMOTED;
     } else if (part->lag == LAG_PROMOTED && one_in(faults->sim, 2)) {
         gm_faults_blobs_return(faults);
@@ -129,7 +129,7 @@ static void storage_disturb(struct part *part)
     } else if (part->restores > 0 && backups < GM_FAULTS_BACKUPS_MAX && one_in(faults->sim, 5)) {
         gm_faults_backup(faults);
     } else if (part->restores > 0 && backups > 0 && one_in(faults->sim, 8)) {
-        gm_faults_restore(faults, gm_faults_below(faults, backups));
+        gm_faults_restore(faults, gm_faults_random_below(faults, backups));
         part->restores--;
     } else if (part->failovers > 0 && one_in(faults->sim, 8)) {
         gm_faults_lag_begin(faults);
@@ -174,7 +174,7 @@ static const char *busy_with(const struct part *part)
     const struct gm_broker *broker = part->faults.at->broker;
     if (part->lag != LAG_NONE || part->restores > 0 || part->failovers > 0)
         return "a restore or failover";
-    if (!gm_faults_clients_content(&part->faults))
+    if (!gm_faults_clients_finished(&part->faults))
         return "a buyer's job or command";
     for (uint32_t i = 0; i < broker->config.partition_count; i++) {
         if (broker->partitions.at[i].gone != broker->partitions.at[i].sent)
@@ -210,7 +210,7 @@ static void second(struct gm_sim *sim)
         storage_disturb(&story->parts[i]);
         if (story->quiet_seconds == 0 && faults->command_count < GM_FAULTS_COMMANDS_MAX / 4 &&
             one_in(sim, 3))
-            gm_faults_money_move(faults);
+            gm_faults_money_command_add(faults);
         gm_faults_clients_act(faults);
         quiet = quiet && busy_with(&story->parts[i]) == NULL;
     }
@@ -390,7 +390,8 @@ static void stall_tell(struct story *story)
         for (size_t j = 0; j < broker->job_count; j++) {
             const struct gm_bytes id = {broker->jobs[j]->id.bytes, GM_ID_BYTES};
             if (broker->jobs[j]->state == GM_JOB_RUNNING)
-                (void)gm_broker_story(broker, gm_simulate_broker_now(faults->at), id, &text);
+                (void)gm_broker_explanation_write(broker, gm_simulate_broker_now(faults->at), id,
+                                                  &text);
         }
     }
     GM_FAULTS_CHECK(&story->parts->faults, false,

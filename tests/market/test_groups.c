@@ -27,8 +27,8 @@ Test(groups, a_job_takes_only_the_devices_that_shorten_its_steps)
     char advice[GM_WIRE_TEXT_MAX] = "";
     cr_assert_eq(gm_group_size(&large, 8, INFINITY), 8);
     cr_assert_eq(gm_group_size(&large, 5, INFINITY), 4); /* five need four rounds too */
-    cr_assert_eq(gm_group_size(&large, 8, gm_group_gain_beside(1, 2)), 2);
-    cr_assert_eq(gm_group_size(&large, 8, gm_group_gain_beside(1, 0)), 1);
+    cr_assert_eq(gm_group_size(&large, 8, gm_group_speedup_max_with_twin(1, 2)), 2);
+    cr_assert_eq(gm_group_size(&large, 8, gm_group_speedup_max_with_twin(1, 0)), 1);
     const struct gm_group_use use = gm_group_use_make(&(struct gm_recipe){0}, &small, 4, INFINITY);
     gm_group_advice_append(&use, advice);
     cr_assert_eq(use.used, 1);
@@ -226,7 +226,7 @@ Test(groups, devices_that_a_key_claims_and_does_not_use_are_not_planned_with)
         const struct gm_broker_job *job = gm_sim_job(sim, 0);
         const struct gm_broker_lease *lease = gm_broker_segment_tip(job)->lease;
         const struct gm_broker_parked request = {.key = lease->key, .slot = lease->slot};
-        cr_assert_eq(gm_broker_group_gain(gm_sim_broker(sim), job, &request) > 1, used > 1);
+        cr_assert_eq(gm_broker_group_speedup(gm_sim_broker(sim), job, &request) > 1, used > 1);
         seen.devices_max = CARDS;
         (void)market_finish(sim);
     }

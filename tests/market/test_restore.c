@@ -171,7 +171,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
         operator_fund(sim, OPERATOR_NANO);
     while (count < BACKUPS) {
         run_for(sim, 8000);
-        backups[count++] = backup_of(sim->at->store, &sim->at->blobs);
+        backups[count++] = backup_copy(sim->at->store, &sim->at->blobs);
     }
     if (seed % 7 < 2)
         cancel(sim, 1);
@@ -183,9 +183,9 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
             backup_fini(&backups[--count]);
         for (size_t j = 0; j < JOBS; j++)
             clean[j] = is_clean(sim, j);
-        first_step(sim);
+        broker_step_trigger(sim);
         run_for(sim, 5000);
-        backups[count++] = backup_of(sim->at->store, &sim->at->blobs);
+        backups[count++] = backup_copy(sim->at->store, &sim->at->blobs);
     }
     run_to_end(sim);
     for (size_t j = 0; j < JOBS; j++) {
@@ -264,11 +264,11 @@ static void ban_after_backup(void (*then)(struct gm_sim *, const struct backup *
                !gm_sim_run(sim, sim->market.now_ms + 300)) {
             const struct gm_broker_job *job = gm_sim_job(sim, 0);
             if (backup.store == NULL && is_unverified_in(job, &liar->key.public_key))
-                backup = backup_of(sim->at->store, &sim->at->blobs);
+                backup = backup_copy(sim->at->store, &sim->at->blobs);
         }
         if (backup.store != NULL && gm_sim_banned(sim, gm_sim_key_of(sim, liar))) {
             restore(sim, &backup);
-            first_step(sim);
+            broker_step_trigger(sim);
             cr_assert_gt(gm_sim_job(sim, 0)->doubtful_steps, 0);
             then(sim, &backup, &labs[0], seed);
             tried++;
@@ -301,7 +301,7 @@ static void recheck_decline(struct gm_sim *sim, const struct backup *backup,
     memcpy(keep.budget.job, sim->market.jobs[0].id.bytes, GM_ID_BYTES);
     ask(sim, &sim->market.requester, &keep);
     restore(sim, backup);
-    first_step(sim);
+    broker_step_trigger(sim);
     cr_assert_eq(gm_sim_job(sim, 0)->recheck.choice, GM_RECHECK_KEEP, "seed %llu",
                  (unsigned long long)seed);
     run_to_end(sim);
@@ -331,13 +331,13 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 1);
     (void)gm_sim_run(sim, 4000);
-    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+    struct backup backup = backup_copy(sim->at->store, &sim->at->blobs);
     (void)gm_sim_run(sim, 8000);
     cancel(sim, 1);
     run_to_end(sim);
     const uint64_t withdrawn = operator_withdraw(sim);
     restore(sim, &backup);
-    first_step(sim);
+    broker_step_trigger(sim);
     cr_assert(gm_sim_log_says(sim, "the operator's account lacks"));
     cr_assert_not(status_says(sim, 0, "backup or replica"), "the restore is named once");
     cr_assert_not(gm_sim_log_says(sim, "the operator's account lacks"), "and so is the debt");
@@ -378,7 +378,7 @@ Test(market_restore, a_result_whose_key_was_found_wrong_after_the_backup_is_repl
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 1);
     const struct gm_broker_task task = *result_await(sim, true);
-    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+    struct backup backup = backup_copy(sim->at->store, &sim->at->blobs);
     struct gm_broker_worker *worker = gm_broker_worker_find(sim->at->broker, &task.key);
     for (size_t i = 0; i < sim->market.machine_count; i++)
         sim->market.machines[i].liar =
@@ -387,7 +387,7 @@ Test(market_restore, a_result_whose_key_was_found_wrong_after_the_backup_is_repl
     gm_broker_mark_set(&worker->mark);
     operator_fund(sim, OPERATOR_NANO);
     restore(sim, &backup);
-    first_step(sim);
+    broker_step_trigger(sim);
     cr_assert_neq(gm_broker_task_find(gm_sim_job(sim, 0), task.id)->replay, GM_BROKER_UNSEEN);
     backup_fini(&backup);
     gm_sim_free(sim);
@@ -400,13 +400,13 @@ Test(market_restore, a_result_that_comes_back_after_its_job_was_cancelled_is_pai
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 1);
     operator_fund(sim, OPERATOR_NANO);
-    struct backup older = backup_of(sim->at->store, &sim->at->blobs);
+    struct backup older = backup_copy(sim->at->store, &sim->at->blobs);
     const struct gm_broker_id lease = result_await(sim, false)->lease;
-    struct backup newer = backup_of(sim->at->store, &sim->at->blobs);
+    struct backup newer = backup_copy(sim->at->store, &sim->at->blobs);
     restore(sim, &older);
     cancel(sim, 0);
     restore(sim, &newer);
-    first_step(sim);
+    broker_step_trigger(sim);
     while (gm_broker_lease_find(sim->at->broker, &lease)->verdict == GM_VERDICT_PENDING)
         cr_assert_not(gm_sim_run(sim, sim->market.now_ms + 10));
     cr_assert_eq(gm_broker_lease_find(sim->at->broker, &lease)->verdict, GM_VERDICT_ACCEPTED);
@@ -427,26 +427,26 @@ Test(market_restore, a_job_that_the_backup_lacks_costs_nothing_and_its_owner_is_
         struct gm_sim *sim = market_new(labs, 0, seed);
         const bool finishes = seed % 2 == 0;
         operator_fund(sim, OPERATOR_NANO);
-        struct backup without = backup_of(sim->at->store, &sim->at->blobs);
+        struct backup without = backup_copy(sim->at->store, &sim->at->blobs);
         gm_sim_submit(sim, 0);
         while (gm_sim_job(sim, 0)->step < 3)
             (void)gm_sim_run(sim, sim->market.now_ms + 500);
-        struct backup with = backup_of(sim->at->store, &sim->at->blobs);
+        struct backup with = backup_copy(sim->at->store, &sim->at->blobs);
         if (finishes)
             run_to_end(sim);
         for (int again = 0; again < 2; again++) {
             restore(sim, &without);
-            first_step(sim);
+            broker_step_trigger(sim);
             cr_assert_eq(sim->at->broker->job_count, 0);
             books_check(sim);
             cr_assert(status_says(sim, 0, "was lost when the broker was restored"));
         }
-        struct backup refunded = backup_of(sim->at->store, &sim->at->blobs);
+        struct backup refunded = backup_copy(sim->at->store, &sim->at->blobs);
         restore(sim, &with);
         run_to_end(sim);
         books_check(sim);
         restore(sim, &refunded);
-        first_step(sim);
+        broker_step_trigger(sim);
         books_check(sim);
         backup_fini(&without);
         backup_fini(&with);
@@ -467,7 +467,7 @@ Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
         struct gm_sim *sim = market_new(labs, JOBS, seed);
         const size_t liar = gm_sim_key_of(sim, gm_sim_last(sim));
         operator_fund(sim, OPERATOR_NANO);
-        struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+        struct backup backup = backup_copy(sim->at->store, &sim->at->blobs);
         while (gm_sim_job(sim, 1)->state == GM_JOB_RUNNING && !gm_sim_banned(sim, liar))
             (void)gm_sim_run(sim, sim->market.now_ms + 100);
         bool held = false;
@@ -498,13 +498,13 @@ Test(market_restore, limits_and_a_cancel_outlive_a_restore)
                                 .budget = {.request = {9}, .price_max = 77, .redo_ppm = 1234}};
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 1);
-    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+    struct backup backup = backup_copy(sim->at->store, &sim->at->blobs);
     memcpy(limits.budget.job, sim->market.jobs[0].id.bytes, GM_ID_BYTES);
     ask(sim, &sim->market.requester, &limits);
     cancel(sim, 1);
     restore(sim, &backup);
     cr_assert_eq(losses.first[0], losses.end[0]);
-    first_step(sim);
+    broker_step_trigger(sim);
     cr_assert_eq(gm_sim_job(sim, 0)->budget.price_max, 77);
     cr_assert_eq(gm_sim_job(sim, 0)->budget.redo_ppm, 1234);
     cr_assert_eq(gm_sim_job(sim, 1)->state, GM_JOB_CANCELLED);
@@ -521,7 +521,7 @@ Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
     options.liar_count = 1;
     struct gm_sim *sim = gm_sim_new(&options);
     const size_t liar = gm_sim_key_of(sim, gm_sim_last(sim));
-    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+    struct backup backup = backup_copy(sim->at->store, &sim->at->blobs);
     run_to_end(sim);
     cr_assert(gm_sim_banned(sim, liar));
     restore(sim, &backup);
@@ -545,7 +545,7 @@ Test(market_restore, a_ban_outlives_a_failover_that_forks_the_ledger)
     const struct gm_account escrow = gm_account_make(GM_ACCOUNT_HELD, liar->key.public_key.bytes);
     while (gm_broker_balance(sim->at->broker, escrow) == 0)
         cr_assert_not(gm_sim_run(sim, sim->market.now_ms + 100));
-    const struct backup promoted = backup_of(sim->at->store, &sim->at->blobs);
+    const struct backup promoted = backup_copy(sim->at->store, &sim->at->blobs);
     sim->options.catch_ppm = sim->market.catch_ppm = GM_PPM;
     run_to_end(sim);
     cr_assert(gm_sim_banned(sim, gm_sim_key_of(sim, liar)));
@@ -553,8 +553,8 @@ Test(market_restore, a_ban_outlives_a_failover_that_forks_the_ledger)
     cr_assert_eq(gm_broker_bans_merge(promoted.store, lost.store, &sim->at->config, &noted, NULL),
                  GM_OK);
     cr_assert(noted);
-    store_use(sim, promoted);
-    first_step(sim);
+    broker_restart_on_store(sim, promoted);
+    broker_step_trigger(sim);
     cr_assert(gm_sim_banned(sim, gm_sim_key_of(sim, liar)));
     cr_assert_eq(gm_broker_balance(sim->at->broker, escrow), 0);
     cr_assert_eq(gm_broker_bans_merge(sim->at->store, lost.store, &sim->at->config, &noted, NULL),

@@ -71,7 +71,7 @@ static void entrant_init(struct entrant *entrant, const char *folder, struct gm_
                                             .programs = &composed->programs,
                                             .blobs = composed->blobs,
                                             .blob_count = composed->blob_count,
-                                            .files = gm_simulate_files_of(store)};
+                                            .files = gm_simulate_files_from_store(store)};
     entrant->step_flops =
         (double)gm_segment_cost(&composed->recipe, &composed->programs).step_flops;
 }

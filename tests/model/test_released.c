@@ -130,8 +130,8 @@ static void hash_expect(const char *config, describer *describe, const char *exp
     adapter.rank = 2;
     adapter.alpha = 3;
     for (uint32_t i = 0; i < base->param_count; i++)
-        adapter.beside[i] =
-            gm_adapter_fits(base, &base->params[i]) || gm_adapter_is_end(base, &base->params[i]);
+        adapter.beside[i] = gm_adapter_fits(base, &base->params[i]) ||
+                            gm_adapter_is_embeddings_or_head(base, &base->params[i]);
     run_check(gm_model_adapt(base, &adapter, NULL, &adapted, &err), &err);
     describe(adapted, &all);
     uint64_t hash = 0xcbf29ce484222325; /* FNV-1a */

@@ -15,9 +15,9 @@ static inline enum gm_status fit_plan(const struct gm_fit_row *row, enum gm_prof
     gm_model_free(model);
     GM_TRY(status);
     gm_program_profile_set(program, profile);
-    status = gm_task_memory_plain(program, out, err);
+    status = gm_task_memory_estimate_plain(program, out, err);
     if (status == GM_OK)
-        status = gm_task_memory_lower(program, profile, out, err);
+        status = gm_task_memory_estimate_least(program, profile, out, err);
     gm_program_free(program);
     return status;
 }

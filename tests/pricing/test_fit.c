@@ -38,23 +38,25 @@ Test(fit, a_row_fits_its_memory_and_not_a_byte_less)
     for (size_t i = 0; i < gm_fit_row_count; i++) {
         const struct gm_fit_row *row = &gm_fit_rows[i];
         const uint64_t bytes = gm_task_memory_needed(&row->memory, ALONE);
-        cr_assert_eq(gm_fit_find(row->kind, bytes, 0).contexts[row->shape], row->context);
-        cr_assert_lt(gm_fit_find(row->kind, bytes - 1, 0).contexts[row->shape], row->context);
+        cr_assert_eq(gm_fitting_models_find(row->kind, bytes, 0).contexts[row->shape],
+                     row->context);
+        cr_assert_lt(gm_fitting_models_find(row->kind, bytes - 1, 0).contexts[row->shape],
+                     row->context);
         cr_assert_leq(row->context, gm_shapes[row->shape].positions);
     }
 }
 
 Test(fit, common_cards_get_their_models)
 {
-    cr_assert_eq(gm_fit_find(GM_LORA, 12 * GIB, 0).largest, GM_SHAPE_3B);
-    cr_assert_eq(gm_fit_find(GM_LORA, 24 * GIB, 0).largest, GM_SHAPE_8B);
-    cr_assert_eq(gm_fit_find(GM_QLORA, 10 * GIB, 0).largest, GM_SHAPE_8B);
-    cr_assert_eq(gm_fit_find(GM_QLORA, 80 * GIB, 0).largest, GM_SHAPE_70B);
-    cr_assert_eq(gm_fit_find(GM_QLORA, GIB / 16, 0).largest, GM_SHAPE_COUNT);
+    cr_assert_eq(gm_fitting_models_find(GM_LORA, 12 * GIB, 0).largest, GM_SHAPE_3B);
+    cr_assert_eq(gm_fitting_models_find(GM_LORA, 24 * GIB, 0).largest, GM_SHAPE_8B);
+    cr_assert_eq(gm_fitting_models_find(GM_QLORA, 10 * GIB, 0).largest, GM_SHAPE_8B);
+    cr_assert_eq(gm_fitting_models_find(GM_QLORA, 80 * GIB, 0).largest, GM_SHAPE_70B);
+    cr_assert_eq(gm_fitting_models_find(GM_QLORA, GIB / 16, 0).largest, GM_SHAPE_COUNT);
 }
 
 Test(fit, host_memory_makes_room_for_a_larger_model)
 {
-    cr_assert_eq(gm_fit_find(GM_LORA, 8 * GIB, 0).largest, GM_SHAPE_3B);
-    cr_assert_eq(gm_fit_find(GM_LORA, 8 * GIB, 20 * GIB).largest, GM_SHAPE_8B);
+    cr_assert_eq(gm_fitting_models_find(GM_LORA, 8 * GIB, 0).largest, GM_SHAPE_3B);
+    cr_assert_eq(gm_fitting_models_find(GM_LORA, 8 * GIB, 20 * GIB).largest, GM_SHAPE_8B);
 }

@@ -64,7 +64,7 @@ static void answers_make(const struct job *job, uint32_t longest, struct answers
     for (uint32_t i = 0; i < BATCH; i++) {
         uint64_t index;
         const struct gm_decode_request request =
-            gm_composed_request(&job->composed, (struct gm_rollout_batch){0, 0}, i, &index);
+            gm_composed_decode_request(&job->composed, (struct gm_rollout_batch){0, 0}, i, &index);
         for (uint32_t t = 0; t < LIMIT; t++)
             out->tokens[i][t] = 1 + (7 * i + t * t) % 15;
         out->list[i] = (struct gm_rollout){
@@ -205,7 +205,7 @@ static void step_make(const struct job *job, uint32_t longest, struct step *out)
     for (uint32_t i = 0; i < BATCH; i++) {
         uint64_t index;
         const struct gm_decode_request request =
-            gm_composed_request(&job->composed, (struct gm_rollout_batch){0, 0}, i, &index);
+            gm_composed_decode_request(&job->composed, (struct gm_rollout_batch){0, 0}, i, &index);
         uint32_t *row = out->answers + (size_t)(i % rows) * seq +
                         gm_feed_output_at(&out->recipe, i / rows, GM_ROLLOUT_CHOSEN) / sizeof *row;
         gm_prompt_row_write(&request, i, seq, out->prompts + i * gm_prompt_row_words(seq));
@@ -321,10 +321,10 @@ Test(classes, a_broker_counts_the_lengths_again_and_binds_second_runs_to_them)
     job_open(&job, NULL, NULL);
     step_make(&job, 5, &step);
     cr_assert(broker_accepts(&step, "are the committed ones"));
-    const struct gm_step_fed fed = answers_commit(&step), honest = gm_step_fed_kept(&fed);
+    const struct gm_step_fed fed = answers_commit(&step), honest = gm_step_fed_stored_form(&fed);
     for (size_t at = 0; at < GM_LENGTHS_HEAD_BYTES; at += 4) {
         step.lengths[at] ^= 1;
-        const struct gm_step_fed kept = gm_step_fed_kept(&fed);
+        const struct gm_step_fed kept = gm_step_fed_stored_form(&fed);
         cr_assert(!broker_accepts(&step, other) && !gm_hash_equal(&kept.answers, &honest.answers));
         step.lengths[at] ^= 1;
     }

@@ -505,13 +505,13 @@ Test(cache_rows, a_run_is_free_once_all_have_released_it)
 {
     struct gm_cache_rows rows = {.size = 10};
     struct gm_cache_run a, b, c;
-    cr_assert(gm_cache_rows_take(&rows, 4, &a) && gm_cache_rows_take(&rows, 4, &b));
-    cr_assert_not(gm_cache_rows_take(&rows, 3, &c));
-    gm_cache_rows_hold(&rows, a);
+    cr_assert(gm_cache_rows_allocate(&rows, 4, &a) && gm_cache_rows_allocate(&rows, 4, &b));
+    cr_assert_not(gm_cache_rows_allocate(&rows, 3, &c));
+    gm_cache_rows_retain(&rows, a);
     gm_cache_rows_release(&rows, a);
-    cr_assert_not(gm_cache_rows_take(&rows, 3, &c));
+    cr_assert_not(gm_cache_rows_allocate(&rows, 3, &c));
     gm_cache_rows_release(&rows, a);
-    cr_assert(gm_cache_rows_take(&rows, 3, &c) && c.first == 0);
-    cr_assert(gm_cache_rows_take(&rows, 2, &a) && a.first == 8);
-    cr_assert(gm_cache_rows_take(&rows, 1, &a) && a.first == 3);
+    cr_assert(gm_cache_rows_allocate(&rows, 3, &c) && c.first == 0);
+    cr_assert(gm_cache_rows_allocate(&rows, 2, &a) && a.first == 8);
+    cr_assert(gm_cache_rows_allocate(&rows, 1, &a) && a.first == 3);
 }

@@ -107,7 +107,7 @@ Test(grpo, feeds_have_the_batches_in_the_order_of_a_local_run)
             batch_expect(&schedule, feed++, step, 0);
         }
         cr_assert_eq(gm_rollout_feed_count(&schedule), feed - 1);
-        cr_assert_eq(gm_rollout_steps_of(&schedule, feed - 1), schedule.steps);
+        cr_assert_eq(gm_rollout_update_count(&schedule, feed - 1), schedule.steps);
     }
 }
 

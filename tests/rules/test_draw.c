@@ -21,7 +21,7 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
 
 static struct gm_draw_result draw(const struct field *field)
 {
-    return gm_draw_key(entrant_get, field, field->count);
+    return gm_draw_checker_key(entrant_get, field, field->count);
 }
 
 /* The keys after the honest ones have a tenth of the weight, and claim this speed. */

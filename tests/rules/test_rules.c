@@ -115,15 +115,15 @@ Test(mode, a_job_does_not_flap_between_the_modes)
 Test(length, a_segment_outlasts_its_upload_and_the_last_step_stands_alone)
 {
     struct gm_length_facts facts = {&recipe, 600000, 3000, 1000, 0, 2999, UINT64_MAX};
-    cr_assert_eq(gm_length_steps(&facts), 200);
+    cr_assert_eq(gm_length_segment_steps(&facts), 200);
     facts.upload_ms = 90000;
-    cr_assert_eq(gm_length_steps(&facts), 300);
+    cr_assert_eq(gm_length_segment_steps(&facts), 300);
     facts.upload_ms = 900000;
-    cr_assert_eq(gm_length_steps(&facts), 600, "three times the operator's time at most");
+    cr_assert_eq(gm_length_segment_steps(&facts), 600, "three times the operator's time at most");
     facts.first = 2299;
-    cr_assert_eq(gm_length_steps(&facts), 700, "no short remainder");
-    facts.steps_max = gm_audit_steps_max(1);
-    cr_assert_eq(gm_length_steps(&facts), GM_AUDIT_PROBATION - 1);
+    cr_assert_eq(gm_length_segment_steps(&facts), 700, "no short remainder");
+    facts.steps_max = gm_audit_segment_steps_max(1);
+    cr_assert_eq(gm_length_segment_steps(&facts), GM_AUDIT_PROBATION - 1);
     cr_assert_eq(gm_length_end_max(&recipe, 0, 3000, false), 2999);
     cr_assert_eq(gm_length_end_max(&recipe, 2999, 3000, false), 3000);
 }
@@ -134,7 +134,7 @@ Test(audit, the_expected_count_is_that_of_the_draws)
     double sum = 0;
     for (uint32_t step = 0; step < segment.count; step++)
         sum += (double)gm_segment_audit_ppm(&segment, &recipe, sizes.cost, step) / GM_PPM;
-    cr_assert_lt(fabs(gm_audit_expected(segment.count, segment.audit_ppm) - sum), 0.001);
+    cr_assert_lt(fabs(gm_audit_expected_count(segment.count, segment.audit_ppm) - sum), 0.001);
     cr_assert_eq(segment.audit_ppm, 5000);
     cr_assert_eq(gm_audit_rate_ppm(1, 25000), 2000);
 }

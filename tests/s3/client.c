@@ -23,7 +23,8 @@ static enum gm_status address_print(const struct gm_bucket *bucket, const char *
 {
     struct gm_buf url;
     gm_buf_init(&url, SIZE_MAX);
-    const enum gm_status status = gm_bucket_address(bucket, name, gm_clock_unix_s(), 600, &url);
+    const enum gm_status status =
+        gm_bucket_presigned_url(bucket, name, gm_clock_unix_s(), 600, &url);
     if (status == GM_OK)
         printf("%.*s\n", (int)url.size_bytes, (const char *)url.data);
     gm_buf_fini(&url);
@@ -40,13 +41,13 @@ static enum gm_status command_run(struct gm_bucket *bucket, const char *folder, 
     if (strcmp(verb, "list") == 0)
         return gm_bucket_list(bucket, object_print, NULL, err);
     if (strcmp(verb, "tidy") == 0)
-        return gm_bucket_tidy(bucket, err);
+        return gm_bucket_stale_uploads_abort(bucket, err);
     if (strcmp(verb, "address") == 0)
         return address_print(bucket, names[0]);
     const enum gm_bucket_act act = strcmp(verb, "put") == 0   ? GM_BUCKET_PUT
                                    : strcmp(verb, "get") == 0 ? GM_BUCKET_GET
                                                               : GM_BUCKET_DROP;
-    return gm_bucket_files(bucket, act, folder, names, count, err);
+    return gm_bucket_files_transfer(bucket, act, folder, names, count, err);
 }
 
 static void status_print(enum gm_status status, const struct gm_error *err)
@@ -64,13 +65,13 @@ int main(int argc, char **argv)
         return 2;
     enum gm_status status = gm_bucket_open(argv[1], &bucket, &err);
     if (status == GM_OK && argc > 3)
-        status = gm_bucket_presign(bucket, argv[3], &err);
+        status = gm_bucket_public_origin_set(bucket, argv[3], &err);
     status_print(status, &err);
     if (status == GM_OK)
-        gm_bucket_parts(bucket, PART_BYTES, PART_BYTES);
+        gm_bucket_multipart_sizes_set(bucket, PART_BYTES, PART_BYTES);
     const char *stall_s = getenv("GM_STALL_S");
     if (status == GM_OK && stall_s != NULL)
-        gm_bucket_timeout(bucket, (unsigned)strtoul(stall_s, NULL, 10));
+        gm_bucket_stall_timeout_set(bucket, (unsigned)strtoul(stall_s, NULL, 10));
     while (status == GM_OK && fgets(line, sizeof line, stdin) != NULL)
         status_print(command_run(bucket, argv[2], line, &err), &err);
     gm_bucket_close(bucket);

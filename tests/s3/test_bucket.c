@@ -86,25 +86,26 @@ Test(bucket, files_go_there_and_come_back)
         bytes += size_bytes;
     }
     cr_assert_eq(list(bucket).count, 0);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_PUT, from, names, FILES, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, from, names, FILES, &err), GM_OK,
+                 "%s", err.text);
     const struct sum there = list(bucket);
     cr_assert_eq(there.count, FILES);
     cr_assert_eq(there.bytes, bytes);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_GET, to, names, FILES, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_GET, to, names, FILES, &err), GM_OK,
+                 "%s", err.text);
     run("diff -r %s/a %s/b", folder.path);
 
     /* What is not there leaves nothing behind, and need not go. */
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_DROP, to, names, FILES - 1, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_DROP, to, names, FILES - 1, &err),
+                 GM_OK, "%s", err.text);
     cr_assert_eq(list(bucket).count, 1);
     run("rm -r %s/b && mkdir %s/b", folder.path);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_GET, to, names, FILES, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_GET, to, names, FILES, &err), GM_OK,
+                 "%s", err.text);
     run("test \"$(ls -A %s/b | wc -l)\" -eq 1", folder.path);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_DROP, to, names, 2, &err), GM_OK);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_PUT, to, names, 2, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_DROP, to, names, 2, &err), GM_OK);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, to, names, 2, &err), GM_OK, "%s",
+                 err.text);
     gm_bucket_close(bucket);
     gm_folder_free(&folder);
     free(from);
@@ -138,17 +139,17 @@ Test(bucket, a_large_file_goes_there_in_parts)
     char *from = gm_path_join(folder.path, "a"), *to = gm_path_join(folder.path, "b");
     for (size_t i = 0; i < FILES_HERE; i++)
         file_put(from, names[i], sizes[i]);
-    gm_bucket_parts(bucket, 6 * MIB, 5 * MIB);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_PUT, from, names, FILES_HERE, &err), GM_OK, "%s",
-                 err.text);
+    gm_bucket_multipart_sizes_set(bucket, 6 * MIB, 5 * MIB);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, from, names, FILES_HERE, &err),
+                 GM_OK, "%s", err.text);
     cr_assert_eq(list(bucket).count, FILES_HERE);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_GET, to, names, FILES_HERE, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_GET, to, names, FILES_HERE, &err),
+                 GM_OK, "%s", err.text);
     run("diff -r %s/a %s/b", folder.path);
 
     cr_assert_eq(ask(begin), 0);
     cr_assert_eq(ask(uploads), 0, "somebody has begun, and died");
-    cr_assert_eq(gm_bucket_tidy(bucket, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_bucket_stale_uploads_abort(bucket, &err), GM_OK, "%s", err.text);
     cr_assert_neq(ask(uploads), 0);
     cr_assert_eq(list(bucket).count, FILES_HERE);
     gm_bucket_close(bucket);
@@ -164,7 +165,7 @@ static bool is_open(struct gm_bucket *bucket, const char *folder, const char *na
     char command[2048];
     struct gm_buf address;
     gm_buf_init(&address, SIZE_MAX);
-    cr_assert_eq(gm_bucket_address(bucket, name, from_s, 60, &address), GM_OK);
+    cr_assert_eq(gm_bucket_presigned_url(bucket, name, from_s, 60, &address), GM_OK);
     snprintf(command, sizeof command,
              "env -u AWS_ACCESS_KEY_ID curl -sf -r %d-%d '%.*s' >%s/got && "
              "tail -c +%d %s/%s | head -c 10 | cmp - %s/got",
@@ -183,9 +184,9 @@ Test(bucket, an_address_opens_one_file_for_a_while)
     const uint64_t now_s = gm_clock_unix_s();
     file_put(folder.path, names[0], 3000);
     file_put(folder.path, names[1], 3000);
-    cr_assert_eq(gm_bucket_files(bucket, GM_BUCKET_PUT, folder.path, names, 2, &err), GM_OK, "%s",
-                 err.text);
-    cr_assert_eq(gm_bucket_presign(bucket, getenv("AWS_ENDPOINT_URL"), &err), GM_OK, "%s",
+    cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, folder.path, names, 2, &err),
+                 GM_OK, "%s", err.text);
+    cr_assert_eq(gm_bucket_public_origin_set(bucket, getenv("AWS_ENDPOINT_URL"), &err), GM_OK, "%s",
                  err.text);
     cr_assert(is_open(bucket, folder.path, names[0], now_s, 0));
     cr_assert(is_open(bucket, folder.path, names[1], now_s, 2000));
@@ -193,7 +194,7 @@ Test(bucket, an_address_opens_one_file_for_a_while)
     static const char *const wrong[] = {"host",          "ftp://host", "https://",   "https://a/b",
                                         "https://u:p@a", "http://a b", "https://a?b"};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
-        cr_assert_eq(gm_bucket_presign(bucket, wrong[i], NULL), GM_USAGE, "%s", wrong[i]);
+        cr_assert_eq(gm_bucket_public_origin_set(bucket, wrong[i], NULL), GM_USAGE, "%s", wrong[i]);
     gm_bucket_close(bucket);
     gm_folder_free(&folder);
 }

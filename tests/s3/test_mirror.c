@@ -30,7 +30,7 @@ static void broker_open(struct broker *broker)
 static void broker_settle(struct broker *broker)
 {
     struct gm_error err = {.text = ""};
-    cr_assert_eq(gm_s3_mirror_settle(broker->mirror, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_s3_mirror_sync(broker->mirror, &err), GM_OK, "%s", err.text);
 }
 
 static void broker_close(struct broker *broker)

@@ -48,7 +48,7 @@ Test(sign, addresses_are_those_of_others)
         gm_buf_init(&out, SIZE_MAX);
         snprintf(wanted, sizeof wanted, "%s%s?%s", e->origin, e->path, e->query);
         cr_assert_eq(
-            gm_sigv4_address(&e->who, "GET", e->origin, e->path, e->unix_s, e->life_s, &out),
+            gm_sigv4_presigned_url(&e->who, "GET", e->origin, e->path, e->unix_s, e->life_s, &out),
             GM_OK);
         gm_buf_append(&out, "", 1);
         cr_assert_str_eq((const char *)out.data, wanted);
@@ -113,7 +113,7 @@ Test(sign, what_does_not_fit_is_no_address)
     struct gm_buf out;
     memset(token, '/', sizeof token - 1);
     gm_buf_init(&out, SIZE_MAX);
-    cr_assert_eq(gm_sigv4_address(&who, "GET", "https://host", "/a", 0, 60, &out), GM_LIMIT);
+    cr_assert_eq(gm_sigv4_presigned_url(&who, "GET", "https://host", "/a", 0, 60, &out), GM_LIMIT);
     cr_assert_eq(out.size_bytes, 0);
     gm_buf_fini(&out);
 }

@@ -214,7 +214,7 @@ Test(evidence, tasks_must_be_wired_as_committed)
 {
     struct kit_query q;
     begin((struct kit_shape){.shards = 1}, GM_LIE_NONE, 1);
-    const size_t count = gm_manifest_at(job.recipe, 0, 2);
+    const size_t count = gm_manifest_task_root_index(job.recipe, 0, 2);
     struct gm_hash *roots = gm_mem_new(count, sizeof *roots);
     cr_assert_not_null(roots);
     for (uint32_t task = 0; task < 2; task++) {
@@ -222,7 +222,8 @@ Test(evidence, tasks_must_be_wired_as_committed)
         MUST(kit_answer(&q));
         struct pieces pieces = pieces_of(&q);
         memcpy(roots, pieces.manifest.roots, count * sizeof *roots);
-        roots[gm_manifest_at(job.recipe, 0, 0) + 3].bytes[0] ^= 1; /* of the first gradient */
+        roots[gm_manifest_task_root_index(job.recipe, 0, 0) + 3].bytes[0] ^=
+            1; /* of the first gradient */
         pieces.manifest.roots = roots;
         q.asked.commit.trace = gm_manifest_commit(&pieces.manifest).trace;
         expect_pieces_fail(&q, &pieces, task == 0 ? "contradicts" : "another task");

@@ -23,8 +23,8 @@ static const char *no_kernel(const struct gm_device *device, uint32_t index)
 
 static void group_resize(uint32_t count)
 {
-    gm_data_parallel_set(worker->group,
-                         (struct gm_parallel_member *[]){members, members + 1, members + 2}, count);
+    gm_data_parallel_members_set(
+        worker->group, (struct gm_parallel_member *[]){members, members + 1, members + 2}, count);
 }
 
 /* With `overlaps` the devices pass for GPUs, which copy results during their next run. */

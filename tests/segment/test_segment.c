@@ -27,7 +27,7 @@ static void order_check(const struct gm_recipe *recipe, uint32_t step)
     for (uint32_t i = 0; i < count; i++) {
         const struct gm_task_id id = gm_segment_task(recipe, step, i);
         cr_assert_eq(gm_segment_task_index(recipe, step, id), i);
-        cr_assert_eq(gm_manifest_at(recipe, step, i), at);
+        cr_assert_eq(gm_manifest_task_root_index(recipe, step, i), at);
         at += 3 + (id.kind == GM_TASK_EVALUATE ? 0
                    : id.kind == GM_TASK_UPDATE ? recipe->state_count
                                                : recipe->param_count);
@@ -42,7 +42,7 @@ static void order_check(const struct gm_recipe *recipe, uint32_t step)
             reads[operand]++;
         }
     }
-    cr_assert_eq(gm_manifest_at(recipe, step, count), at);
+    cr_assert_eq(gm_manifest_task_root_index(recipe, step, count), at);
     for (uint32_t i = 0; i < count; i++) {
         const enum gm_task_kind kind = gm_segment_task(recipe, step, i).kind;
         cr_assert_eq(reads[i], kind == GM_TASK_GRADIENT || kind == GM_TASK_REDUCE);
@@ -105,12 +105,12 @@ Test(segment, encodings_come_back_and_cut_ones_do_not)
     gm_query_encode(&query, &first);
     struct gm_bytes rest = {first.data + segment_bytes, first.size_bytes - segment_bytes};
     for (size_t size = 0; size < rest.size_bytes; size++)
-        cr_assert_eq(gm_query_take(&(struct gm_bytes){rest.data, size}, &query_read, NULL),
+        cr_assert_eq(gm_query_decode_next(&(struct gm_bytes){rest.data, size}, &query_read, NULL),
                      GM_INVALID);
     for (size_t size = 0; size <= first.size_bytes; size++)
         cr_assert_eq(gm_segment_decode((struct gm_bytes){first.data, size}, &segment_read, NULL),
                      size == segment_bytes ? GM_OK : GM_INVALID);
-    cr_assert_eq(gm_query_take(&rest, &query_read, NULL), GM_OK);
+    cr_assert_eq(gm_query_decode_next(&rest, &query_read, NULL), GM_OK);
     gm_segment_encode(&segment_read, &second);
     gm_query_encode(&query_read, &second);
     cr_assert(rest.size_bytes == 0 && gm_bytes_equal(gm_buf_view(&first), gm_buf_view(&second)));
@@ -146,9 +146,9 @@ Test(segment, the_chain_has_all_of_a_commit_but_its_attestations)
     for (size_t i = sizeof bytes; i-- > 0;) {
         struct gm_step_commit commit;
         bytes[i] = 1;
-        cr_assert_eq(
-            gm_step_commit_take(&recipe, 5, &(struct gm_bytes){bytes, sizeof bytes}, &commit, NULL),
-            GM_OK);
+        cr_assert_eq(gm_step_commit_decode_next(&recipe, 5, &(struct gm_bytes){bytes, sizeof bytes},
+                                                &commit, NULL),
+                     GM_OK);
         const struct gm_hash chain = gm_segment_chain_add(&begin, &commit);
         same = i + 1 == sizeof bytes ? chain : same;
         cr_assert_eq(gm_hash_equal(&chain, &same), i >= GM_STEP_COMMIT_HEAD_BYTES);

@@ -77,7 +77,7 @@ static void sizes_check(const char *config, const char *model, int seq, double s
     outline_open(&job, config, model, seq);
     const uint32_t count = gm_segment_task_count(job.recipe, 1);
     (void)fprintf(stderr, "%s, %d tokens: %u tasks, manifest of %zu KiB\n", model, seq, count,
-                  gm_manifest_at(job.recipe, 1, count) * GM_HASH_SIZE >> 10);
+                  gm_manifest_task_root_index(job.recipe, 1, count) * GM_HASH_SIZE >> 10);
     const struct gm_task_id gradient = gm_segment_task(job.recipe, 1, 0);
     cr_assert_lt(reply_mib(&job, gradient, GM_CHALLENGE_BY_TRAIL, KIT_SAMPLES), 200);
     cr_assert_lt(reply_mib(&job, gradient, GM_CHALLENGE_BY_OUTPUTS, KIT_SAMPLES), 400);
@@ -126,7 +126,7 @@ static void task_make_up(struct gm_manifest *manifest, struct gm_hash *roots, ui
         hashes[i].bytes[0] ^= audit.program == manifest->programs->update &&
                               (node == changed[0] || node == changed[1]);
     }
-    roots += gm_manifest_at(manifest->recipe, manifest->step, index);
+    roots += gm_manifest_task_root_index(manifest->recipe, manifest->step, index);
     MUST(gm_answer_records(&shape, bytes, &records, &kit_err));
     MUST(gm_trace_root(records, shape.record_count, roots, &kit_err));
     for (uint32_t j = 0; j < audit.program->output_count; j++)
@@ -141,7 +141,8 @@ static struct gm_evidence_case side_make_up(const struct kit_job *job,
                                             const uint32_t changed[static 2], struct gm_buf *out)
 {
     const uint32_t count = gm_segment_task_count(job->recipe, 1);
-    struct gm_hash *roots = gm_mem_new(gm_manifest_at(job->recipe, 1, count), sizeof *roots);
+    struct gm_hash *roots =
+        gm_mem_new(gm_manifest_task_root_index(job->recipe, 1, count), sizeof *roots);
     static const uint8_t no_evaluations[16];
     struct gm_manifest manifest = {.recipe = job->recipe,
                                    .programs = &job->composed.programs,

@@ -23,7 +23,7 @@ static void shipped_expect(const char *path)
     struct gm_buf file;
     gm_buf_init(&file, GM_SERVICE_FILE_BYTES);
     cr_assert_eq(gm_file_read(path, &file, NULL), GM_OK);
-    cr_assert_str_eq(gm_service_text(&out), gm_service_text(&file));
+    cr_assert_str_eq(gm_service_buf_string(&out), gm_service_buf_string(&file));
     gm_buf_fini(&file);
 }
 
@@ -41,8 +41,8 @@ Test(service, the_package_ships_what_a_users_service_gets)
 Test(service, an_autostart_entry_quotes_its_program)
 {
     gm_service_autostart_text(fresh(), "/a b/$c\\d%e");
-    cr_assert_not_null(
-        strstr(gm_service_text(&out), "\nExec=\"/a b/\\\\$c\\\\\\\\d%%e\" service desktop\n"));
+    cr_assert_not_null(strstr(gm_service_buf_string(&out),
+                              "\nExec=\"/a b/\\\\$c\\\\\\\\d%%e\" service desktop\n"));
 }
 
 Test(service, settings_that_were_written_by_hand_are_read_and_kept)
@@ -55,12 +55,12 @@ Test(service, settings_that_were_written_by_hand_are_read_and_kept)
     cr_assert(!gm_service_env_get(env, "JOIN", value, 4));
     cr_assert(!gm_service_env_get(env, "EMPTY", value, sizeof value));
     gm_service_env_set(fresh(), env, "OPTIONS", NULL);
-    cr_assert_null(strstr(gm_service_text(&out), "--b"));
+    cr_assert_null(strstr(gm_service_buf_string(&out), "--b"));
     gm_service_env_set(fresh(), env, "JOIN", "$a \"b\" \\");
-    cr_assert_str_eq(gm_service_text(&out),
+    cr_assert_str_eq(gm_service_buf_string(&out),
                      "#JOIN='it's off\nJOIN=\"\\$a \\\"b\\\" \\\\\"\nOPTIONS=--a \\\n  --b\n"
                      "NOTE='two\nJOIN=lines'\nEMPTY=\nLAST=1\n");
-    cr_assert(gm_service_env_get(gm_service_text(&out), "JOIN", value, sizeof value));
+    cr_assert(gm_service_env_get(gm_service_buf_string(&out), "JOIN", value, sizeof value));
     cr_assert_str_eq(value, "$a \"b\" \\");
 }
 
@@ -81,7 +81,7 @@ static const char *options_of(const char *const *list, bool has_gpu)
     cr_assert_eq(gm_args_from_list(&verb, list, &args, NULL), GM_OK);
     cr_assert_eq(gm_service_options_complete(&args, has_gpu, NULL), GM_OK);
     gm_service_options_write(fresh(), &args, true, gm_service_options_word);
-    return gm_service_text(&out);
+    return gm_service_buf_string(&out);
 }
 
 Test(service, the_defaults_take_the_gpus_and_give_way_to_the_owners_options)

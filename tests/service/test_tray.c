@@ -44,7 +44,8 @@ Test(tray, a_worker_is_restarted_as_systemd_would_restart_it)
     struct gm_buf unit;
     gm_buf_init(&unit, GM_SERVICE_FILE_BYTES);
     gm_service_unit_text(&unit, &(struct gm_service_unit){"/g", "/e", NULL, ""});
-    cr_assert_not_null(strstr(gm_service_text(&unit), "=10\nRestartPreventExitStatus=2 3 7\n"));
+    cr_assert_not_null(
+        strstr(gm_service_buf_string(&unit), "=10\nRestartPreventExitStatus=2 3 7\n"));
     gm_buf_fini(&unit);
     for (int code = -1; code < 256; code += code == -1 ? 2 : 1) {
         const bool lasting = code == 2 || code == 3 || code == 7;
@@ -81,7 +82,7 @@ static struct gm_tray_face face_of(const char *text)
     struct gm_tray_face face;
     json_t *glance = text != NULL ? json_loads(text, 0, NULL) : NULL;
     cr_assert(text == NULL || glance != NULL);
-    gm_tray_face_make(&state, glance, &face);
+    gm_tray_appearance_make(&state, glance, &face);
     json_decref(glance);
     return face;
 }
@@ -129,7 +130,7 @@ Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
         gm_buf_print(&text, ", \"a\\nQuit\\t%0900d\"", i);
     gm_buf_print(&text, "]}");
     begin();
-    const struct gm_tray_face face = face_of(gm_service_text(&text));
+    const struct gm_tray_face face = face_of(gm_service_buf_string(&text));
     gm_buf_fini(&text);
     cr_assert(offers(&face, GM_TRAY_QUIT) && offers(&face, GM_TRAY_PAUSE));
     for (unsigned i = 0; i < face.item_count; i++)
@@ -147,7 +148,7 @@ Test(tray, options_come_back_as_the_words_that_were_written)
         gm_service_options_word(&text, words[i]);
         gm_buf_print(&text, " \t");
     }
-    cr_assert_eq(gm_service_options_split(gm_service_text(&text), &split), GM_OK);
+    cr_assert_eq(gm_service_options_split(gm_service_buf_string(&text), &split), GM_OK);
     cr_assert_eq(split.count, 6);
     for (size_t i = 0; i < 6; i++)
         cr_assert_str_eq(split.names[i], words[i]);
@@ -179,10 +180,10 @@ Test(tray, settings_are_read_as_notepad_saves_them)
         gm_file_write(path, 0600, (struct gm_bytes){(const uint8_t *)saved, strlen(saved)}, NULL),
         GM_OK);
     cr_assert_eq(gm_service_env_read(path, &env, &err), GM_OK);
-    for (const char *rest = gm_service_text(&env); gm_service_env_name_next(&rest, name, 16);)
+    for (const char *rest = gm_service_buf_string(&env); gm_service_env_name_next(&rest, name, 16);)
         names[strlen(names)] = name[0];
     cr_assert_str_eq(names, "ACE");
-    cr_assert(gm_service_env_get(gm_service_text(&env), "A", value, sizeof value));
+    cr_assert(gm_service_env_get(gm_service_buf_string(&env), "A", value, sizeof value));
     cr_assert_str_eq(value, "1");
     gm_buf_fini(&env);
     gm_buf_init(&env, GM_SERVICE_FILE_BYTES);
@@ -203,9 +204,10 @@ Test(tray, the_task_is_for_one_users_logon_and_its_path_stays_text)
     struct gm_buf xml;
     gm_buf_init(&xml, GM_SERVICE_FILE_BYTES);
     gm_service_task_text(&xml, "S-1-5-21-1", "C:/R&D <1>/gradmill-tray.exe", NULL);
-    cr_assert_not_null(strstr(gm_service_text(&xml),
+    cr_assert_not_null(strstr(gm_service_buf_string(&xml),
                               "<Exec><Command>C:\\R&#38;D &#60;1&#62;\\gradmill-tray.exe</Command>"
                               "</Exec>"));
-    cr_assert_not_null(strstr(gm_service_text(&xml), "<UserId>S-1-5-21-1</UserId></LogonTrigger>"));
+    cr_assert_not_null(
+        strstr(gm_service_buf_string(&xml), "<UserId>S-1-5-21-1</UserId></LogonTrigger>"));
     gm_buf_fini(&xml);
 }

@@ -45,7 +45,7 @@ Test(evm, encodes_the_example_of_the_solidity_abi_specification)
     gm_evm_put_function(&call, "baz(uint32,bool)");
     gm_evm_put_number(&call, (struct gm_payout_amount){0, 69});
     gm_evm_put_number(&call, (struct gm_payout_amount){0, 1});
-    expect_data(gm_evm_text(gm_buf_view(&call)),
+    expect_data(gm_evm_hex_encode(gm_buf_view(&call)),
                 "0xcdcd77c0"
                 "0000000000000000000000000000000000000000000000000000000000000045"
                 "0000000000000000000000000000000000000000000000000000000000000001");
@@ -57,10 +57,10 @@ Test(evm, reads_numbers_of_up_to_128_bits)
     struct gm_hash word = {{0}};
     struct gm_payout_amount number;
     memset(word.bytes + 16, 0xff, 16);
-    cr_assert(gm_evm_number(&word, &number) && number.high == UINT64_MAX &&
+    cr_assert(gm_evm_number_decode(&word, &number) && number.high == UINT64_MAX &&
               number.low == UINT64_MAX);
     word.bytes[15] = 1;
-    cr_assert(!gm_evm_number(&word, &number));
+    cr_assert(!gm_evm_number_decode(&word, &number));
 }
 
 Test(contract, calldata_is_that_of_eth_abi)
@@ -125,11 +125,11 @@ Test(contract, what_is_left_of_a_claim_is_due_under_the_root_in_force)
     struct gm_payout_amount claimed;
     char *data;
     server = (struct server){.chain = "2105", .claimed = SEVEN, .root = ONES};
-    cr_assert_eq(gm_contract_claim_ask("rpc", &claim, &claimed, &data, NULL), GM_OK);
+    cr_assert_eq(gm_contract_claim_query("rpc", &claim, &claimed, &data, NULL), GM_OK);
     cr_assert(claimed.high == 0 && claimed.low == 7);
     expect_data(data, CLAIM_DATA);
     server = (struct server){.chain = "2105", .claimed = AMOUNT, .root = TWOS};
-    cr_assert_eq(gm_contract_claim_ask("rpc", &claim, &claimed, &data, NULL), GM_OK);
+    cr_assert_eq(gm_contract_claim_query("rpc", &claim, &claimed, &data, NULL), GM_OK);
     cr_assert(data == NULL && claimed.high == 1);
 }
 
@@ -155,7 +155,7 @@ Test(contract, gives_no_transaction_that_would_fail)
         struct gm_error err = {.text = ""};
         char *data;
         server = cases[i].server;
-        cr_assert_eq(gm_contract_claim_ask("rpc", &claim, &claimed, &data, &err), cases[i].status,
+        cr_assert_eq(gm_contract_claim_query("rpc", &claim, &claimed, &data, &err), cases[i].status,
                      "case %zu", i);
         cr_assert(data == NULL && strstr(err.text, cases[i].text) != NULL, "%s", err.text);
     }

@@ -88,7 +88,7 @@ Test(payout_tree, every_proof_leads_to_the_root)
         }
         for (size_t count = 1; count <= MANY; count++) {
             struct gm_payout_tree tree;
-            cr_assert_eq(gm_payouts_of_one(payouts, count), count);
+            cr_assert_eq(gm_payouts_same_contract_count(payouts, count), count);
             cr_assert_eq(gm_payout_tree_make(&tree, payouts, count), GM_OK);
             cr_assert_eq(tree.leaf_count, count);
             check_proofs(&tree);
@@ -107,7 +107,7 @@ Test(payout_tree, contracts_do_not_mix)
     for (size_t i = 0; i < 3; i++) {
         const struct gm_payout payouts[] = {payout(&one, address, 1, 0),
                                             payout(&others[i], address, 1, 0)};
-        cr_assert_eq(gm_payouts_of_one(payouts, 2), 1);
+        cr_assert_eq(gm_payouts_same_contract_count(payouts, 2), 1);
     }
 }
 

@@ -71,8 +71,8 @@ Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
     struct gm_payout_history history = {.claims = "2026-12-23", .dir = folder.path};
     struct gm_hash roots[4] = {{{0}}};
     struct gm_settlement_claim claim;
-    cr_assert_eq(gm_payout_list_trees(&(struct gm_payout_list){DAY, payouts, 4}, GM_PAYOUT_ALL,
-                                      root_keep, roots, NULL),
+    cr_assert_eq(gm_payout_list_trees_visit(&(struct gm_payout_list){DAY, payouts, 4},
+                                            GM_PAYOUT_ALL, root_keep, roots, NULL),
                  GM_OK);
     cr_assert(!gm_hash_equal(&roots[2], &roots[0]) && gm_hash_equal(&roots[3], &roots[0]));
     cr_assert_eq(gm_payout_history_add(&history, &books, NULL), GM_OK);

@@ -63,7 +63,7 @@ struct node {
     bool has_worker, has_janitor, was_killed;
     bool is_earlier;    /* its worker is of a command that has crashed */
     uint64_t tunnel_ms; /* when its worker last had a tunnel */
-    uint64_t heard_ms;  /* and was last watched, which is where gm_outage_excuse begins */
+    uint64_t heard_ms;  /* and was last watched, which is where gm_outage_should_report begins */
 };
 
 struct world {

@@ -17,7 +17,7 @@ static const char *words_of(const struct gm_ssh_destination *destination,
                             char out[static GM_SSH_TEXT_CHARS])
 {
     const char *words[GM_SSH_DESTINATION_WORDS];
-    const size_t count = gm_ssh_destination_words(destination, words);
+    const size_t count = gm_ssh_destination_argv(destination, words);
     out[0] = '\0';
     for (size_t i = 0; i < count; i++)
         gm_text_append(out, GM_SSH_TEXT_CHARS, "%s|", words[i]);
@@ -149,7 +149,7 @@ Test(destination, only_the_five_fields_reach_ssh_and_the_advised_text_means_the_
         if (gm_ssh_destination_parse(command_make(i, text), &destination, NULL) != GM_OK)
             continue;
         accepted++;
-        const size_t count = gm_ssh_destination_words(&destination, words);
+        const size_t count = gm_ssh_destination_argv(&destination, words);
         for (size_t w = 0; w < count; w += 2) {
             cr_assert(gm_text_word_find(w + 2 < count ? "-p -l -i -J" : "--", words[w]), "%s",
                       text);

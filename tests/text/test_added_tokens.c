@@ -97,7 +97,7 @@ Test(added_tokens, are_the_leftmost_longest_matches)
         gm_buf_init(&ids, SIZE_MAX);
         cr_assert_eq(gm_tokenizer_encode(tokenizer, bytes, true, &ids, &err), GM_OK);
         ids_check(names, text, &ids);
-        cr_assert_eq(gm_tokenizer_part(tokenizer, bytes), part_expected(names, text));
+        cr_assert_eq(gm_tokenizer_split_point(tokenizer, bytes), part_expected(names, text));
         gm_buf_fini(&ids);
         gm_tokenizer_free(tokenizer);
         json_decref(names);
@@ -136,9 +136,9 @@ Test(added_tokens, an_image_token_without_a_row_is_refused_only_in_texts)
     gm_buf_init(&ids, 1024);
     cr_assert_eq(tokenizer_make(json_pack("[ss]", "ab", "<image_soft_token>"), &tokenizer, &err),
                  GM_OK);
-    gm_tokenizer_fit(tokenizer, FIRST_ID);
+    gm_tokenizer_vocab_fit(tokenizer, FIRST_ID);
     cr_assert_eq(gm_tokenizer_encode(tokenizer, text, true, &ids, &err), GM_OK);
-    gm_tokenizer_fit(tokenizer, FIRST_ID + 1);
+    gm_tokenizer_vocab_fit(tokenizer, FIRST_ID + 1);
     cr_assert_eq(gm_tokenizer_vocab(tokenizer), FIRST_ID + 1);
     cr_assert_eq(gm_tokenizer_encode(tokenizer, (struct gm_bytes){text.data, 5}, true, &ids, &err),
                  GM_OK);

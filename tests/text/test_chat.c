@@ -60,7 +60,7 @@ static void chat_check(const char *template, const struct said *said, size_t cou
     struct gm_chat_message messages[4];
     struct gm_text_sample passage;
     struct gm_error err = {0};
-    const struct gm_chat_format *format = gm_chat_find(bytes_of(template));
+    const struct gm_chat_format *format = gm_chat_format_find(bytes_of(template));
     cr_assert_not_null(format);
     for (size_t i = 0; i < count; i++)
         messages[i] = (struct gm_chat_message){said[i].role, bytes_of(said[i].text),
@@ -93,7 +93,7 @@ Test(chat, that_the_model_does_not_know_is_refused)
 {
     const struct said talk[] = {
         {GM_ROLE_SYSTEM, "Be brief."}, {GM_ROLE_ASSISTANT, "Ho"}, {GM_ROLE_USER, "Hi"}};
-    cr_assert_null(gm_chat_find(bytes_of(SMOLLM2 " ")));
+    cr_assert_null(gm_chat_format_find(bytes_of(SMOLLM2 " ")));
     chat_check(MISTRAL, talk, 1, false,
                "a system message, which this model's conversations do not have");
     chat_check(MISTRAL, talk + 1, 2, false,

@@ -81,7 +81,7 @@ static void parts_check(const struct gm_tokenizer *tokenizer, struct gm_bytes te
 {
     struct gm_buf found;
     struct gm_error err = {0};
-    const size_t cut = gm_tokenizer_part(tokenizer, text);
+    const size_t cut = gm_tokenizer_split_point(tokenizer, text);
     const struct gm_bytes rest = {text.data + cut, text.size_bytes - cut};
     gm_buf_init(&found, 1 << 20);
     cr_assert_le(cut, text.size_bytes);
@@ -133,7 +133,7 @@ Test(tokenizer, loses_nothing)
             char text[256];
             struct gm_buf whole, parts, said;
             const struct gm_bytes bytes = {(const uint8_t *)text, text_make(&seed, text)};
-            const size_t cut = gm_tokenizer_part(tokenizer, bytes);
+            const size_t cut = gm_tokenizer_split_point(tokenizer, bytes);
             gm_buf_init(&whole, 1 << 16);
             gm_buf_init(&parts, 1 << 16);
             gm_buf_init(&said, 1 << 16);
@@ -173,7 +173,7 @@ Test(tokenizer, splits_by_case_under_o200k)
         size += (size_t)snprintf(text + size, sizeof text - size, "%s", words[i]);
     for (size_t i = 0; i < sizeof words / sizeof *words; at += strlen(words[i++])) {
         const struct gm_bytes rest = {(const uint8_t *)text + at, size - at};
-        cr_assert_eq(gm_pretokenize_next(GM_PRETOKENIZE_O200K, rest), strlen(words[i]), "%s",
+        cr_assert_eq(gm_pretokenize_word_size(GM_PRETOKENIZE_O200K, rest), strlen(words[i]), "%s",
                      words[i]);
     }
 }
@@ -183,7 +183,7 @@ Test(tokenizer, says_what_tokens_stand_for)
     struct gm_tokenizer *tokenizer = tokenizer_open("llama3.json");
     const uint32_t end = gm_tokenizer_find(tokenizer, "<|end|>");
     const struct gm_bytes text = gm_tokenizer_text(tokenizer, end);
-    cr_assert_eq(gm_tokenizer_first(tokenizer), end);
+    cr_assert_eq(gm_tokenizer_bos_token(tokenizer), end);
     cr_assert_eq(text.size_bytes, 7);
     cr_assert(gm_tokenizer_special(tokenizer, end));
     cr_assert_eq(gm_tokenizer_vocab(tokenizer), end + 3);

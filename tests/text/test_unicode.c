@@ -25,7 +25,8 @@ Test(unicode, takes_valid_utf8_alone)
         {"x\xe6\x97", 1},         /* cut off */
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        cr_assert_eq(gm_utf8_prefix(bytes_of(cases[i].text)), cases[i].valid, "case %zu", i);
+        cr_assert_eq(gm_utf8_valid_prefix_bytes(bytes_of(cases[i].text)), cases[i].valid,
+                     "case %zu", i);
 }
 
 Test(unicode, writes_what_it_reads)

@@ -9,14 +9,14 @@
 static enum gm_status ids_print(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
                                 struct gm_buf *ids, struct gm_buf *parts, struct gm_error *err)
 {
-    const size_t cut = gm_tokenizer_part(tokenizer, text);
+    const size_t cut = gm_tokenizer_split_point(tokenizer, text);
     const struct gm_bytes rest = {text.data + cut, text.size_bytes - cut};
     size_t mapped_bytes, token_bytes = 0;
     ids->size_bytes = parts->size_bytes = 0;
     GM_TRY(gm_tokenizer_encode(tokenizer, text, true, ids, err));
     GM_TRY(gm_tokenizer_encode(tokenizer, (struct gm_bytes){text.data, cut}, true, parts, err));
     GM_TRY(gm_tokenizer_encode(tokenizer, rest, cut == 0, parts, err));
-    GM_TRY(gm_tokenizer_places(tokenizer, text, NULL, 0, &mapped_bytes, err));
+    GM_TRY(gm_tokenizer_offsets_map(tokenizer, text, NULL, 0, &mapped_bytes, err));
     for (size_t i = 0; i < ids->size_bytes; i += 4) {
         (void)printf("%u ", gm_load_u32(ids->data + i));
         token_bytes += gm_tokenizer_text(tokenizer, gm_load_u32(ids->data + i)).size_bytes;

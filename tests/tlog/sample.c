@@ -161,7 +161,7 @@ static void day_write(unsigned day, uint64_t turn)
             rows[row_count++] = accounts[i];
         accounts[i] = (struct gm_tlog_row){.account = accounts[i].account};
     }
-    for (size_t part = 0; part < gm_leaf_day_parts(rows, row_count); part++) {
+    for (size_t part = 0; part < gm_leaf_day_part_count(rows, row_count); part++) {
         gm_leaf_put_day(&leaf, FIRST_DAY + 2 * day, rows, row_count, part);
         leaf_add(&leaf);
     }
@@ -218,7 +218,7 @@ static void other_note(const char *other)
     must(gm_tlog_vkey_read(other, &vkey, &err), &err);
     must(gm_tlog_checkpoint_read(other, &vkey, &note, &checkpoint, &err), &err);
     must(gm_note_open(gm_buf_view(&note), &vkey, &text, NULL, &err), &err);
-    gm_leaf_put_other(&leaf, text);
+    gm_leaf_put_other_checkpoint(&leaf, text);
     must(gm_tlog_writer_open(folder, &writer, &err), &err);
     gm_tlog_writer_add(writer, gm_buf_view(&leaf));
     must(gm_tlog_writer_publish(writer, 1798000000000, &err), &err);
@@ -256,9 +256,9 @@ static void proofs_print(uint64_t old)
     must(gm_tlog_checkpoint_read(files, &vkey, &note, &head, &err), &err);
     for (uint64_t index = 0; index < head.size; index++) {
         (void)printf("leaf %" PRIu64, index);
-        proof_print(files, head.size, ranges, gm_merkle_inclusion(index, head.size, ranges));
+        proof_print(files, head.size, ranges, gm_merkle_inclusion_ranges(index, head.size, ranges));
     }
-    size_t count = gm_merkle_consistency(old, head.size, ranges);
+    size_t count = gm_merkle_consistency_ranges(old, head.size, ranges);
     size_t known = ranges[0].begin == 0; /* RFC 6962 leaves it out */
     (void)printf("old %" PRIu64, old);
     proof_print(files, head.size, &(struct gm_merkle_range){0, old}, 1);

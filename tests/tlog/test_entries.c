@@ -28,11 +28,11 @@ Test(entries, each_token_counts_once_and_a_missing_one_is_named)
     cr_assert_eq(entries.count, 2);
     cr_assert(!gm_tlog_entries_find(&entries, &(struct gm_hash){{1}}));
     cr_assert(find(&entries, ABC));
-    cr_assert_eq(gm_tlog_entries_judge(&entries, &err), GM_UNTRUSTED);
+    cr_assert_eq(gm_tlog_entries_inclusion_check(&entries, &err), GM_UNTRUSTED);
     cr_assert(strstr(err.text, folder.path) && strstr(err.text, A) && strstr(err.text, "1 of 2"),
               "%s", err.text);
     cr_assert(find(&entries, A));
-    cr_assert_eq(gm_tlog_entries_judge(&entries, NULL), GM_OK);
+    cr_assert_eq(gm_tlog_entries_inclusion_check(&entries, NULL), GM_OK);
     gm_tlog_entries_fini(&entries);
     gm_folder_free(&files);
     gm_folder_free(&folder);

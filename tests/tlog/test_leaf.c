@@ -89,8 +89,8 @@ Test(leaf, a_day_of_the_longest_rows_fits_its_parts)
     static struct gm_tlog_row rows[ROWS];
     struct gm_buf out;
     gm_buf_init(&out, GM_LEAF_BYTES_MAX);
-    cr_assert_eq(gm_leaf_day_parts(rows, ROWS), 3u);
-    cr_assert_eq(gm_leaf_day_parts(rows, ROWS - 1), 2u);
+    cr_assert_eq(gm_leaf_day_part_count(rows, ROWS), 3u);
+    cr_assert_eq(gm_leaf_day_part_count(rows, ROWS - 1), 2u);
     for (size_t i = 0; i < ROWS; i++) {
         rows[i] = row(GM_ACCOUNT_HELD, 0, INT64_MIN);
         rows[i].count = UINT64_MAX;
@@ -126,7 +126,7 @@ Test(leaf, a_day_of_settlements_fits_its_parts)
             rows[i].account = gm_account_of_chain(&purse, address);
     }
     gm_buf_init(&out, GM_LEAF_BYTES_MAX);
-    cr_assert_eq(gm_leaf_day_parts(rows, ROWS), 3u);
+    cr_assert_eq(gm_leaf_day_part_count(rows, ROWS), 3u);
     for (size_t part = 0; part < 3; part++) {
         out.size_bytes = 0;
         gm_leaf_put_day(&out, GM_LEAF_DAY_MAX, rows, ROWS, part);

@@ -68,13 +68,13 @@ Test(merkle, makes_the_proofs_of_the_rfc)
 {
     struct gm_merkle_range ranges[GM_MERKLE_PROOF_MAX];
     /* The first one is what the checker has: the leaf; and k, the old root of 4 leaves. */
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion(0, 7, ranges)), "abhl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion(3, 7, ranges)), "dcgl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion(4, 7, ranges)), "efjk");
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion(6, 7, ranges)), "jik");
-    cr_assert_str_eq(letters(ranges, gm_merkle_consistency(3, 7, ranges)), "cdgl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_consistency(4, 7, ranges)), "kl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_consistency(6, 7, ranges)), "ijk");
+    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(0, 7, ranges)), "abhl");
+    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(3, 7, ranges)), "dcgl");
+    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(4, 7, ranges)), "efjk");
+    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(6, 7, ranges)), "jik");
+    cr_assert_str_eq(letters(ranges, gm_merkle_consistency_ranges(3, 7, ranges)), "cdgl");
+    cr_assert_str_eq(letters(ranges, gm_merkle_consistency_ranges(4, 7, ranges)), "kl");
+    cr_assert_str_eq(letters(ranges, gm_merkle_consistency_ranges(6, 7, ranges)), "ijk");
 }
 
 Test(merkle, every_proof_leads_to_the_roots_and_none_with_another_hash)
@@ -86,22 +86,23 @@ Test(merkle, every_proof_leads_to_the_roots_and_none_with_another_hash)
     for (uint32_t i = 0; i < LEAVES; i++)
         row[i] = gm_merkle_leaf((struct gm_bytes){(const uint8_t *)&i, sizeof i});
     for (uint64_t size = 1; size <= LEAVES; size++) {
-        const struct gm_hash root = gm_merkle_row(row, size);
+        const struct gm_hash root = gm_merkle_hashes_root(row, size);
         for (uint64_t at = 0; at < 2 * size; at++) {
             bool is_inclusion = at < size;
             uint64_t old = at - size + 1;
-            size_t count = is_inclusion ? gm_merkle_inclusion(at, size, ranges)
-                                        : gm_merkle_consistency(old, size, ranges);
+            size_t count = is_inclusion ? gm_merkle_inclusion_ranges(at, size, ranges)
+                                        : gm_merkle_consistency_ranges(old, size, ranges);
             for (size_t i = 0; i < count; i++)
-                hashes[i] = gm_merkle_row(row + ranges[i].begin, ranges[i].end - ranges[i].begin);
-            struct gm_hash found = gm_merkle_climb(ranges, hashes, count, &old_root);
+                hashes[i] =
+                    gm_merkle_hashes_root(row + ranges[i].begin, ranges[i].end - ranges[i].begin);
+            struct gm_hash found = gm_merkle_proof_root(ranges, hashes, count, &old_root);
             cr_assert(gm_hash_equal(&found, &root));
             if (!is_inclusion) {
-                found = gm_merkle_row(row, old);
+                found = gm_merkle_hashes_root(row, old);
                 cr_assert(gm_hash_equal(&found, &old_root));
             }
             hashes[at % count].bytes[at % GM_HASH_SIZE] ^= 1;
-            found = gm_merkle_climb(ranges, hashes, count, NULL);
+            found = gm_merkle_proof_root(ranges, hashes, count, NULL);
             cr_assert(!gm_hash_equal(&found, &root));
         }
     }
@@ -117,7 +118,8 @@ Test(merkle, tiles_lead_to_the_root_of_all_leaves)
         cr_assert_eq(full, (i + 1) % 65536 == 0 ? 2u : (i + 1) % 256 == 0 ? 1u : 0u);
         if (i > 600 && i % 9973 != 0 && (i + 2) % 65536 > 3)
             continue;
-        const struct gm_hash root = gm_merkle_tree_root(&tree), wanted = gm_merkle_row(row, i + 1);
+        const struct gm_hash root = gm_merkle_tree_root(&tree),
+                             wanted = gm_merkle_hashes_root(row, i + 1);
         cr_assert(gm_hash_equal(&root, &wanted), "%u leaves", i + 1);
     }
 }

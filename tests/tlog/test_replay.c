@@ -129,11 +129,11 @@ Test(replay, finds_that_another_log_is_not_what_was_noted_of_it)
               gm_tlog_file_read(other.public, "checkpoint", &note, NULL) == GM_OK);
     cr_assert_eq(gm_note_open(gm_buf_view(&note), &vkey, &text, NULL, NULL), GM_OK);
     day_add(&other, 11, "b", 5);
-    gm_leaf_put_other(&log.leaf, text);
+    gm_leaf_put_other_checkpoint(&log.leaf, text);
     leaf_add(&log);
     uint8_t *root = note.data + text.size_bytes - 10; /* a digit of its base64 */
     *root = *root == 'A' ? 'B' : 'A';
-    gm_leaf_put_other(&log.leaf, text);
+    gm_leaf_put_other_checkpoint(&log.leaf, text);
     leaf_add(&log);
     day_add(&log, 10, "c", 1);
     cr_assert_eq(gm_tlog_others_add(&replay.others, other.public, NULL), GM_OK);

@@ -128,7 +128,7 @@ Test(chain, an_account_names_contract_and_address_and_has_one_name)
         cr_assert_eq(parse(purse.chain, strrchr(texts[i], ':') + 1, address), GM_OK);
         account = gm_account_of_chain(&purse, address);
         cr_assert_str_eq(gm_account_text(text, &account), texts[i]);
-        const uint8_t *there = gm_account_chain(&account, &again);
+        const uint8_t *there = gm_account_chain_decode(&account, &again);
         cr_assert_arr_eq(there, address, gm_chain_address_bytes(purse.chain));
         cr_assert_arr_eq(&again, &purse, sizeof purse);
         struct gm_bytes name = gm_account_name(&account);

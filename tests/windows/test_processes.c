@@ -19,7 +19,7 @@ enum { FLOOD_BYTES = 1 << 20, WAIT_MS = 1000 };
 
 static struct gm_child child_start(const char *const *words, const char *log)
 {
-    const struct gm_child_setup setup = {.program = gm_process_program_again(),
+    const struct gm_child_setup setup = {.program = gm_process_reexec_path(),
                                          .words = words,
                                          .output = log ? GM_CHILD_TO_LOG : GM_CHILD_ALL_TO_PIPE,
                                          .log = log};
@@ -159,7 +159,7 @@ static void child_says(struct gm_child *child, const char *expected)
 Test(child, arguments_and_variables_arrive_as_they_were_in_utf_8)
 {
     const struct gm_child_setup setup = {
-        .program = gm_process_program_again(),
+        .program = gm_process_reexec_path(),
         .words = WORDS("words", "", "a b", "\"", "C:\\a b\\", "\\\\\"x", "a\\b", "*",
                        "\xe4\xb8\xad\xf0\x9f\x98\x80"),
         .environment = (const char *const[]){"GM_TEST_VALUE=\xd0\xb6 \xe4\xb8\xad", NULL},
@@ -303,7 +303,7 @@ Test(sockets, a_connection_is_found_by_its_ports_watched_and_waited_for)
     cr_assert_eq(gm_socket_find(far_port, gm_socket_port(ours)), theirs);
     gm_socket_watch(ours, 60);
     cr_assert_eq(getsockopt(ours, SOL_SOCKET, SO_KEEPALIVE, (char *)&keeps_alive, &size), 0);
-    cr_assert(keeps_alive && !gm_socket_died(ours));
+    cr_assert(keeps_alive && !gm_socket_has_timed_out(ours));
 
     /* Each of these would wait for a day if a state that has lasted went unnoticed. */
     struct gm_socket_waiter *waiter = gm_socket_waiter_new();

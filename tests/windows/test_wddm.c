@@ -110,7 +110,7 @@ static enum gm_limits_answer after(int seconds)
     enum gm_limits_answer answer = GM_LIMITS_UNKNOWN;
     for (; seconds > 0; seconds--, now_ms += 1000) {
         gm_sensors_read(sensors, now_ms * 1000000, &reading);
-        answer = gm_rival_on_gpu(&watch, &reading, now_ms, name);
+        answer = gm_rival_find_on_gpu(&watch, &reading, now_ms, name);
     }
     return answer;
 }
@@ -143,8 +143,8 @@ Test(wddm, a_game_gets_the_card_by_its_load_or_while_paused_by_its_memory)
     cr_assert_eq(after(40), GM_LIMITS_YES);
     uses_reset();
     cr_assert_eq(after(31), GM_LIMITS_NO);
-    cr_assert_eq(gm_rival_named("", "blender,spi\u00e9l", name), GM_LIMITS_YES);
-    cr_assert_eq(gm_rival_named("", "blender,spi", name), GM_LIMITS_NO);
+    cr_assert_eq(gm_rival_find_by_name("", "blender,spi\u00e9l", name), GM_LIMITS_YES);
+    cr_assert_eq(gm_rival_find_by_name("", "blender,spi", name), GM_LIMITS_NO);
 }
 
 Test(wddm, nothing_is_guessed_without_counters)

@@ -97,11 +97,11 @@ Test(proxy, a_request_names_its_host_and_nothing_else)
     struct gm_proxy proxy;
     char request[GM_PROXY_REQUEST_CHARS];
     cr_assert_eq(gm_proxy_init(&proxy, "Aladdin:open%20sesame@proxy", NULL), GM_OK);
-    cr_assert(gm_proxy_request(&proxy, "::1", "443", request));
+    cr_assert(gm_proxy_request_format(&proxy, "::1", "443", request));
     cr_assert_eq(strstr(request, "CONNECT [::1]:443 HTTP/1.1\r\n"), request);
     cr_assert_not_null(
         strstr(request, "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==\r\n\r\n")); /* RFC 7617 */
-    cr_assert_not(gm_proxy_request(&proxy, "a\r\nVia: b", "443", request));
+    cr_assert_not(gm_proxy_request_format(&proxy, "a\r\nVia: b", "443", request));
 }
 
 /* ---- through tinyproxy ---- */

@@ -186,7 +186,7 @@ static void near_is(const char *text, bool near, bool allowed)
         address = (struct sockaddr *)&in6;
     }
     const struct gm_ip ip = gm_ip_from_native(address);
-    cr_assert_eq(gm_address_guard_is(&ip), near, "%s", text);
+    cr_assert_eq(gm_address_guard_is_local(&ip), near, "%s", text);
     cr_assert_eq(gm_address_guard_allows(&ip, true), allowed, "%s", text);
     cr_assert_eq(gm_address_guard_allows(&ip, false), !near, "%s", text);
 }

@@ -5,10 +5,10 @@
 /* Whether it hangs after so many seconds of this sight. */
 static bool hangs_after(struct gm_watchdog *watchdog, struct gm_watchdog_sight *sight, int seconds)
 {
-    bool hung = gm_watchdog_look(watchdog, sight);
+    bool hung = gm_watchdog_hang_check(watchdog, sight);
     for (int i = 0; i < seconds; i++) {
         sight->now_ms += 1000;
-        hung = gm_watchdog_look(watchdog, sight);
+        hung = gm_watchdog_hang_check(watchdog, sight);
     }
     return hung;
 }

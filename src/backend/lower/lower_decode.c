@@ -17,7 +17,7 @@ void gm_lower_cache_write(struct gm_lowering *l)
 
 enum { Q, CACHE, SPANS };
 
-static void shape_append(struct gm_lowering *l, uint64_t head_dim)
+static void cache_args_append(struct gm_lowering *l, uint64_t head_dim)
 {
     gm_lower_in(l, CACHE);
     gm_lower_in(l, SPANS);
@@ -35,7 +35,7 @@ struct cached_kernels {
     uint64_t tile, heads;
 };
 
-static void cached_lower(struct gm_lowering *l, struct cached_kernels with)
+static void cached_attention_lower(struct gm_lowering *l, struct cached_kernels with)
 {
     const uint64_t heads = l->node->attrs[GM_CACHED_HEADS], keys = l->node->attrs[GM_CACHED_KEYS];
     const uint64_t queries = gm_tensor_rows(l->inputs[Q]) * heads;
@@ -47,7 +47,7 @@ static void cached_lower(struct gm_lowering *l, struct cached_kernels with)
     gm_lower_launch(l, with.scores, (keys + with.tile - 1) / with.tile, rows);
     gm_lower_in(l, Q);
     gm_lower_scratch(l, scores);
-    shape_append(l, head_dim);
+    cache_args_append(l, head_dim);
     gm_lower_attr_f32(l, GM_CACHED_SCALE);
 
     gm_lower_launch(l, with.weights, queries, 1);
@@ -62,13 +62,14 @@ static void cached_lower(struct gm_lowering *l, struct cached_kernels with)
     gm_lower_scratch(l, scores);
     gm_lower_scratch(l, sums);
     gm_lower_out(l, 0);
-    shape_append(l, head_dim);
+    cache_args_append(l, head_dim);
 }
 
 void gm_lower_attention_cached(struct gm_lowering *l)
 {
-    cached_lower(l, (struct cached_kernels){GM_KERNEL_cached_scores, GM_KERNEL_cached_weights,
-                                            GM_KERNEL_cached_values, 1, 1});
+    cached_attention_lower(l, (struct cached_kernels){GM_KERNEL_cached_scores,
+                                                      GM_KERNEL_cached_weights,
+                                                      GM_KERNEL_cached_values, 1, 1});
 }
 
 /* The tensor core kernels load the KV cache 16 bytes at a time, so head_dim must be a multiple of
@@ -81,11 +82,12 @@ bool gm_lower_gpu_attention_cached(const struct gm_tuning *tuning, struct gm_low
     if (head_dim > GM_DOT_SEGMENT || (tensor && head_dim % 8 != 0) ||
         l->node->attrs[GM_CACHED_KEYS] > (uint64_t)GM_SUM_BLOCK * GM_SUM_BLOCK)
         return false;
-    cached_lower(l, (struct cached_kernels){
-                        tensor ? GM_KERNEL_tensor_cached_scores : GM_KERNEL_cached_tile_scores,
-                        GM_KERNEL_cached_weights_lanes,
-                        tensor ? GM_KERNEL_tensor_cached_values : GM_KERNEL_cached_tile_values,
-                        GM_CACHED_TILE, GM_CACHED_GROUP_HEADS});
+    cached_attention_lower(l, (struct cached_kernels){tensor ? GM_KERNEL_tensor_cached_scores
+                                                             : GM_KERNEL_cached_tile_scores,
+                                                      GM_KERNEL_cached_weights_lanes,
+                                                      tensor ? GM_KERNEL_tensor_cached_values
+                                                             : GM_KERNEL_cached_tile_values,
+                                                      GM_CACHED_TILE, GM_CACHED_GROUP_HEADS});
     return true;
 }
 

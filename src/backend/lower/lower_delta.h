@@ -7,7 +7,8 @@
 
 /* Returns the dimensions of a delta rule node, which may be the forward pass or any of its three
    gradients. */
-struct gm_delta gm_delta_of(const struct gm_node *node, const struct gm_tensor_desc *const *inputs);
+struct gm_delta gm_delta_dims_get(const struct gm_node *node,
+                                  const struct gm_tensor_desc *const *inputs);
 /* Appends the node's inputs, outputs and dimensions to the kernel launch that is being built. */
 void gm_lower_delta_args(struct gm_lowering *l);
 

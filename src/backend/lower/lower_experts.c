@@ -27,7 +27,8 @@ void gm_lower_route_grad(struct gm_lowering *l)
     route_lower(l, GM_KERNEL_route_grad);
 }
 
-static void sum_append(struct gm_lowering *l, uint64_t n, const struct gm_tensor_desc *weights)
+static void weighted_sum_args_append(struct gm_lowering *l, uint64_t n,
+                                     const struct gm_tensor_desc *weights)
 {
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
@@ -40,20 +41,20 @@ void gm_lower_weighted_sum(struct gm_lowering *l)
 {
     const uint64_t n = gm_tensor_cols(l->outputs);
     gm_lower_launch(l, GM_KERNEL_weighted_sum, n, gm_tensor_rows(l->outputs));
-    sum_append(l, n, l->inputs[1]);
+    weighted_sum_args_append(l, n, l->inputs[1]);
 }
 
 void gm_lower_weighted_sum_grad_x(struct gm_lowering *l)
 {
     const uint64_t n = gm_tensor_cols(l->outputs);
     gm_lower_launch(l, GM_KERNEL_weighted_sum_grad_x, n, gm_tensor_rows(l->outputs));
-    sum_append(l, n, l->inputs[0]);
+    weighted_sum_args_append(l, n, l->inputs[0]);
 }
 
 void gm_lower_weighted_sum_grad_w(struct gm_lowering *l)
 {
     gm_lower_launch(l, GM_KERNEL_weighted_sum_grad_w, gm_tensor_count(l->outputs), 1);
-    sum_append(l, gm_tensor_cols(l->inputs[0]), l->outputs);
+    weighted_sum_args_append(l, gm_tensor_cols(l->inputs[0]), l->outputs);
 }
 
 /* ---- matmuls ---- */
@@ -63,7 +64,7 @@ void gm_lower_weighted_sum_grad_w(struct gm_lowering *l)
 static void matmul_begin(const struct gm_tuning *tuning, struct gm_lowering *l,
                          enum gm_kernel kernel, uint64_t count, uint64_t rows)
 {
-    const uint64_t codes = l->node->int8 ? gm_lower_int8_left(tuning, l) : 0;
+    const uint64_t codes = l->node->int8 ? gm_lower_int8_left_quantize(tuning, l) : 0;
     gm_lower_launch(l, kernel, count, rows);
     if (l->node->int8)
         gm_lower_scratch(l, codes);

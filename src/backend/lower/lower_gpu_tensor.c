@@ -48,7 +48,7 @@ uint64_t gm_lower_gpu_words(uint64_t terms)
     return ceil_div(terms, BLOCK_TERMS) * (BLOCK_TERMS / 2);
 }
 
-static uint64_t groups_of(const struct gm_lower_gpu_cores *p, const struct tile *tile)
+static uint64_t tile_count(const struct gm_lower_gpu_cores *p, const struct tile *tile)
 {
     return ceil_div(p->m, tile->rows) * ceil_div(p->n, tile->cols);
 }
@@ -62,15 +62,15 @@ static bool is_allowed(const struct tile *tile, const struct gm_tuning *tuning)
 
 /* Chooses the cheapest tile size for computing `count` result matrices at once, each with K =
    `terms`. */
-static struct choice choose(const struct gm_lower_gpu_cores *p, const struct gm_tuning *tuning,
-                            uint64_t count, uint64_t terms)
+static struct choice tile_choose(const struct gm_lower_gpu_cores *p, const struct gm_tuning *tuning,
+                                 uint64_t count, uint64_t terms)
 {
     const uint64_t units = tuning->compute_units == 0 ? 1 : tuning->compute_units;
     struct choice best = {.tile = TILES, .cost = -1};
     for (size_t i = 0; i < sizeof TILES / sizeof *TILES; i++) {
         const struct tile *tile = &TILES[i];
         const double cost = gm_lower_gpu_tiles_cost(tile->rows * tile->cols, tile->rate,
-                                                    groups_of(p, tile) * count, terms, units);
+                                                    tile_count(p, tile) * count, terms, units);
         if (is_allowed(tile, tuning) && (best.cost < 0 || cost < best.cost))
             best = (struct choice){tile, cost};
     }
@@ -102,10 +102,10 @@ void gm_lower_gpu_optional(struct gm_lowering *l, bool there, uint32_t input)
         gm_lower_u64(l, 0);
 }
 
-static void launch(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
-                   const struct tile *tile, uint64_t rows)
+static void matmul_launch_begin(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
+                                const struct tile *tile, uint64_t rows)
 {
-    gm_lower_launch(l, tile->kernel, groups_of(p, tile), rows);
+    gm_lower_launch(l, tile->kernel, tile_count(p, tile), rows);
     gm_lower_scratch(l, p->a);
     if (p->b_given)
         gm_lower_in(l, 1);
@@ -133,7 +133,7 @@ static void append_shape(struct gm_lowering *l, const struct gm_lower_gpu_cores 
 void gm_lower_gpu_cores(struct gm_lowering *l, const struct gm_tuning *tuning,
                         const struct gm_lower_gpu_cores *p, uint64_t first)
 {
-    launch(l, p, choose(p, tuning, p->batch, p->k).tile, p->batch);
+    matmul_launch_begin(l, p, tile_choose(p, tuning, p->batch, p->k).tile, p->batch);
     gm_lower_out(l, 0);
     append_shape(l, p, (p->bias ? BIAS : 0) | (p->one_a ? ONE_LEFT : 0), 0, first);
 }
@@ -142,23 +142,23 @@ void gm_lower_gpu_chains(struct gm_lowering *l, const struct gm_tuning *tuning,
                          const struct gm_lower_gpu_cores *p, uint64_t part, uint64_t first,
                          uint64_t count)
 {
-    launch(l, p, choose(p, tuning, count, GM_DOT_SEGMENT).tile, count);
+    matmul_launch_begin(l, p, tile_choose(p, tuning, count, GM_DOT_SEGMENT).tile, count);
     gm_lower_scratch(l, part);
     append_shape(l, p, 0, count, first);
 }
 
 /* Returns how many segments of K a split-K matmul should compute per launch, or 0 if it is cheaper
    for each thread block to sum over all of K. */
-static uint64_t parts_of(const struct gm_lower_gpu_cores *p, const struct gm_tuning *tuning)
+static uint64_t split_k_parts(const struct gm_lower_gpu_cores *p, const struct gm_tuning *tuning)
 {
     const uint64_t units = tuning->compute_units == 0 ? 1 : tuning->compute_units;
     if (p->batch != 1 || p->k <= GM_DOT_SEGMENT)
         return 0;
     const uint64_t parts = gm_lower_gpu_parts(tuning, p->m * p->n, p->k);
     const uint64_t rounds = ceil_div(gm_lower_segments(p->k), parts);
-    const double split = (double)rounds * choose(p, tuning, parts, GM_DOT_SEGMENT).cost +
+    const double split = (double)rounds * tile_choose(p, tuning, parts, GM_DOT_SEGMENT).cost +
                          FASTER * gm_lower_gpu_parts_cost(p->m * p->n, p->k, units);
-    return split < choose(p, tuning, 1, p->k).cost ? parts : 0;
+    return split < tile_choose(p, tuning, 1, p->k).cost ? parts : 0;
 }
 
 static void lower_split(struct gm_lowering *l, const struct gm_tuning *tuning,
@@ -181,21 +181,21 @@ static void lower_split(struct gm_lowering *l, const struct gm_tuning *tuning,
 
 /* Whether the kernel can read transposed operands. The warpgroup (wgmma) kernel cannot: it needs K
    along the rows. */
-static bool can_turn(const struct gm_tuning *tuning)
+static bool can_read_transposed(const struct gm_tuning *tuning)
 {
     return tuning->warpgroups == GM_WARPGROUPS_NEVER;
 }
 
-static bool must_turn(const struct gm_tuning *tuning, const struct gm_node *node)
+static bool must_transpose_weights(const struct gm_tuning *tuning, const struct gm_node *node)
 {
-    return node->attrs[1] == 0 && !can_turn(tuning);
+    return node->attrs[1] == 0 && !can_read_transposed(tuning);
 }
 
-static bool is_operand(const struct gm_tuning *tuning, const struct gm_node *node,
-                       const struct gm_tensor_desc *weights)
+static bool weights_need_no_packing(const struct gm_tuning *tuning, const struct gm_node *node,
+                                    const struct gm_tensor_desc *weights)
 {
     return weights->dtype == GM_DTYPE_BF16 && gm_tensor_cols(weights) % BLOCK_TERMS == 0 &&
-           !must_turn(tuning, node);
+           !must_transpose_weights(tuning, node);
 }
 
 /* Weights that need converting are not sliced if their bf16 copy takes about as much memory as one
@@ -204,7 +204,7 @@ bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_no
                               const struct gm_tensor_desc *weights)
 {
     return tuning->kind == GM_TUNING_GPU && node->tc != 0 && node->tc == tuning->tensor &&
-           (is_operand(tuning, node, weights) ||
+           (weights_need_no_packing(tuning, node, weights) ||
             gm_tensor_count(weights) <= gm_tuning_scratch_bytes(tuning));
 }
 
@@ -215,10 +215,10 @@ static void lower_weights(struct gm_lowering *l, const struct gm_tuning *tuning,
     const uint32_t format = gm_lower_weights_format(l->inputs[1]->dtype);
     const uint64_t rows = gm_tensor_rows(l->inputs[1]), cols = gm_tensor_cols(l->inputs[1]);
     gm_lower_unwiden(l);
-    on->b_given = is_operand(tuning, l->node, l->inputs[1]);
+    on->b_given = weights_need_no_packing(tuning, l->node, l->inputs[1]);
     if (on->b_given)
         return;
-    if (must_turn(tuning, l->node)) {
+    if (must_transpose_weights(tuning, l->node)) {
         on->b = gm_lower_scratch_new(l, cols * gm_lower_gpu_words(rows));
         gm_lower_launch(l, GM_KERNEL_tensor_weights_turned,
                         ceil_div(cols, OPERAND_ROWS) * ceil_div(rows, 2 * OPERAND_WORDS), 1);
@@ -237,7 +237,7 @@ static void lower_weights(struct gm_lowering *l, const struct gm_tuning *tuning,
 /* Packs an input of `count` rows by k terms in bf16, and returns its offset in scratch memory.
    `along` says whether K runs along the input's rows. If `turned`, it is packed in its transposed
    layout. */
-static uint64_t lower_factor(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
+static uint64_t operand_pack(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
                              uint32_t input, uint64_t count, bool along, bool turned)
 {
     const struct gm_lower_gpu_operand as_it_lies = {input, count, p->batch, p->k, count, 0, count};
@@ -257,16 +257,16 @@ bool gm_lower_gpu_tensor_matmul(const struct gm_tuning *tuning, struct gm_loweri
                                     .m = p.m,
                                     .n = p.n,
                                     .k = p.k,
-                                    .turned_a = !along_a && can_turn(tuning),
-                                    .turned_b = !along_b && can_turn(tuning),
+                                    .turned_a = !along_a && can_read_transposed(tuning),
+                                    .turned_b = !along_b && can_read_transposed(tuning),
                                     .bias = p.has_bias};
     const bool narrow = l->widened;
     if (narrow)
         lower_weights(l, tuning, &on);
-    on.a = lower_factor(l, &on, 0, p.m, along_a, on.turned_a);
+    on.a = operand_pack(l, &on, 0, p.m, along_a, on.turned_a);
     if (!narrow)
-        on.b = lower_factor(l, &on, 1, p.n, along_b, on.turned_b);
-    const uint64_t parts = parts_of(&on, tuning);
+        on.b = operand_pack(l, &on, 1, p.n, along_b, on.turned_b);
+    const uint64_t parts = split_k_parts(&on, tuning);
     if (parts > 0)
         lower_split(l, tuning, &on, parts);
     else

@@ -25,8 +25,8 @@ uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms)
     return gm_int8_scales_at(lines, blocks, blocks);
 }
 
-static double cost_of(const struct gm_tuning *tuning, uint64_t m, uint64_t n, uint64_t side,
-                      double rate)
+static double tiles_cost(const struct gm_tuning *tuning, uint64_t m, uint64_t n, uint64_t side,
+                         double rate)
 {
     return gm_lower_gpu_tiles_cost(side * side, rate, ceil_div(m, side) * ceil_div(n, side), 1,
                                    gm_u64_max(tuning->compute_units, 1));
@@ -42,15 +42,15 @@ static struct tile tile_choose(const struct gm_tuning *tuning, uint64_t m, uint6
         return (struct tile){tuning->int8 == GM_INT8_DOTS ? GM_KERNEL_int8_matmul_dots
                                                           : GM_KERNEL_int8_matmul_floats,
                              64};
-    return cost_of(tuning, m, n, 128, 1.0) <= cost_of(tuning, m, n, 64, 0.6)
+    return tiles_cost(tuning, m, n, 128, 1.0) <= tiles_cost(tuning, m, n, 64, 0.6)
                ? (struct tile){GM_KERNEL_tensor_int8_128, 128}
                : (struct tile){GM_KERNEL_tensor_int8_64, 64};
 }
 
 /* Quantizes rows (or, for the weights, output columns) [first, first + count) of an input, into
    scratch memory at `at`. */
-static void codes_lower(const struct gm_tuning *tuning, struct gm_lowering *l, uint32_t input,
-                        uint64_t first, uint64_t count, uint64_t at)
+static void quantize_lower(const struct gm_tuning *tuning, struct gm_lowering *l, uint32_t input,
+                           uint64_t first, uint64_t count, uint64_t at)
 {
     const uint64_t terms = gm_tensor_cols(l->inputs[0]), blocks = ceil_div(terms, GM_INT8_BLOCK);
     if (tuning->kind == GM_TUNING_GPU)
@@ -67,12 +67,12 @@ static void codes_lower(const struct gm_tuning *tuning, struct gm_lowering *l, u
     gm_lower_u32(l, gm_lower_weights_format(l->inputs[input]->dtype));
 }
 
-uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *l)
+uint64_t gm_lower_int8_left_quantize(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const uint64_t rows = gm_tensor_rows(l->inputs[0]);
     const uint64_t at =
         gm_lower_scratch_new(l, gm_lower_int8_words(rows, gm_tensor_cols(l->inputs[0])));
-    codes_lower(tuning, l, 0, 0, rows, at);
+    quantize_lower(tuning, l, 0, 0, rows, at);
     return at;
 }
 
@@ -114,11 +114,11 @@ bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l)
                                               gm_lower_int8_words(SLICE_COLUMNS, p.k), SLICES_MAX));
     const uint64_t width = gm_u64_min(ceil_div(panels, slices) * SLICE_COLUMNS, p.n);
     uint64_t codes[2];
-    codes[0] = gm_lower_int8_left(tuning, l);
+    codes[0] = gm_lower_int8_left_quantize(tuning, l);
     codes[1] = gm_lower_scratch_new(l, gm_lower_int8_words(width, p.k));
     for (uint64_t first = 0; first < p.n; first += width) {
         const uint64_t count = gm_u64_min(width, p.n - first);
-        codes_lower(tuning, l, 1, first, count, codes[1]);
+        quantize_lower(tuning, l, 1, first, count, codes[1]);
         matmul_lower(tuning, l, codes, first, count);
     }
     return true;

@@ -11,6 +11,6 @@ bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l);
    rows or columns, each of `terms` elements along K. */
 uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms);
 /* Adds a launch that quantizes input 0, and returns the result's offset in scratch memory. */
-uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *l);
+uint64_t gm_lower_int8_left_quantize(const struct gm_tuning *tuning, struct gm_lowering *l);
 
 #endif

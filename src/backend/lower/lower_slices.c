@@ -27,8 +27,8 @@ uint64_t gm_lower_slice_width(const struct gm_tuning *tuning, const struct gm_no
     return (tiles + slices - 1) / slices * TILE_COLUMNS;
 }
 
-static void copy_shape(struct gm_lowering *l, uint64_t x_cols, uint64_t x_first, uint64_t y_cols,
-                       uint64_t y_first)
+static void copy_args_append(struct gm_lowering *l, uint64_t x_cols, uint64_t x_first,
+                             uint64_t y_cols, uint64_t y_first)
 {
     gm_lower_u64(l, x_cols);
     gm_lower_u64(l, x_first);
@@ -38,7 +38,8 @@ static void copy_shape(struct gm_lowering *l, uint64_t x_cols, uint64_t x_first,
 
 /* Rewrites the arguments of a slice's matmul so that all its tensors except A are in scratch
    memory, at the offsets `at`. The matmul's own scratch memory is moved behind them. */
-static void relocate(struct gm_lowered *product, const uint64_t at[VALUE_COUNT], uint64_t end_bytes)
+static void args_move_to_scratch(struct gm_lowered *product, const uint64_t at[VALUE_COUNT],
+                                 uint64_t end_bytes)
 {
     for (uint32_t i = 0; i < product->launch_count; i++) {
         for (uint32_t j = 0; j < product->launches[i].arg_count; j++) {
@@ -95,7 +96,7 @@ void gm_lower_slice(const struct gm_tuning *tuning, const struct gm_node *node,
         gm_lower_launch(&l, GM_KERNEL_copy_cols, count, 1);
         gm_lower_in(&l, BIAS);
         gm_lower_scratch(&l, at[BIAS]);
-        copy_shape(&l, n, first, count, 0);
+        copy_args_append(&l, n, first, count, 0);
     }
 
     struct gm_node product = *node;
@@ -103,7 +104,7 @@ void gm_lower_slice(const struct gm_tuning *tuning, const struct gm_node *node,
         product.inputs[i] = i;
     product.output_first = Y;
     gm_lower_tuned(tuning, &product, own, &out[1]);
-    relocate(&out[1], at, out[0].scratch_bytes);
+    args_move_to_scratch(&out[1], at, out[0].scratch_bytes);
     if (first > 0 && count == width)
         reuse_a(&out[1]);
 
@@ -111,5 +112,5 @@ void gm_lower_slice(const struct gm_tuning *tuning, const struct gm_node *node,
     gm_lower_launch(&l, GM_KERNEL_copy_cols, count, m);
     gm_lower_scratch(&l, at[Y]);
     gm_lower_out(&l, 0);
-    copy_shape(&l, count, 0, n, first);
+    copy_args_append(&l, count, 0, n, first);
 }

@@ -24,7 +24,7 @@ struct draft {
 };
 
 /* Adds a weight matrix to the model, or a vector if `rows` is 0. */
-static gm_value weight(struct draft *d, uint64_t rows, uint64_t cols)
+static gm_value weight_add(struct draft *d, uint64_t rows, uint64_t cols)
 {
     const uint64_t dims[2] = {rows, cols};
     char name[16];
@@ -37,8 +37,8 @@ static gm_value weight(struct draft *d, uint64_t rows, uint64_t cols)
     return w;
 }
 
-static gm_value node(struct draft *d, enum gm_op op, uint32_t input_count, const gm_value *inputs,
-                     const uint64_t *attrs)
+static gm_value node_add(struct draft *d, enum gm_op op, uint32_t input_count,
+                         const gm_value *inputs, const uint64_t *attrs)
 {
     return gm_builder_node(d->builder, op, input_count, inputs, attrs, 0, NULL);
 }
@@ -47,28 +47,28 @@ static gm_value node(struct draft *d, enum gm_op op, uint32_t input_count, const
 static gm_value linear(struct draft *d, enum gm_op norm, gm_value x, uint64_t cols)
 {
     const uint64_t eps = gm_attr_from_f32(1e-5f), plain[3] = {0};
-    gm_value norm_w = weight(d, 0, WIDTH);
-    gm_value norm_b = norm == GM_OP_LAYERNORM ? weight(d, 0, WIDTH) : GM_VALUE_NONE;
-    x = node(d, norm, norm == GM_OP_LAYERNORM ? 3 : 2, (gm_value[]){x, norm_w, norm_b}, &eps);
-    gm_value w = weight(d, WIDTH, cols);
-    gm_value b = weight(d, 0, cols);
-    return node(d, GM_OP_MATMUL, 3, (gm_value[]){x, w, b}, plain);
+    gm_value norm_w = weight_add(d, 0, WIDTH);
+    gm_value norm_b = norm == GM_OP_LAYERNORM ? weight_add(d, 0, WIDTH) : GM_VALUE_NONE;
+    x = node_add(d, norm, norm == GM_OP_LAYERNORM ? 3 : 2, (gm_value[]){x, norm_w, norm_b}, &eps);
+    gm_value w = weight_add(d, WIDTH, cols);
+    gm_value b = weight_add(d, 0, cols);
+    return node_add(d, GM_OP_MATMUL, 3, (gm_value[]){x, w, b}, plain);
 }
 
 /* Returns the residual sum x + y . w, where w is a new weight matrix. */
-static gm_value add_to(struct draft *d, gm_value x, gm_value y)
+static gm_value residual_add(struct draft *d, gm_value x, gm_value y)
 {
     const uint64_t plain[3] = {0};
-    gm_value w = weight(d, WIDTH, WIDTH);
-    y = node(d, GM_OP_MATMUL, 2, (gm_value[]){y, w}, plain);
-    return node(d, GM_OP_ADD, 2, (gm_value[]){x, y}, NULL);
+    gm_value w = weight_add(d, WIDTH, WIDTH);
+    y = node_add(d, GM_OP_MATMUL, 2, (gm_value[]){y, w}, plain);
+    return node_add(d, GM_OP_ADD, 2, (gm_value[]){x, y}, NULL);
 }
 
 static gm_value attention(struct draft *d, const gm_value qkv[3])
 {
     /* The attributes are the heads, the key heads, whether it is causal, and the scale. */
     const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)};
-    return node(d, GM_OP_ATTENTION, 3, qkv, attrs);
+    return node_add(d, GM_OP_ATTENTION, 3, qkv, attrs);
 }
 
 /* Adds attention whose Q, K and V are column slices of one matmul, as in GPT-2. */
@@ -77,31 +77,31 @@ static gm_value attention_of_columns(struct draft *d, gm_value x)
     gm_value all = linear(d, GM_OP_LAYERNORM, x, 3 * WIDTH);
     gm_value qkv[3];
     for (uint64_t i = 0; i < 3; i++)
-        qkv[i] = node(d, GM_OP_SLICE_COLS, 1, &all, (uint64_t[]){i * WIDTH, WIDTH});
+        qkv[i] = node_add(d, GM_OP_SLICE_COLS, 1, &all, (uint64_t[]){i * WIDTH, WIDTH});
     return attention(d, qkv);
 }
 
 /* Adds attention with rotary embeddings (RoPE) on the queries and keys, as in Llama. */
-static gm_value attention_turned(struct draft *d, gm_value x)
+static gm_value attention_with_rope(struct draft *d, gm_value x)
 {
     const uint64_t table[3] = {TOKENS, WIDTH, gm_attr_from_f32(1e4f)}, attrs[2] = {WIDTH, 0};
-    gm_value cos = node(d, GM_OP_ROPE_TABLE, 0, NULL, table);
+    gm_value cos = node_add(d, GM_OP_ROPE_TABLE, 0, NULL, table);
     gm_value qkv[3];
     for (int i = 0; i < 3; i++) {
         qkv[i] = linear(d, GM_OP_RMSNORM, x, WIDTH);
         if (i < 2)
-            qkv[i] = node(d, GM_OP_ROPE, 3, (gm_value[]){qkv[i], cos, cos + 1}, attrs);
+            qkv[i] = node_add(d, GM_OP_ROPE, 3, (gm_value[]){qkv[i], cos, cos + 1}, attrs);
     }
     return attention(d, qkv);
 }
 
-static gm_value gate(struct draft *d, gm_value x, enum gm_op one, enum gm_op other)
+static gm_value gated_product(struct draft *d, gm_value x, enum gm_op one, enum gm_op other)
 {
     gm_value a = linear(d, GM_OP_LAYERNORM, x, WIDTH);
     gm_value b = linear(d, GM_OP_RMSNORM, x, WIDTH);
-    a = node(d, one, 1, &a, NULL);
-    b = node(d, other, 1, &b, NULL);
-    return node(d, GM_OP_MUL, 2, (gm_value[]){a, b}, NULL);
+    a = node_add(d, one, 1, &a, NULL);
+    b = node_add(d, other, 1, &b, NULL);
+    return node_add(d, GM_OP_MUL, 2, (gm_value[]){a, b}, NULL);
 }
 
 static enum gm_status program_build(struct gm_program **out, struct gm_error *err)
@@ -114,14 +114,14 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_value from = gm_builder_input(d.builder, GM_SOURCE_TENSOR, "x", ids);
     gm_value to = gm_builder_input(d.builder, GM_SOURCE_TENSOR, "y", ids);
-    gm_value table = weight(&d, VOCAB, WIDTH);
-    gm_value x = node(&d, GM_OP_EMBEDDING, 2, (gm_value[]){table, from}, NULL);
-    x = add_to(&d, x, attention_of_columns(&d, x));
-    x = add_to(&d, x, attention_turned(&d, x));
-    x = add_to(&d, x, gate(&d, x, GM_OP_RELU, GM_OP_GELU));
-    x = add_to(&d, x, gate(&d, x, GM_OP_SILU, GM_OP_GELU_TANH));
+    gm_value table = weight_add(&d, VOCAB, WIDTH);
+    gm_value x = node_add(&d, GM_OP_EMBEDDING, 2, (gm_value[]){table, from}, NULL);
+    x = residual_add(&d, x, attention_of_columns(&d, x));
+    x = residual_add(&d, x, attention_with_rope(&d, x));
+    x = residual_add(&d, x, gated_product(&d, x, GM_OP_RELU, GM_OP_GELU));
+    x = residual_add(&d, x, gated_product(&d, x, GM_OP_SILU, GM_OP_GELU_TANH));
     gm_value logits = linear(&d, GM_OP_LAYERNORM, x, VOCAB);
-    gm_value loss = node(&d, GM_OP_CROSS_ENTROPY, 2, (gm_value[]){logits, to}, NULL);
+    gm_value loss = node_add(&d, GM_OP_CROSS_ENTROPY, 2, (gm_value[]){logits, to}, NULL);
     gm_autodiff(d.builder, loss, d.weight_count, d.weights, gradients);
     for (uint32_t i = 0; i < d.weight_count; i++) {
         (void)snprintf(name, sizeof name, "g%u", i);

@@ -11,15 +11,16 @@
 enum { CASE_RAGGED, CASE_EXPERTS, CASE_NEIGHBOURS, CASE_NORMS, CASE_LARGE_TILES, CASE_COUNT };
 enum { TRACED_NODES = 8 };
 
-static gm_value matrix(struct gm_trial *t, enum gm_dtype dtype, uint64_t rows, uint64_t cols)
+static gm_value matrix_input_add(struct gm_trial *t, enum gm_dtype dtype, uint64_t rows,
+                                 uint64_t cols)
 {
-    return gm_trial_typed(t, gm_tensor_desc_make(dtype, 2, (uint64_t[]){rows, cols}), 0,
-                          GM_TRIAL_MODERATE);
+    return gm_trial_typed_input(t, gm_tensor_desc_make(dtype, 2, (uint64_t[]){rows, cols}), 0,
+                                GM_TRIAL_MODERATE);
 }
 
-static gm_value times(struct gm_trial *t, gm_value x, gm_value w)
+static gm_value matmul_add(struct gm_trial *t, gm_value x, gm_value w)
 {
-    return gm_trial_pair(t, GM_OP_MATMUL, x, w);
+    return gm_trial_binary_op(t, GM_OP_MATMUL, x, w);
 }
 
 /* Adds a matmul of uneven sizes with a bias. A few of its quantization blocks get a NaN scale. */
@@ -28,27 +29,30 @@ static void ragged_add(struct gm_trial *t)
     const uint64_t turned[3] = {0, 1, 0}, n = 67;
     gm_value in[3];
     in[0] = gm_trial_input(t, 2, (uint64_t[]){37, 130}, 40, GM_TRIAL_ORDINARY);
-    in[1] = matrix(t, GM_DTYPE_BF16, n, 130);
+    in[1] = matrix_input_add(t, GM_DTYPE_BF16, n, 130);
     in[2] = gm_trial_input(t, 1, &n, 0, GM_TRIAL_ORDINARY);
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 3, in, turned, 0, NULL), 1);
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 3, in, turned, 0, NULL), 1);
 }
 
 /* Adds operations that may be fused with int8 matmuls: an addition to a matmul's result, a gated
    activation whose output is quantized for two matmuls, an elementwise chain whose output is not,
    and a bias's gradient. */
-static void neighbours_add(struct gm_trial *t)
+static void fusable_ops_add(struct gm_trial *t)
 {
-    const gm_value x = matrix(t, GM_DTYPE_F32, 9, 20), addend = matrix(t, GM_DTYPE_F32, 9, 128);
-    const gm_value up = times(t, x, matrix(t, GM_DTYPE_NF4, 20, 128));
-    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, up, addend);
+    const gm_value x = matrix_input_add(t, GM_DTYPE_F32, 9, 20),
+                   addend = matrix_input_add(t, GM_DTYPE_F32, 9, 128);
+    const gm_value up = matmul_add(t, x, matrix_input_add(t, GM_DTYPE_NF4, 20, 128));
+    const gm_value sum = gm_trial_binary_op(t, GM_OP_ADD, up, addend);
     const gm_value gate = gm_builder_node(t->builder, GM_OP_SILU, 1, &sum, NULL, 0, NULL);
-    const gm_value gated = gm_trial_pair(t, GM_OP_MUL, gate, sum);
-    gm_trial_outputs(t, times(t, gated, matrix(t, GM_DTYPE_F16, 128, 8)), 1);
-    gm_trial_outputs(t, times(t, gated, matrix(t, GM_DTYPE_Q8, 128, 32)), 1);
-    const gm_value cube = gm_trial_pair(t, GM_OP_MUL, gm_trial_pair(t, GM_OP_MUL, sum, sum), sum);
-    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, cube, addend), 1);
-    const gm_value square = gm_trial_pair(t, GM_OP_MUL, sum, sum);
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &square, NULL, 0, NULL), 1);
+    const gm_value gated = gm_trial_binary_op(t, GM_OP_MUL, gate, sum);
+    gm_trial_outputs_add(t, matmul_add(t, gated, matrix_input_add(t, GM_DTYPE_F16, 128, 8)), 1);
+    gm_trial_outputs_add(t, matmul_add(t, gated, matrix_input_add(t, GM_DTYPE_Q8, 128, 32)), 1);
+    const gm_value cube =
+        gm_trial_binary_op(t, GM_OP_MUL, gm_trial_binary_op(t, GM_OP_MUL, sum, sum), sum);
+    gm_trial_outputs_add(t, gm_trial_binary_op(t, GM_OP_SUB, cube, addend), 1);
+    const gm_value square = gm_trial_binary_op(t, GM_OP_MUL, sum, sum);
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &square, NULL, 0, NULL),
+                         1);
 }
 
 /* Adds two RMSNorms and their gradients. One of each also writes its output quantized, with
@@ -57,15 +61,16 @@ static void norms_add(struct gm_trial *t)
 {
     const uint64_t n = 140, eps = gm_attr_from_f32(1e-5f);
     const gm_value w = gm_trial_input(t, 1, &n, 0, GM_TRIAL_MODERATE);
-    gm_value x = matrix(t, GM_DTYPE_F32, 9, n), y = GM_VALUE_NONE;
+    gm_value x = matrix_input_add(t, GM_DTYPE_F32, 9, n), y = GM_VALUE_NONE;
     for (int i = 0; i < 2; i++) {
         y = gm_builder_node(t->builder, GM_OP_RMSNORM, 2, (gm_value[]){x, w}, &eps, 0, NULL);
         x = gm_builder_node(t->builder, GM_OP_RMSNORM_GRAD_X, 4, (gm_value[]){x, w, y + 1, y}, NULL,
                             0, NULL);
     }
-    const gm_value weights = matrix(t, GM_DTYPE_F32, n, 8);
-    const gm_value subtrahend = times(t, y, weights);
-    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, times(t, x, weights), subtrahend), 1);
+    const gm_value weights = matrix_input_add(t, GM_DTYPE_F32, n, 8);
+    const gm_value subtrahend = matmul_add(t, y, weights);
+    gm_trial_outputs_add(t, gm_trial_binary_op(t, GM_OP_SUB, matmul_add(t, x, weights), subtrahend),
+                         1);
 }
 
 /* Adds matmuls that are big enough for the large tiles. Every node is hashed, whether by a matmul
@@ -73,18 +78,19 @@ static void norms_add(struct gm_trial *t)
    adapter's do, because their weights are computed rather than frozen. */
 static void large_tiles_add(struct gm_trial *t, uint64_t units)
 {
-    const gm_value tall = matrix(t, GM_DTYPE_F32, 100 * units, 8);
-    const gm_value wide = matrix(t, GM_DTYPE_F32, 8, 128), high = matrix(t, GM_DTYPE_F32, 128, 8);
-    const gm_value across = gm_trial_pair(t, GM_OP_ADD, wide, wide);
-    const gm_value down[2] = {tall, gm_trial_pair(t, GM_OP_ADD, high, high)};
-    const gm_value base = times(t, tall, matrix(t, GM_DTYPE_BF16, 8, 128));
-    const gm_value y = gm_trial_pair(t, GM_OP_ADD, base, times(t, tall, across));
+    const gm_value tall = matrix_input_add(t, GM_DTYPE_F32, 100 * units, 8);
+    const gm_value wide = matrix_input_add(t, GM_DTYPE_F32, 8, 128),
+                   high = matrix_input_add(t, GM_DTYPE_F32, 128, 8);
+    const gm_value across = gm_trial_binary_op(t, GM_OP_ADD, wide, wide);
+    const gm_value down[2] = {tall, gm_trial_binary_op(t, GM_OP_ADD, high, high)};
+    const gm_value base = matmul_add(t, tall, matrix_input_add(t, GM_DTYPE_BF16, 8, 128));
+    const gm_value y = gm_trial_binary_op(t, GM_OP_ADD, base, matmul_add(t, tall, across));
     const gm_value z =
         gm_builder_node(t->builder, GM_OP_MATMUL, 2, down, (uint64_t[]){0, 1, 0}, 0, NULL);
-    const gm_value square = gm_trial_pair(t, GM_OP_MUL, y, z);
-    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, square, y);
-    const gm_value narrow = times(t, sum, matrix(t, GM_DTYPE_BF16, 128, 8));
-    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_ADD, narrow, tall), 1);
+    const gm_value square = gm_trial_binary_op(t, GM_OP_MUL, y, z);
+    const gm_value sum = gm_trial_binary_op(t, GM_OP_ADD, square, y);
+    const gm_value narrow = matmul_add(t, sum, matrix_input_add(t, GM_DTYPE_BF16, 128, 8));
+    gm_trial_outputs_add(t, gm_trial_binary_op(t, GM_OP_ADD, narrow, tall), 1);
 }
 
 static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
@@ -94,7 +100,7 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
     else if (index == CASE_EXPERTS)
         gm_trial_experts_add(t);
     else if (index == CASE_NEIGHBOURS)
-        neighbours_add(t);
+        fusable_ops_add(t);
     else if (index == CASE_NORMS)
         norms_add(t);
     else
@@ -107,7 +113,7 @@ const struct gm_trial_cases gm_trial_int8_cases = {CASE_COUNT, TRACED_NODES, cas
 
 enum { TIMED_TILE = 64, TIMED_SIDE_MAX = 512, TIMED_TERMS = 512, TIMED_RUNS = 6 };
 
-static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
+static void matmul_time_record(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
 {
     uint64_t *least_ns = ctx;
     if (strstr(name, "matmul") != NULL)
@@ -116,11 +122,12 @@ static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t
 
 /* Measures the matmul's shortest time over several runs. The operands are never filled in, so they
    hold whatever a new buffer does. */
-static enum gm_status way_time(struct gm_device *device, const struct gm_program *program,
-                               struct gm_buffer *const buffers[2], uint64_t *out_ns,
-                               struct gm_error *err)
+static enum gm_status matmul_time_measure(struct gm_device *device,
+                                          const struct gm_program *program,
+                                          struct gm_buffer *const buffers[2], uint64_t *out_ns,
+                                          struct gm_error *err)
 {
-    const struct gm_device_watch watch = {.ctx = out_ns, .kernel = launch_note};
+    const struct gm_device_watch watch = {.ctx = out_ns, .kernel = matmul_time_record};
     struct gm_exec *exec = NULL;
     *out_ns = UINT64_MAX;
     device->watch = &watch;
@@ -134,16 +141,17 @@ static enum gm_status way_time(struct gm_device *device, const struct gm_program
     return status;
 }
 
-static enum gm_status square_build(uint64_t side, struct gm_program **out, struct gm_error *err)
+static enum gm_status square_matmul_build(uint64_t side, struct gm_program **out,
+                                          struct gm_error *err)
 {
     struct gm_trial t = {.builder = gm_builder_new()};
     if (t.builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const gm_value x = matrix(&t, GM_DTYPE_F32, side, TIMED_TERMS);
-    gm_trial_outputs(&t,
-                     gm_builder_node(t.builder, GM_OP_MATMUL, 2, (gm_value[]){x, x},
-                                     (uint64_t[]){0, 1, 0}, 0, NULL),
-                     1);
+    const gm_value x = matrix_input_add(&t, GM_DTYPE_F32, side, TIMED_TERMS);
+    gm_trial_outputs_add(&t,
+                         gm_builder_node(t.builder, GM_OP_MATMUL, 2, (gm_value[]){x, x},
+                                         (uint64_t[]){0, 1, 0}, 0, NULL),
+                         1);
     GM_TRY(gm_builder_finish(t.builder, out, err));
     gm_program_profile_set(*out, GM_PROFILE_INT8);
     return GM_OK;
@@ -161,13 +169,13 @@ static bool dots_are_slower(struct gm_device *device)
     while (side < TIMED_SIDE_MAX &&
            side * side < (uint64_t)info.thread_count * TIMED_TILE * TIMED_TILE)
         side += TIMED_TILE;
-    enum gm_status status = square_build(side, &program, NULL);
+    enum gm_status status = square_matmul_build(side, &program, NULL);
     for (int i = 0; status == GM_OK && i < 2; i++)
         status = device->ops->buffer_new(device, 4 * side * (i == 0 ? TIMED_TERMS : side),
                                          &buffers[i], NULL);
     for (int way = GM_INT8_FLOATS; status == GM_OK && way <= GM_INT8_DOTS; way++) {
         device->int8 = (enum gm_int8_way)way;
-        status = way_time(device, program, buffers, &ns[way], NULL);
+        status = matmul_time_measure(device, program, buffers, &ns[way], NULL);
     }
     device->ops->buffer_free(buffers[0]);
     device->ops->buffer_free(buffers[1]);
@@ -177,7 +185,7 @@ static bool dots_are_slower(struct gm_device *device)
 
 /* ---- choosing the multiplication method ---- */
 
-static enum gm_status way_try(struct gm_device *device, struct gm_error *err)
+static enum gm_status int8_method_test(struct gm_device *device, struct gm_error *err)
 {
     /* Only the tensor core kernels have large tiles and fusion, so other methods skip those
        cases. */
@@ -196,7 +204,7 @@ enum gm_status gm_selftest_int8_apply(struct gm_device *device, struct gm_error 
 {
     for (; device->int8 != GM_INT8_FLOATS; device->int8--) {
         struct gm_error fault = {0};
-        const enum gm_status status = way_try(device, &fault);
+        const enum gm_status status = int8_method_test(device, &fault);
         if (status == GM_UNAVAILABLE)
             return gm_error_set(err, status, "the start-up test cannot be run: %s", fault.text);
         if (status == GM_OK)

@@ -100,27 +100,30 @@ static void matmul_add(struct gm_trial *t, const struct matmul *p, uint64_t unit
     in[1] = gm_trial_input(t, 3 - flat, b + flat, p->odd, GM_TRIAL_ORDINARY);
     if (p->bias)
         in[2] = gm_trial_input(t, 1, &p->n, p->odd, GM_TRIAL_ORDINARY);
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2 + p->bias, in, attrs, 0, NULL),
-                     1);
+    gm_trial_outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_MATMUL, 2 + p->bias, in, attrs, 0, NULL), 1);
 }
 
 /* Adds operations that a device may fuse with matmuls: reading 16-bit weights, an addition, a gated
    activation, and writing the bf16 copy that the next matmul reads. */
-static void neighbours_add(struct gm_trial *t)
+static void fusable_ops_add(struct gm_trial *t)
 {
     const uint64_t wide[2] = {38, 64}, narrow[2] = {64, 38}, square[2] = {38, 38};
     const gm_value x = gm_trial_input(t, 2, square, 0, GM_TRIAL_MODERATE);
     const gm_value addend = gm_trial_input(t, 2, wide, 0, GM_TRIAL_MODERATE);
     const gm_value up =
-        gm_trial_typed(t, gm_tensor_desc_make(GM_DTYPE_BF16, 2, wide), 0, GM_TRIAL_MODERATE);
+        gm_trial_typed_input(t, gm_tensor_desc_make(GM_DTYPE_BF16, 2, wide), 0, GM_TRIAL_MODERATE);
     const gm_value down =
-        gm_trial_typed(t, gm_tensor_desc_make(GM_DTYPE_F16, 2, narrow), 0, GM_TRIAL_MODERATE);
-    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, gm_trial_pair(t, GM_OP_MATMUL, x, up), addend);
+        gm_trial_typed_input(t, gm_tensor_desc_make(GM_DTYPE_F16, 2, narrow), 0, GM_TRIAL_MODERATE);
+    const gm_value sum =
+        gm_trial_binary_op(t, GM_OP_ADD, gm_trial_binary_op(t, GM_OP_MATMUL, x, up), addend);
     const gm_value gate = gm_builder_node(t->builder, GM_OP_SILU, 1, &sum, NULL, 0, NULL);
-    gm_trial_outputs(
-        t, gm_trial_pair(t, GM_OP_MATMUL, gm_trial_pair(t, GM_OP_MUL, gate, sum), down), 1);
-    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_MATMUL, gm_trial_pair(t, GM_OP_MATMUL, x, up), down),
-                     1);
+    gm_trial_outputs_add(
+        t, gm_trial_binary_op(t, GM_OP_MATMUL, gm_trial_binary_op(t, GM_OP_MUL, gate, sum), down),
+        1);
+    gm_trial_outputs_add(
+        t, gm_trial_binary_op(t, GM_OP_MATMUL, gm_trial_binary_op(t, GM_OP_MATMUL, x, up), down),
+        1);
 }
 
 /* Adds more fusable operations: a LayerNorm, its gradient followed by an addition, and a bias's
@@ -131,17 +134,19 @@ static void norms_add(struct gm_trial *t)
     const uint64_t eps = gm_attr_from_f32(1e-5f);
     const gm_value left = gm_trial_input(t, 2, tall, 0, GM_TRIAL_MODERATE);
     const gm_value x =
-        gm_trial_pair(t, GM_OP_MATMUL, left, gm_trial_input(t, 2, flat, 0, GM_TRIAL_MODERATE));
+        gm_trial_binary_op(t, GM_OP_MATMUL, left, gm_trial_input(t, 2, flat, 0, GM_TRIAL_MODERATE));
     const gm_value w = gm_trial_input(t, 1, flat + 1, 0, GM_TRIAL_MODERATE);
     const gm_value forward[3] = {x, w, gm_trial_input(t, 1, flat + 1, 0, GM_TRIAL_MODERATE)};
     const gm_value y = gm_builder_node(t->builder, GM_OP_LAYERNORM, 3, forward, &eps, 0, NULL);
     const gm_value back[5] = {x, w, y + 1, y + 2, y};
     const gm_value dx = gm_builder_node(t->builder, GM_OP_LAYERNORM_GRAD_X, 5, back, NULL, 0, NULL);
-    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, dx, x),
-                   gated = gm_trial_pair(t, GM_OP_MUL, sum, y);
+    const gm_value sum = gm_trial_binary_op(t, GM_OP_ADD, dx, x),
+                   gated = gm_trial_binary_op(t, GM_OP_MUL, sum, y);
     const gm_value factors[2] = {left, sum};
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &gated, NULL, 0, NULL), 1);
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, factors, turned, 0, NULL), 1);
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &gated, NULL, 0, NULL),
+                         1);
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, factors, turned, 0, NULL),
+                         1);
 }
 
 /* Adds a RoPE that feeds a matmul, to test the bf16 copy that the RoPE kernel writes for it. */
@@ -152,7 +157,7 @@ static void rope_add(struct gm_trial *t)
     const gm_value cosines = gm_trial_input(t, 2, angles, 0, GM_TRIAL_MODERATE);
     const gm_value in[3] = {x, cosines, gm_trial_input(t, 2, angles, 0, GM_TRIAL_MODERATE)};
     const gm_value y = gm_builder_node(t->builder, GM_OP_ROPE, 3, in, attrs, 0, NULL);
-    gm_trial_outputs(
+    gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, y}, turned, 0, NULL), 1);
 }
 
@@ -162,10 +167,10 @@ static void nf4_add(struct gm_trial *t)
 {
     const uint64_t turned[3] = {0, 1, 0};
     const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){38, 64});
-    const gm_value w = gm_trial_typed(t, desc, 0, GM_TRIAL_MODERATE);
-    const gm_value y = gm_trial_pair(
+    const gm_value w = gm_trial_typed_input(t, desc, 0, GM_TRIAL_MODERATE);
+    const gm_value y = gm_trial_binary_op(
         t, GM_OP_MATMUL, gm_trial_input(t, 2, (uint64_t[]){66, 38}, 0, GM_TRIAL_MODERATE), w);
-    gm_trial_outputs(
+    gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, w}, turned, 0, NULL), 1);
 }
 
@@ -176,7 +181,7 @@ static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
     const gm_value x = gm_trial_input(t, 3, (uint64_t[]){1, 20, head_dim}, 0, GM_TRIAL_MODERATE);
     const gm_value o =
         gm_builder_node(t->builder, GM_OP_ATTENTION, 3, (gm_value[]){x, x, x}, attrs, 0, NULL);
-    gm_trial_outputs(
+    gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){o, o}, turned, 0, NULL), 1);
 }
 
@@ -188,20 +193,25 @@ static void large_tiles_add(struct gm_trial *t, uint64_t units)
     const gm_value tall = gm_trial_input(t, 2, (uint64_t[]){100 * units, 8}, 0, GM_TRIAL_MODERATE);
     const gm_value wide = gm_trial_input(t, 2, (uint64_t[]){8, 128}, 0, GM_TRIAL_MODERATE);
     const gm_value narrow = gm_trial_input(t, 2, (uint64_t[]){128, 8}, 0, GM_TRIAL_MODERATE);
-    gm_trial_outputs(
-        t, gm_trial_pair(t, GM_OP_MATMUL, gm_trial_pair(t, GM_OP_MATMUL, tall, wide), narrow), 1);
-    const gm_value ragged = gm_trial_pair(
+    gm_trial_outputs_add(t,
+                         gm_trial_binary_op(t, GM_OP_MATMUL,
+                                            gm_trial_binary_op(t, GM_OP_MATMUL, tall, wide),
+                                            narrow),
+                         1);
+    const gm_value ragged = gm_trial_binary_op(
         t, GM_OP_MATMUL, tall, gm_trial_input(t, 2, (uint64_t[]){8, 100}, 0, GM_TRIAL_MODERATE));
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &ragged, NULL, 0, NULL), 1);
-    const gm_value term = gm_trial_pair(t, GM_OP_MATMUL, tall, wide);
-    const gm_value other = gm_trial_pair(
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &ragged, NULL, 0, NULL),
+                         1);
+    const gm_value term = gm_trial_binary_op(t, GM_OP_MATMUL, tall, wide);
+    const gm_value other = gm_trial_binary_op(
         t, GM_OP_MATMUL, tall, gm_trial_input(t, 2, (uint64_t[]){8, 128}, 0, GM_TRIAL_MODERATE));
-    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, term, other);
-    gm_trial_outputs(
-        t, gm_trial_pair(t, GM_OP_MATMUL, gm_trial_pair(t, GM_OP_MUL, sum, term), narrow), 1);
+    const gm_value sum = gm_trial_binary_op(t, GM_OP_ADD, term, other);
+    gm_trial_outputs_add(
+        t, gm_trial_binary_op(t, GM_OP_MATMUL, gm_trial_binary_op(t, GM_OP_MUL, sum, term), narrow),
+        1);
 }
 
-static gm_value first_add(struct gm_trial *t, uint64_t t_count)
+static gm_value u32_input_add(struct gm_trial *t, uint64_t t_count)
 {
     char name[16];
     (void)snprintf(name, sizeof name, "x%u", t->count++);
@@ -223,18 +233,18 @@ static void attention_add(struct gm_trial *t, const struct attention *a)
     t->values[t->count - 1].infinite = a->infinite;
     in[6] = gm_trial_input(t, 3, wide, 0, GM_TRIAL_MODERATE);
     if (a->first)
-        in[3] = in[7] = first_add(t, a->t_count);
+        in[3] = in[7] = u32_input_add(t, a->t_count);
     in[3] = gm_builder_node(t->builder, GM_OP_ATTENTION, 3 + a->first, in, attrs, 0, NULL);
     in[4] = in[3] + 1;
     in[5] = in[3] + 2;
-    gm_trial_outputs(t, in[3], 3);
-    gm_trial_outputs(
+    gm_trial_outputs_add(t, in[3], 3);
+    gm_trial_outputs_add(
         t, gm_builder_node(t->builder, GM_OP_ATTENTION_GRAD, 7 + a->first, in, attrs, 0, NULL), 3);
 }
 
 /* Adds attention over a KV cache. Word i of the random spans is at most i, and a cache row's index
    is the sum of at most two such words, so 2 * KEYS rows are enough. */
-static void cached_add(struct gm_trial *t)
+static void cached_attention_add(struct gm_trial *t)
 {
     enum { TOKENS = 28, KEYS = TOKENS * GM_SPAN_WORDS, HEADS = 2, HEAD_DIM = 72, WINDOW = 50 };
     const struct gm_tensor_desc q =
@@ -243,10 +253,11 @@ static void cached_add(struct gm_trial *t)
         gm_tensor_desc_make(GM_DTYPE_BF16, 2, (uint64_t[]){2 * KEYS, 2 * HEAD_DIM});
     const uint64_t attrs[GM_OP_ATTRS_MAX] = {HEADS, 1, gm_attr_from_f32(0.125f), WINDOW, KEYS};
     gm_value in[3];
-    in[0] = gm_trial_typed(t, q, 0, GM_TRIAL_MODERATE);
-    in[1] = gm_trial_typed(t, cache, 0, GM_TRIAL_MODERATE);
-    in[2] = first_add(t, KEYS);
-    gm_trial_outputs(t, gm_builder_planned(t->builder, GM_OP_ATTENTION_CACHED, 3, in, attrs, q), 1);
+    in[0] = gm_trial_typed_input(t, q, 0, GM_TRIAL_MODERATE);
+    in[1] = gm_trial_typed_input(t, cache, 0, GM_TRIAL_MODERATE);
+    in[2] = u32_input_add(t, KEYS);
+    gm_trial_outputs_add(t, gm_builder_planned(t->builder, GM_OP_ATTENTION_CACHED, 3, in, attrs, q),
+                         1);
 }
 
 static void convolution_add(struct gm_trial *t, const struct convolution *c)
@@ -263,11 +274,12 @@ static void convolution_add(struct gm_trial *t, const struct convolution *c)
     t->values[t->count - 1].infinite = c->infinite;
     const gm_value dy = gm_trial_input(t, 4, y, 0, GM_TRIAL_MODERATE);
     const gm_value forward[2] = {image, weights}, back[2] = {weights, dy}, of_w[2] = {image, dy};
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_CONV2D, 2, forward, attrs, 0, NULL), 1);
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_X, 2, back, attrs, 0, NULL),
-                     1);
-    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_W, 2, of_w, attrs_w, 0, NULL),
-                     1);
+    gm_trial_outputs_add(t, gm_builder_node(t->builder, GM_OP_CONV2D, 2, forward, attrs, 0, NULL),
+                         1);
+    gm_trial_outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_X, 2, back, attrs, 0, NULL), 1);
+    gm_trial_outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_W, 2, of_w, attrs_w, 0, NULL), 1);
 }
 
 static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
@@ -279,7 +291,7 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
     else if (index < CASE_NEIGHBOURS)
         convolution_add(t, &CONVOLUTIONS[index - CASE_CONVOLUTIONS]);
     else if (index == CASE_NEIGHBOURS)
-        neighbours_add(t);
+        fusable_ops_add(t);
     else if (index == CASE_NORMS)
         norms_add(t);
     else if (index == CASE_ROPE)
@@ -289,7 +301,7 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
     else if (index == CASE_EXPERTS)
         gm_trial_experts_add(t);
     else if (index == CASE_CACHED)
-        cached_add(t);
+        cached_attention_add(t);
     else if (index < CASE_LARGE_TILES)
         attention_copy_add(t, index - CASE_COPIES < 3 ? 64 * (index - CASE_COPIES + 1) : 288);
     else
@@ -311,8 +323,8 @@ static bool vectors_fill(const struct gm_trial *t, uint32_t index, uint32_t *wor
 const struct gm_trial_cases gm_trial_tensor_cases = {CASE_COUNT, TRACED_NODES, case_add,
                                                      vectors_fill};
 
-static enum gm_status cores_check(struct gm_trial *t, enum gm_warpgroups warpgroups,
-                                  struct gm_error *err)
+static enum gm_status tensor_cores_check(struct gm_trial *t, enum gm_warpgroups warpgroups,
+                                         struct gm_error *err)
 {
     t->device->warpgroups = warpgroups;
     return gm_trial_check(t, err);
@@ -322,7 +334,7 @@ static enum gm_status cores_check(struct gm_trial *t, enum gm_warpgroups warpgro
    the other kernels, and only loses some speed. */
 static enum gm_status warpgroups_try(struct gm_trial *t, struct gm_error *err)
 {
-    const enum gm_status status = cores_check(t, GM_WARPGROUPS_ALWAYS, err);
+    const enum gm_status status = tensor_cores_check(t, GM_WARPGROUPS_ALWAYS, err);
     t->device->warpgroups = status == GM_OK ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
     if (status != GM_OK)
         gm_device_reason_add(t->device, "%s: without wgmma, which failed the start-up test: %s%s",
@@ -335,7 +347,7 @@ static enum gm_status trial_compare(struct gm_trial *t, struct gm_error *err)
 {
     const bool has_warpgroups = t->device->warpgroups != GM_WARPGROUPS_NEVER;
     GM_TRY(gm_trial_begin(t, err));
-    GM_TRY(cores_check(t, GM_WARPGROUPS_NEVER, err));
+    GM_TRY(tensor_cores_check(t, GM_WARPGROUPS_NEVER, err));
     return has_warpgroups ? warpgroups_try(t, err) : GM_OK;
 }
 

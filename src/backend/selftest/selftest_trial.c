@@ -15,7 +15,8 @@ enum { WINDOW_MAX = 40 };
 
 /* ---- building the test program ---- */
 
-gm_value gm_trial_typed(struct gm_trial *t, struct gm_tensor_desc desc, uint32_t odd, uint32_t top)
+gm_value gm_trial_typed_input(struct gm_trial *t, struct gm_tensor_desc desc, uint32_t odd,
+                              uint32_t top)
 {
     char name[16];
     assert(t->count < GM_TRIAL_INPUTS_MAX);
@@ -28,10 +29,10 @@ gm_value gm_trial_typed(struct gm_trial *t, struct gm_tensor_desc desc, uint32_t
 gm_value gm_trial_input(struct gm_trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
                         uint32_t top)
 {
-    return gm_trial_typed(t, gm_tensor_desc_make(GM_DTYPE_F32, rank, dims), odd, top);
+    return gm_trial_typed_input(t, gm_tensor_desc_make(GM_DTYPE_F32, rank, dims), odd, top);
 }
 
-void gm_trial_outputs(struct gm_trial *t, gm_value first, uint32_t count)
+void gm_trial_outputs_add(struct gm_trial *t, gm_value first, uint32_t count)
 {
     char name[24];
     for (uint32_t i = 0; i < count; i++) {
@@ -40,7 +41,7 @@ void gm_trial_outputs(struct gm_trial *t, gm_value first, uint32_t count)
     }
 }
 
-gm_value gm_trial_pair(struct gm_trial *t, enum gm_op op, gm_value a, gm_value b)
+gm_value gm_trial_binary_op(struct gm_trial *t, enum gm_op op, gm_value a, gm_value b)
 {
     const uint64_t plain[3] = {0};
     return gm_builder_node(t->builder, op, 2, (gm_value[]){a, b}, op == GM_OP_MATMUL ? plain : NULL,
@@ -54,11 +55,11 @@ void gm_trial_experts_add(struct gm_trial *t)
         gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){experts * 38, 64});
     gm_value in[3];
     in[0] = gm_trial_input(t, 2, (uint64_t[]){chosen[0], 64}, 0, GM_TRIAL_MODERATE);
-    in[1] = gm_trial_typed(t, desc, 0, GM_TRIAL_MODERATE);
+    in[1] = gm_trial_typed_input(t, desc, 0, GM_TRIAL_MODERATE);
     in[2] = gm_builder_node(t->builder, GM_OP_IOTA, 0, NULL, &experts, 2, chosen);
     in[0] =
         gm_builder_node(t->builder, GM_OP_EXPERT_MATMUL, 3, in, (uint64_t[]){experts, 1}, 0, NULL);
-    gm_trial_outputs(
+    gm_trial_outputs_add(
         t,
         gm_builder_node(t->builder, GM_OP_EXPERT_MATMUL, 3, in, (uint64_t[]){experts, 0}, 0, NULL),
         1);
@@ -88,7 +89,8 @@ static enum gm_status trial_build(struct gm_trial *t, uint64_t units, struct gm_
 
 /* ---- filling the inputs, and running ---- */
 
-static uint32_t drawn(uint64_t seed, uint64_t stream, uint64_t index, uint32_t odd, uint32_t top)
+static uint32_t random_f32_bits(uint64_t seed, uint64_t stream, uint64_t index, uint32_t odd,
+                                uint32_t top)
 {
     const struct gm_philox random = gm_philox(seed, stream, index);
     const uint32_t word = random.word[0];
@@ -125,7 +127,7 @@ static void input_fill(const struct gm_trial *t, uint32_t index, uint32_t *words
         return;
     }
     for (uint64_t i = 0; i < count; i++)
-        words[i] = drawn(t->seed, index, i, t->values[index].odd, t->values[index].top);
+        words[i] = random_f32_bits(t->seed, index, i, t->values[index].odd, t->values[index].top);
     if (t->values[index].infinite)
         words[count - 1] = 0x7f800000;
 }
@@ -185,7 +187,7 @@ void gm_trial_fini(struct gm_trial *t)
 
 /* Overwrites the outputs with garbage, so that a kernel that writes nothing cannot pass with the
    previous run's results. */
-static enum gm_status outputs_spoil(struct gm_trial *t, struct gm_error *err)
+static enum gm_status outputs_poison(struct gm_trial *t, struct gm_error *err)
 {
     memset(t->got, 0xa5, t->output_bytes);
     for (uint32_t j = 0; j < t->program->output_count; j++)
@@ -197,7 +199,7 @@ static enum gm_status trial_run(struct gm_trial *t, char *out, struct gm_error *
 {
     const struct gm_exec_args args = {.iterations = 1};
     struct gm_exec *exec = NULL;
-    GM_TRY(outputs_spoil(t, err));
+    GM_TRY(outputs_poison(t, err));
     GM_TRY(gm_exec_new(t->device, t->program, GM_PROFILE_EXACT, GM_TRACE_ROOTS, &exec, err));
     enum gm_status status = gm_exec_run(exec, &args, t->inputs, t->outputs, NULL, err);
     if (status == GM_DIVERGED) /* These inputs are meant to produce infinities and NaN. */

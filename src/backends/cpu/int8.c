@@ -70,7 +70,7 @@ static struct gm_int8_panel *panel_at(const struct job *job, uint8_t *area, size
     return (void *)(area + (index * job->block_count + block) * job->kernels->panel_bytes);
 }
 
-static bool is_half(const struct job *job, size_t block)
+static bool block_is_half_padding(const struct job *job, size_t block)
 {
     return job->gemm->k - (job->block_first + block) * GM_INT8_BLOCK <= GM_INT8_BLOCK / 2;
 }
@@ -95,7 +95,7 @@ static void quantize(const struct job *job, bool left, size_t first, size_t bloc
     else
         job->pack(*x, LINES, from->data + first * line_stride + k * k_stride, line_stride, k_stride,
                   lines, terms);
-    job->kernels->quantize(x, left, is_half(job, block), out);
+    job->kernels->quantize(x, left, block_is_half_padding(job, block), out);
 }
 
 static void rows_quantize(void *ctx, size_t index, size_t thread_index)
@@ -154,7 +154,8 @@ static void tile_run(const struct job *job, size_t row, size_t col, uint8_t *b_a
     }
     for (size_t block = 0; block < job->block_count; block++)
         job->kernels->multiply(panel_at(job, job->a_area, row / LINES, block),
-                               panel_at(job, b_area, b_index, block), is_half(job, block), chains);
+                               panel_at(job, b_area, b_index, block),
+                               block_is_half_padding(job, block), chains);
     for (size_t i = 0; i < rows; i++) {
         if (ends)
             segment_end(job, chains[i], row + i, col, cols);

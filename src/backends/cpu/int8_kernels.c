@@ -12,8 +12,8 @@ enum { COLUMNS = GM_DOT_LANES * GM_DOT_VECTORS };
 
 /* Runs the stages of the Hadamard transform that combine `count` elements `stride` apart. The
    second call, with a stride above 1, also tracks each line's largest magnitude in `tops`. */
-static GM_INLINE void transform(float (*x)[LINES], uint32_t first, const uint32_t stride,
-                                const uint32_t count, int32_t tops[restrict LINES])
+static GM_INLINE void hadamard_stages_run(float (*x)[LINES], uint32_t first, const uint32_t stride,
+                                          const uint32_t count, int32_t tops[restrict LINES])
 {
     x += first;
     GM_INDEPENDENT
@@ -22,12 +22,12 @@ static GM_INLINE void transform(float (*x)[LINES], uint32_t first, const uint32_
         int32_t top = stride == 1 ? 0 : tops[line];
         GM_UNROLL
         for (uint32_t i = 0; i < count; i++)
-            v[i] = stride == 1 ? gm_int8_signed(x[i][line], first + i) : x[i * stride][line];
+            v[i] = stride == 1 ? gm_int8_sign_flip(x[i][line], first + i) : x[i * stride][line];
         gm_int8_transform(v, count, 1);
         GM_UNROLL
         for (uint32_t i = 0; i < count; i++) {
             x[i * stride][line] = v[i];
-            top = gm_int8_top(top, v[i]);
+            top = gm_int8_max_magnitude(top, v[i]);
         }
         if (stride != 1)
             tops[line] = top;
@@ -35,8 +35,9 @@ static GM_INLINE void transform(float (*x)[LINES], uint32_t first, const uint32_
 }
 
 /* Quantizes and packs one 32-bit word of values for each of the panel's rows or columns. */
-static GM_INLINE void codes_put(float (*x)[LINES], const float factors[restrict LINES],
-                                uint32_t flips, struct gm_int8_panel *restrict out, size_t word)
+static GM_INLINE void quantized_word_put(float (*x)[LINES], const float factors[restrict LINES],
+                                         uint32_t flips, struct gm_int8_panel *restrict out,
+                                         size_t word)
 {
     enum { BITS = 32 / GM_DOT_CODES };
     GM_INDEPENDENT
@@ -62,17 +63,17 @@ static void quantize(float x[GM_INT8_BLOCK][LINES], bool left, bool half, struct
     int32_t tops[LINES] = {0};
     float factors[LINES];
     for (uint32_t first = 0; first < GM_INT8_BLOCK; first += 8)
-        transform(x, first, 1, 8, tops);
+        hadamard_stages_run(x, first, 1, 8, tops);
     for (uint32_t first = 0; first < 8; first++)
-        transform(x, first, 8, 16, tops);
+        hadamard_stages_run(x, first, 8, 16, tops);
     for (size_t line = 0; line < LINES; line++) {
-        factors[line] = gm_int8_factor(tops[line]);
+        factors[line] = gm_int8_quantize_factor(tops[line]);
         out->scales[line] = gm_int8_scale(tops[line]);
         out->starts[line] = 0;
     }
     for (size_t word = 0; word < (size_t)WORDS >> half; word++)
-        codes_put(x + word * GM_DOT_CODES, factors, left ? GM_DOT_OFFSET * 0x01010101U : 0, out,
-                  word);
+        quantized_word_put(x + word * GM_DOT_CODES, factors, left ? GM_DOT_OFFSET * 0x01010101U : 0,
+                           out, word);
 }
 
 static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, const size_t rows,

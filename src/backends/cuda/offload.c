@@ -26,7 +26,7 @@ enum gm_status gm_cuda_offload_before(struct gm_cuda_prepared *p, uint32_t node,
     struct CUstream_st *stream = device->offload.stream;
     struct gm_transfer_progress *now = &p->progress;
     const struct gm_transfer_progress next =
-        gm_transfers_before(p->steps.transfers, p->steps.transfer_count, *now, node);
+        gm_transfers_needed_before(p->steps.transfers, p->steps.transfer_count, *now, node);
     if (now->started < next.started)
         GM_TRY(gm_cuda_fork(device, stream, err));
     while (now->started < next.started) {

@@ -21,7 +21,7 @@ enum gm_status gm_opencl_offload_before(struct gm_opencl_prepared *p, uint32_t n
     struct gm_opencl_device *d = gm_opencl_device_of(p->base.device);
     struct gm_transfer_progress *now = &p->progress;
     const struct gm_transfer_progress next =
-        gm_transfers_before(p->steps.transfers, p->steps.transfer_count, *now, node);
+        gm_transfers_needed_before(p->steps.transfers, p->steps.transfer_count, *now, node);
     if (now->started < next.started)
         GM_TRY(fork_queues(d, err));
     while (now->started < next.started) {

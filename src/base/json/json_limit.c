@@ -6,7 +6,7 @@
    a container is charged at the comma or colon before it, and a key as a string. */
 enum { OBJECT_BYTES = 240, ARRAY_BYTES = 176, STRING_BYTES = 80, SLOT_BYTES = 48 };
 
-static size_t mark_cost(uint8_t mark)
+static size_t punctuation_cost_bytes(uint8_t mark)
 {
     switch (mark) {
     case '{':
@@ -32,7 +32,7 @@ enum gm_status gm_json_limit_check(struct gm_bytes text, size_t max_bytes, struc
         return GM_OK;
     for (size_t at = 0; at < text.size_bytes && cost <= max_bytes; at++) {
         const uint8_t byte = text.data[at];
-        cost += quoted ? 1 : mark_cost(byte);
+        cost += quoted ? 1 : punctuation_cost_bytes(byte);
         if (byte == '"')
             quoted = !quoted;
         else if (quoted && byte == '\\')

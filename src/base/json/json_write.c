@@ -30,7 +30,7 @@ static size_t character_bytes(const unsigned char *at)
 }
 
 /* Counts the leading ASCII bytes that need no escaping in JSON, in HTML or on a terminal. */
-static size_t plain_bytes(const unsigned char *at)
+static size_t unescaped_prefix_bytes(const unsigned char *at)
 {
     size_t count = 0;
     while (at[count] >= 0x20 && at[count] < 0x7f && at[count] != '"' && at[count] != '\\' &&
@@ -45,7 +45,7 @@ static void text_put(struct gm_buf *out, const char *text)
     put(out, "\"");
     while (*at != '\0') {
         char escaped[8] = "\\ufffd"; /* replaces a byte that is not valid UTF-8 */
-        size_t length = plain_bytes(at);
+        size_t length = unescaped_prefix_bytes(at);
         if (length == 0 && *at >= 0x80)
             length = character_bytes(at);
         if (length > 0) {

@@ -9,6 +9,6 @@ enum { GM_GROUP_NAME_SIZE = 64 };
 /* Whether the file's owner, group and mode let this process read and write it. ACLs do not count,
    because the login manager grants those only to whoever sits at the machine. `group` gets the name
    of the group whose members may use the file, or is empty. */
-bool gm_access_lasts(const char *path, char group[static GM_GROUP_NAME_SIZE]);
+bool gm_access_survives_logout(const char *path, char group[static GM_GROUP_NAME_SIZE]);
 
 #endif

@@ -26,6 +26,6 @@ void gm_power_close(struct gm_power *power); /* `power` may be NULL. */
 /* Starts or stops asking Windows to give the worker time when the session ends. With
    `blocks_sleep`, it also keeps an idle machine awake. Returns false if that was refused. Only one
    thread at a time may call it. */
-bool gm_power_hold(struct gm_power *power, bool holds, bool blocks_sleep);
+bool gm_power_inhibit(struct gm_power *power, bool holds, bool blocks_sleep);
 
 #endif

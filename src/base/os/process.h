@@ -22,7 +22,7 @@ double gm_process_cpu_s(void);
 enum gm_status gm_process_program(char out[static GM_PATH_MAX], struct gm_error *err) GM_MUST_USE;
 /* Returns a path that starts the running program again, even after an upgrade has replaced its
    file. */
-const char *gm_process_program_again(void);
+const char *gm_process_reexec_path(void);
 /* Returns the path of the program or shared library that holds this code, or NULL. */
 const char *gm_process_module(void);
 

@@ -76,7 +76,7 @@ gm_socket gm_socket_find(uint16_t near_port, uint16_t far_port);
    socket accepts inherit the setting. GM_SOCKET_NONE is allowed. */
 void gm_socket_watch(gm_socket socket, unsigned silence_s);
 /* Whether the connection was dropped by the timeout of gm_socket_watch. */
-bool gm_socket_died(gm_socket socket);
+bool gm_socket_has_timed_out(gm_socket socket);
 
 /* ---- waiting for a socket ---- */
 

@@ -14,7 +14,7 @@ bool gm_broker_is_anonymous(const struct gm_broker *broker, const struct gm_key_
     if (gm_broker_is_house(broker, key) || gm_broker_member_find(broker, key) != NULL ||
         gm_key_public_equal(key, &broker->config.key->public_key))
         return false;
-    const size_t at = gm_broker_buyer_place(broker, key);
+    const size_t at = gm_broker_buyer_index(broker, key);
     uint64_t nano = gm_broker_balance(broker, gm_broker_account_free(broker, key));
     if (at < broker->buyers.count && gm_key_public_equal(&broker->buyers.at[at]->key, key))
         nano += broker->buyers.at[at]->given_nano;

@@ -22,13 +22,13 @@
 #include "message/reasons.h"
 #include "rules/audit.h"
 
-static uint64_t left(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t budget_left_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     return gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
 }
 
 /* Returns the cost of `flops` operations at `price`, rounded up. */
-static uint64_t value(uint64_t flops, uint64_t price)
+static uint64_t flops_cost_nano(uint64_t flops, uint64_t price)
 {
     uint64_t rest = 0;
     return flops == 0 || price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
@@ -36,10 +36,12 @@ static uint64_t value(uint64_t flops, uint64_t price)
 
 /* Returns the most that a task can cost. A gradient may be paid three times: to its worker, for a
    second run, and for a trusted worker's replay. Other tasks run once, on a trusted worker. */
-static uint64_t cost_most(const struct gm_broker_job *job, enum gm_task_kind kind, uint64_t price)
+static uint64_t task_cost_max_nano(const struct gm_broker_job *job, enum gm_task_kind kind,
+                                   uint64_t price)
 {
-    const uint64_t trusted = value(job->sizes.trusted_flops[kind], price);
-    return kind == GM_TASK_GRADIENT ? 2 * value(job->sizes.flops[kind], price) + trusted : trusted;
+    const uint64_t trusted = flops_cost_nano(job->sizes.trusted_flops[kind], price);
+    return kind == GM_TASK_GRADIENT ? 2 * flops_cost_nano(job->sizes.flops[kind], price) + trusted
+                                    : trusted;
 }
 
 /* Returns what a task may still cost while it runs or its result waits to be checked. */
@@ -50,11 +52,11 @@ static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker
         (task->state == GM_BROKER_ACCEPTED && !gm_broker_task_unconfirmed(task)))
         return 0;
     const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
-    return lease == NULL ? 0 : cost_most(job, task->id.kind, lease->price);
+    return lease == NULL ? 0 : task_cost_max_nano(job, task->id.kind, lease->price);
 }
 
 /* Returns the paid operations of the whole job, if all of it ran in its present mode. */
-static double whole_flops(const struct gm_broker_job *job)
+static double job_paid_flops(const struct gm_broker_job *job)
 {
     const struct gm_recipe owing =
         gm_audit_recipe_owing(&job->recipe, gm_audit_owed_ppm(job->unreached.ppm));
@@ -68,37 +70,37 @@ static double whole_flops(const struct gm_broker_job *job)
 
 /* Returns the highest price at which the budget, as of the start of the running step, pays for that
    step and all later ones. A quarter is added, since chance may draw more replays than usual. */
-static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t affordable_price(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_kept *begun = gm_broker_kept_find(job, job->step);
     const uint64_t spent = begun != NULL ? job->budget.spent_nano - begun->spent_nano : 0;
     const double steps = job->recipe.step_count;
     const double to_do = steps - gm_broker_job_head(job) +
                          (gm_broker_job_rechecking(job) ? gm_broker_recheck_steps(job) : 0);
-    const double units = whole_flops(job) / (double)GM_COST_UNIT * to_do / steps;
-    const double price = 1.25 * (double)(left(broker, job) + spent) / units;
+    const double units = job_paid_flops(job) / (double)GM_COST_UNIT * to_do / steps;
+    const double price = 1.25 * (double)(budget_left_nano(broker, job) + spent) / units;
     return price < 1 ? 1 : price < 1e18 ? (uint64_t)price : (uint64_t)1e18;
 }
 
 /* Returns the highest price that the job accepts, or 0 for no limit. A job that has ended has none:
    its limits cannot be changed, and its recheck has its own budget, quoted at today's price. */
-static uint64_t price_most(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t price_limit(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->recheck.outcome != 0)
         return 0;
-    return job->budget.price_max == GM_PRICE_LASTS ? lasting_price(broker, job)
+    return job->budget.price_max == GM_PRICE_LASTS ? affordable_price(broker, job)
                                                    : job->budget.price_max;
 }
 
-static bool is_too_dear(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool price_exceeds_limit(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    const uint64_t most = price_most(broker, job);
+    const uint64_t most = price_limit(broker, job);
     return most != 0 && gm_broker_price(broker) > most;
 }
 
 /* ---- work that is done twice ---- */
 
-static uint64_t excess(uint64_t a, uint64_t b)
+static uint64_t saturating_sub(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
 }
@@ -106,7 +108,7 @@ static uint64_t excess(uint64_t a, uint64_t b)
 static uint64_t steps_cost(const struct gm_broker *broker, const struct gm_broker_job *job,
                            uint32_t steps)
 {
-    const double flops = whole_flops(job) * steps / job->recipe.step_count;
+    const double flops = job_paid_flops(job) * steps / job->recipe.step_count;
     const double nano = flops / (double)GM_COST_UNIT * (double)gm_broker_price(broker);
     return nano < (double)GM_COST_NANO_MAX ? (uint64_t)nano : GM_COST_NANO_MAX;
 }
@@ -140,32 +142,32 @@ static uint64_t redo_limit(const struct gm_broker_job *job)
 
 uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job)
 {
-    return excess(redo_limit(job), job->budget.redone_nano);
+    return saturating_sub(redo_limit(job), job->budget.redone_nano);
 }
 
 /* Returns whether the owner has agreed to pay for a recheck beyond --redo. That holds for a
    finished job, whose budget has only what was given for its recheck. */
-static bool is_approved(const struct gm_broker_job *job)
+static bool recheck_is_approved(const struct gm_broker_job *job)
 {
     return job->recheck.choice == GM_RECHECK_PAY ||
            (job->recheck.outcome != 0 && !job->recheck.closing);
 }
 
-static bool redo_limits(const struct gm_broker_job *job)
+static bool redo_limit_applies(const struct gm_broker_job *job)
 {
-    return gm_broker_job_repeats(job) && !is_approved(job);
+    return gm_broker_job_repeats(job) && !recheck_is_approved(job);
 }
 
 /* Returns whether a recheck would cost more than --redo allows, so that the buyer is asked before
    anything is spent on it. The estimate includes the running step, so what that has cost so far is
    subtracted. */
-static bool recheck_is_too_dear(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool recheck_exceeds_redo(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    if (!redo_limits(job) || !job->loaded)
+    if (!redo_limit_applies(job) || !job->loaded)
         return false;
     const uint64_t begun =
-        excess(job->budget.spent_nano, gm_broker_kept_find(job, job->step)->spent_nano);
-    return excess(steps_cost(broker, job, gm_broker_recheck_steps(job)), begun) >
+        saturating_sub(job->budget.spent_nano, gm_broker_kept_find(job, job->step)->spent_nano);
+    return saturating_sub(steps_cost(broker, job, gm_broker_recheck_steps(job)), begun) >
            gm_broker_redo_left_nano(job);
 }
 
@@ -173,26 +175,27 @@ static bool recheck_is_too_dear(const struct gm_broker *broker, const struct gm_
    fed job drops count at once, as did the rollbacks of earlier releases. */
 static bool is_redone_too_much(const struct gm_broker_job *job)
 {
-    return !is_approved(job) && job->budget.redone_nano > redo_limit(job);
+    return !recheck_is_approved(job) && job->budget.redone_nano > redo_limit(job);
 }
 
 /* Returns the remaining budget, limited by --redo if the running step is being redone. */
-static uint64_t usable(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t usable_budget_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    const uint64_t there = left(broker, job);
-    return redo_limits(job) && gm_broker_redo_left_nano(job) < there ? gm_broker_redo_left_nano(job)
-                                                                     : there;
+    const uint64_t there = budget_left_nano(broker, job);
+    return redo_limit_applies(job) && gm_broker_redo_left_nano(job) < there
+               ? gm_broker_redo_left_nano(job)
+               : there;
 }
 
 static enum gm_status redone_add(struct gm_broker *broker, struct gm_broker_job *job, uint64_t nano)
 {
     struct gm_broker_budget *budget = &job->budget;
-    const uint64_t lost = excess(budget->redone_nano, budget->returned_nano);
+    const uint64_t lost = saturating_sub(budget->redone_nano, budget->returned_nano);
     job->dirty = true;
     budget->redone_nano += nano;
-    job->recheck.approved_nano += is_approved(job) ? nano : 0;
-    return gm_broker_stake_owe(broker, job,
-                               excess(budget->redone_nano, budget->returned_nano) - lost);
+    job->recheck.approved_nano += recheck_is_approved(job) ? nano : 0;
+    return gm_broker_stake_debt_add(
+        broker, job, saturating_sub(budget->redone_nano, budget->returned_nano) - lost);
 }
 
 enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
@@ -207,15 +210,17 @@ enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker
                                       uint64_t flops)
 {
     /* A dispute's exemption from --redo covers only the disputed steps, so its remainder lapses. */
-    if (flops > 0 && !is_approved(job))
+    if (flops > 0 && !recheck_is_approved(job))
         job->recheck.approved_nano =
             gm_u64_min(job->recheck.approved_nano, job->budget.redone_nano);
-    return redone_add(broker, job, value(flops, job->budget.priced ? gm_broker_price(broker) : 0));
+    return redone_add(broker, job,
+                      flops_cost_nano(flops, job->budget.priced ? gm_broker_price(broker) : 0));
 }
 
 uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
 {
-    return excess(job->budget.spent_nano, job->budget.returned_nano + job->budget.repaid_nano);
+    return saturating_sub(job->budget.spent_nano,
+                          job->budget.returned_nano + job->budget.repaid_nano);
 }
 
 /* Credits that reach the owner after the job's end allow no further work, but lower its cost. */
@@ -247,12 +252,13 @@ static uint64_t segments_cost(const struct gm_broker_job *job, bool resting)
                             (gm_broker_is_twin(job, segment) ||
                              gm_broker_state_doubtful(job, gm_broker_segment_step(segment))));
         if (rests || !resting)
-            sum += value(gm_broker_segment_reserve_flops(job, segment), segment->lease->price);
+            sum += flops_cost_nano(gm_broker_segment_reserve_flops(job, segment),
+                                   segment->lease->price);
     }
     return sum;
 }
 
-static uint64_t set_aside(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t reserved_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t sum = segments_cost(job, false);
     for (size_t i = 0; i < job->task_count; i++)
@@ -264,14 +270,16 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 {
     if (!job->budget.priced || gm_broker_price(broker) == 0)
         return UINT64_MAX;
-    if (is_too_dear(broker, job) || is_redone_too_much(job) || recheck_is_too_dear(broker, job))
+    if (price_exceeds_limit(broker, job) || is_redone_too_much(job) ||
+        recheck_exceeds_redo(broker, job))
         return 0;
     /* Pay that is reserved for waiting segments is for work from before the recheck, so --redo does
        not have to cover it. */
-    const uint64_t aside = set_aside(broker, job);
+    const uint64_t aside = reserved_nano(broker, job);
     return gm_u64_min(
-        excess(left(broker, job), aside),
-        excess(usable(broker, job), redo_limits(job) ? aside - segments_cost(job, true) : 0));
+        saturating_sub(budget_left_nano(broker, job), aside),
+        saturating_sub(usable_budget_nano(broker, job),
+                       redo_limit_applies(job) ? aside - segments_cost(job, true) : 0));
 }
 
 /* Returns the operations of the shortest segment that would do a task of this kind, or 0 if the
@@ -299,19 +307,19 @@ uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_bro
     const uint64_t price = job->budget.priced ? gm_broker_price(broker) : 0;
     const uint64_t flops = segment_least_flops(job, kind);
     if (flops == 0)
-        return cost_most(job, kind, price);
-    return value(flops, price) * (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
+        return task_cost_max_nano(job, kind, price);
+    return flops_cost_nano(flops, price) * (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
 }
 
-bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          uint64_t flops, uint64_t price)
+bool gm_broker_budget_affords(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              uint64_t flops, uint64_t price)
 {
-    return value(flops, price) <= left(broker, job);
+    return flops_cost_nano(flops, price) <= budget_left_nano(broker, job);
 }
 
 bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    return gm_broker_job_over(job) || set_aside(broker, job) <= left(broker, job);
+    return gm_broker_job_over(job) || reserved_nano(broker, job) <= budget_left_nano(broker, job);
 }
 
 /* ---- why a job waits ---- */
@@ -320,7 +328,7 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
    cost of the most expensive ready task, since cheaper ones may be queued behind it. A required
    second run of a segment that was paid before a restore counts too, as nothing is reserved for
    it. */
-static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t next_task_cost_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const bool segment_evaluates =
         job->segments.chosen && gm_broker_unit(job)->chained && job->step == 0;
@@ -333,17 +341,17 @@ static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broke
     }
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        if (segment->owed && gm_broker_second_wanted(broker, job, segment))
-            most = gm_u64_max(most,
-                              value(gm_broker_second_flops(job, segment), gm_broker_price(broker)));
+        if (segment->owed && gm_broker_second_run_wanted(broker, job, segment))
+            most = gm_u64_max(most, flops_cost_nano(gm_broker_second_run_flops(job, segment),
+                                                    gm_broker_price(broker)));
     }
     uint64_t least = most == 0 ? UINT64_MAX : most;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->lease->price == 0 && segment->second == GM_BROKER_SECOND_REQUIRED &&
-            gm_broker_second_wanted(broker, job, segment))
-            least = gm_u64_min(
-                least, value(gm_broker_second_flops(job, segment), gm_broker_price(broker)));
+            gm_broker_second_run_wanted(broker, job, segment))
+            least = gm_u64_min(least, flops_cost_nano(gm_broker_second_run_flops(job, segment),
+                                                      gm_broker_price(broker)));
     }
     return least;
 }
@@ -359,12 +367,12 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
         job->recheck.closing)
         return GM_REASON_NONE;
     gm_hex_encode(id, job->id.bytes, GM_ID_BYTES);
-    if (is_too_dear(broker, job)) {
+    if (price_exceeds_limit(broker, job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
                        GM_JOB_PRICE_TEXT ": it is %s per TFLOPS-hour, and the job pays at most %s; "
                                          "to pay more, run gradmill budget %s 0 --max-price PRICE",
                        GM_MONEY(gm_broker_price(broker), currency),
-                       GM_MONEY(price_most(broker, job), currency), id);
+                       GM_MONEY(price_limit(broker, job), currency), id);
         return GM_REASON_PRICE_TOO_HIGH;
     }
     if (is_redone_too_much(job)) {
@@ -376,11 +384,12 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
     }
     /* The job lacks credits only once no work is under way, since that may cost less than was
        reserved for it. */
-    const uint64_t need = need_ready(broker, job);
-    const uint64_t held = segments_cost(job, true), there = excess(left(broker, job), held);
+    const uint64_t need = next_task_cost_nano(broker, job);
+    const uint64_t held = segments_cost(job, true),
+                   there = saturating_sub(budget_left_nano(broker, job), held);
     const bool lacks = need != UINT64_MAX && need > gm_broker_spare_nano(broker, job) &&
-                       set_aside(broker, job) == held;
-    if (recheck_is_too_dear(broker, job) || (lacks && need <= there)) {
+                       reserved_nano(broker, job) == held;
+    if (recheck_exceeds_redo(broker, job) || (lacks && need <= there)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
                        GM_JOB_OWNER_TEXT
                        ": the recheck needs more than the %s that --redo "
@@ -407,13 +416,15 @@ enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_j
     job->budget.given_nano += nano;
     job->dirty = true;
     job->news = true;
-    return gm_broker_move(broker, GM_POSTING_BUDGET, gm_broker_account_free(broker, &job->owner),
-                          gm_account_make(GM_ACCOUNT_JOB, job->id.bytes), nano, &job->id);
+    return gm_broker_credits_move(broker, GM_POSTING_BUDGET,
+                                  gm_broker_account_free(broker, &job->owner),
+                                  gm_account_make(GM_ACCOUNT_JOB, job->id.bytes), nano, &job->id);
 }
 
 /* Returns the pay that untrusted workers are sure to get if their unsettled leases prove
    correct. */
-static uint64_t promised(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t open_leases_pay_nano(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < broker->lease_count; i++) {
@@ -421,10 +432,10 @@ static uint64_t promised(const struct gm_broker *broker, const struct gm_broker_
         if (lease->price != 0 && gm_broker_id_equal(&lease->job, &job->id) &&
             !gm_broker_is_house(broker, &lease->key) &&
             (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING))
-            sum +=
-                value(lease->segment != NULL ? gm_broker_segment_reserve_flops(job, lease->segment)
-                                             : job->sizes.flops[lease->task.kind],
-                      lease->price);
+            sum += flops_cost_nano(lease->segment != NULL
+                                       ? gm_broker_segment_reserve_flops(job, lease->segment)
+                                       : job->sizes.flops[lease->task.kind],
+                                   lease->price);
     }
     return sum;
 }
@@ -439,7 +450,8 @@ enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_brok
     uint64_t nano = gm_cost_nano(lease->segment != NULL ? gm_broker_lease_flops(job, lease)
                                                         : gm_cost_trusted_flops(program),
                                  lease->price, &budget->rest);
-    const uint64_t spare = excess(usable(broker, job), promised(broker, job));
+    const uint64_t spare =
+        saturating_sub(usable_budget_nano(broker, job), open_leases_pay_nano(broker, job));
     nano = nano < spare ? nano : spare;
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     if (lease->role == GM_BROKER_REPLAY) {
@@ -451,14 +463,15 @@ enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_brok
              gm_broker_key_is_new(broker, &task->key, gm_broker_task_flops(job, task->id)));
         budget->newcomers_nano += forced ? nano : 0;
     }
-    return gm_broker_move(broker, GM_POSTING_TRUSTED_PAY,
-                          gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
-                          gm_account_make(GM_ACCOUNT_OPERATOR, NULL), nano, &job->id);
+    return gm_broker_credits_move(broker, GM_POSTING_TRUSTED_PAY,
+                                  gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
+                                  gm_account_make(GM_ACCOUNT_OPERATOR, NULL), nano, &job->id);
 }
 
 uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    return excess(gm_u64_max(set_aside(broker, job), promised(broker, job)), left(broker, job));
+    return saturating_sub(gm_u64_max(reserved_nano(broker, job), open_leases_pay_nano(broker, job)),
+                          budget_left_nano(broker, job));
 }
 
 enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_kind kind,
@@ -468,7 +481,7 @@ enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_k
     struct gm_posting_token posting = {.kind = kind, .move_count = 1, .moves = {move}};
     memcpy(posting.job, job->bytes, GM_ID_BYTES);
     (void)snprintf(posting.note, sizeof posting.note, "%s", note);
-    return move.nano == 0 ? GM_OK : gm_broker_post(broker, &posting);
+    return move.nano == 0 ? GM_OK : gm_broker_ledger_post(broker, &posting);
 }
 
 static const char *refund_note(const struct gm_broker_job *job)
@@ -479,11 +492,12 @@ static const char *refund_note(const struct gm_broker_job *job)
 
 enum gm_status gm_broker_budget_close(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    const uint64_t kept = gm_broker_job_over(job) ? segments_cost(job, false)
-                                                  : set_aside(broker, job) + promised(broker, job);
+    const uint64_t kept = gm_broker_job_over(job)
+                              ? segments_cost(job, false)
+                              : reserved_nano(broker, job) + open_leases_pay_nano(broker, job);
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                                          gm_broker_account_free(broker, &job->owner),
-                                         excess(left(broker, job), kept)};
+                                         saturating_sub(budget_left_nano(broker, job), kept)};
     return gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id, refund_note(job));
 }
 
@@ -491,8 +505,8 @@ enum gm_status gm_broker_budget_end(struct gm_broker *broker, struct gm_broker_j
 {
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                                          gm_broker_account_free(broker, &job->owner),
-                                         left(broker, job)};
+                                         budget_left_nano(broker, job)};
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id, refund_note(job)));
-    assert(left(broker, job) == 0);
+    assert(budget_left_nano(broker, job) == 0);
     return GM_OK;
 }

@@ -34,7 +34,7 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano);
 uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker,
                                     const struct gm_broker_job *job);
 
-/* Posts one transfer between accounts like gm_broker_move, but with a note. */
+/* Posts one transfer between accounts like gm_broker_credits_move, but with a note. */
 enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_kind kind,
                                      struct gm_posting_move move, const struct gm_broker_id *job,
                                      const char *note) GM_MUST_USE;
@@ -47,8 +47,8 @@ enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_j
 enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_broker_job *job,
                                         const struct gm_broker_lease *lease) GM_MUST_USE;
 /* Returns whether the job's remaining budget pays for `flops` operations at `price`. */
-bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          uint64_t flops, uint64_t price);
+bool gm_broker_budget_affords(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              uint64_t flops, uint64_t price);
 /* Returns whether the job's budget still covers all that is reserved for work under way. */
 bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm_broker_job *job);
 /* Adds a payment that is about to be made to the job's spending. During a recheck it also counts as

@@ -107,7 +107,7 @@ enum gm_status gm_broker_credit(struct gm_broker *broker, const struct gm_msg_cr
     };
     note_copy(posting.note, credit->note);
     GM_TRY(gm_broker_order_note(broker, credit->request));
-    GM_TRY(gm_broker_post(broker, &posting));
+    GM_TRY(gm_broker_ledger_post(broker, &posting));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
 }
@@ -163,8 +163,8 @@ static void account_text(const struct gm_broker *broker, const struct gm_broker_
                        "not paid: %s operations, because their leases stated no price",
                        gm_text_from_count(count, accepted - worker->pay.paid_flops));
     if (!worker->banned)
-        gm_broker_payout_tell(worker, broker->config.currency, out, GM_WIRE_TEXT_MAX);
-    gm_broker_stake_tell(broker, worker, out, GM_WIRE_TEXT_MAX);
+        gm_broker_payout_describe(worker, broker->config.currency, out, GM_WIRE_TEXT_MAX);
+    gm_broker_stake_describe(broker, worker, out, GM_WIRE_TEXT_MAX);
 }
 
 static enum gm_status postings_read(struct gm_broker *broker, const struct gm_account *account,
@@ -183,8 +183,9 @@ static enum gm_status postings_read(struct gm_broker *broker, const struct gm_ac
     return status;
 }
 
-bool gm_broker_account_named(const struct gm_broker *broker,
-                             const uint8_t named[static GM_KEY_BYTES], struct gm_key_public *out)
+bool gm_broker_account_key_resolve(const struct gm_broker *broker,
+                                   const uint8_t named[static GM_KEY_BYTES],
+                                   struct gm_key_public *out)
 {
     static const uint8_t own[GM_KEY_BYTES];
     *out = broker->event->peer;
@@ -198,7 +199,7 @@ enum gm_status gm_broker_account_ask(struct gm_broker *broker, const struct gm_m
     struct gm_key_public key;
     struct gm_message reply = {.type = GM_MESSAGE_ACCOUNT};
     char text[GM_WIRE_TEXT_MAX] = "";
-    if (!gm_broker_account_named(broker, ask->key, &key))
+    if (!gm_broker_account_key_resolve(broker, ask->key, &key))
         return gm_broker_refuse(broker, GM_REFUSED, "this account belongs to another key");
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
     if (worker != NULL) {

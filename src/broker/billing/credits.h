@@ -15,8 +15,9 @@ enum gm_status gm_broker_budget(struct gm_broker *broker,
                                 const struct gm_msg_budget *budget) GM_MUST_USE;
 /* Stores the key whose account a request names in `out`; zeros name the sender's own. Returns false
    if the sender may not see that account. */
-bool gm_broker_account_named(const struct gm_broker *broker,
-                             const uint8_t named[static GM_KEY_BYTES], struct gm_key_public *out);
+bool gm_broker_account_key_resolve(const struct gm_broker *broker,
+                                   const uint8_t named[static GM_KEY_BYTES],
+                                   struct gm_key_public *out);
 enum gm_status gm_broker_account_ask(struct gm_broker *broker,
                                      const struct gm_msg_account_ask *ask) GM_MUST_USE;
 

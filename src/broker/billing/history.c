@@ -48,17 +48,19 @@ enum gm_status gm_broker_postings_read(const struct gm_broker *broker, struct gm
     return status == GM_CANCELLED ? GM_OK : status;
 }
 
-bool gm_broker_lease_is_kept(const struct gm_broker_lease *lease)
+bool gm_broker_lease_survived_restore(const struct gm_broker_lease *lease)
 {
     return lease->role == GM_BROKER_SEGMENT && lease->state == GM_BROKER_LEASE_DONE &&
            lease->price == 0;
 }
 
-bool gm_broker_pay_is_kept(const struct gm_broker *broker, const struct gm_posting_token *posting)
+bool gm_broker_pay_survived_restore(const struct gm_broker *broker,
+                                    const struct gm_posting_token *posting)
 {
     const struct gm_broker_id id = gm_broker_id_of(posting->lease);
     const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
-    return posting->kind == GM_POSTING_PAY && lease != NULL && gm_broker_lease_is_kept(lease);
+    return posting->kind == GM_POSTING_PAY && lease != NULL &&
+           gm_broker_lease_survived_restore(lease);
 }
 
 /* ---- sums by job ---- */
@@ -173,7 +175,7 @@ struct lost_pay {
     uint64_t nano;
 };
 
-static bool is_lost(const struct gm_broker_job *job, uint64_t number)
+static bool posting_is_for_lost_work(const struct gm_broker_job *job, uint64_t number)
 {
     bool lost = false;
     for (size_t i = 0; i < GM_BROKER_LOST_NUMBERS; i += 2)
@@ -194,16 +196,17 @@ static enum gm_status lost_pay_add(void *ctx, const struct gm_posting_token *pos
     if (posting->kind == GM_POSTING_FORFEIT &&
         memcmp(posting->moves[0].from.bytes + 1, lost->forfeit->key.bytes, GM_KEY_SIZE) == 0)
         lost->nano = 0;
-    if (posting->kind == GM_POSTING_PAY && is_lost(lost->job, posting->number) &&
-        !gm_broker_pay_is_kept(lost->broker, posting) &&
+    if (posting->kind == GM_POSTING_PAY && posting_is_for_lost_work(lost->job, posting->number) &&
+        !gm_broker_pay_survived_restore(lost->broker, posting) &&
         posting->issued_s + held_s >= lost->forfeit->issued_s)
         lost->nano += posting->moves[0].nano;
     return GM_OK;
 }
 
-enum gm_status gm_broker_forfeit_lost(const struct gm_broker *broker,
-                                      const struct gm_broker_job *job,
-                                      const struct gm_broker_forfeit *forfeit, uint64_t *nano)
+enum gm_status gm_broker_forfeit_lost_work_sum(const struct gm_broker *broker,
+                                               const struct gm_broker_job *job,
+                                               const struct gm_broker_forfeit *forfeit,
+                                               uint64_t *nano)
 {
     struct lost_pay lost = {broker, job, forfeit, 0};
     uint64_t first = UINT64_MAX;
@@ -222,8 +225,9 @@ static bool is_lot_of(const struct gm_broker_lot *lot, const struct gm_key_publi
     return gm_key_public_equal(&lot->key, key) && gm_broker_id_equal(&lot->job, &job->id);
 }
 
-static enum gm_status job_forfeit(struct gm_broker *broker, const struct gm_broker_job *job,
-                                  const struct gm_key_public *key)
+static enum gm_status lost_work_escrow_forfeit(struct gm_broker *broker,
+                                               const struct gm_broker_job *job,
+                                               const struct gm_key_public *key)
 {
     struct gm_broker_forfeit forfeit = {*key, 0, broker->event->now.unix_ms / 1000,
                                         broker->ledger.book.next};
@@ -233,7 +237,7 @@ static enum gm_status job_forfeit(struct gm_broker *broker, const struct gm_brok
             is_lot_of(broker->ledger.lots[i], key, job) ? broker->ledger.lots[i]->nano : 0;
     if (forfeit.nano == 0)
         return GM_OK;
-    GM_TRY(gm_broker_forfeit_lost(broker, job, &forfeit, &lost));
+    GM_TRY(gm_broker_forfeit_lost_work_sum(broker, job, &forfeit, &lost));
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_HELD, key->bytes),
                                          gm_account_make(GM_ACCOUNT_OPERATOR, NULL), lost};
     for (size_t i = 0; i < broker->ledger.lot_count; i++) {
@@ -247,11 +251,12 @@ static enum gm_status job_forfeit(struct gm_broker *broker, const struct gm_brok
     return gm_broker_budget_post(broker, GM_POSTING_FORFEIT, move, &job->id, GM_BROKER_NOTE_LOST);
 }
 
-enum gm_status gm_broker_forfeit_share(struct gm_broker *broker, const struct gm_key_public *key)
+enum gm_status gm_broker_forfeit_operator_repay(struct gm_broker *broker,
+                                                const struct gm_key_public *key)
 {
     for (size_t i = 0; i < broker->job_count; i++) {
         if (broker->jobs[i]->lost[1] != 0)
-            GM_TRY(job_forfeit(broker, broker->jobs[i], key));
+            GM_TRY(lost_work_escrow_forfeit(broker, broker->jobs[i], key));
     }
     return GM_OK;
 }

@@ -63,8 +63,9 @@ enum gm_status gm_broker_postings_read(const struct gm_broker *broker, struct gm
 /* Returns whether the lease is for a segment that was delivered before a backup and paid after it.
    The restored job keeps its steps, so that pay is not refunded. The restore marks such a lease by
    setting its price to 0. */
-bool gm_broker_lease_is_kept(const struct gm_broker_lease *lease);
-bool gm_broker_pay_is_kept(const struct gm_broker *broker, const struct gm_posting_token *posting);
+bool gm_broker_lease_survived_restore(const struct gm_broker_lease *lease);
+bool gm_broker_pay_survived_restore(const struct gm_broker *broker,
+                                    const struct gm_posting_token *posting);
 
 /* Adds a posting to the history of the job that it names, if any. */
 enum gm_status gm_broker_histories_add(struct gm_broker_histories *histories,
@@ -77,14 +78,14 @@ void gm_broker_histories_fini(struct gm_broker_histories *histories);
 
 /* Computes how much of a cheating worker's forfeited escrow was pay for work that the job has lost
    in restores. */
-enum gm_status gm_broker_forfeit_lost(const struct gm_broker *broker,
-                                      const struct gm_broker_job *job,
-                                      const struct gm_broker_forfeit *forfeit,
-                                      uint64_t *nano) GM_MUST_USE;
+enum gm_status gm_broker_forfeit_lost_work_sum(const struct gm_broker *broker,
+                                               const struct gm_broker_job *job,
+                                               const struct gm_broker_forfeit *forfeit,
+                                               uint64_t *nano) GM_MUST_USE;
 /* Gives the operator the part of a key's escrow that paid for work lost in restores, since the
    buyers were already refunded for it. Call it before the rest goes back to the buyers. The caller
    removes the key's escrow entries (lots), which may be empty now. */
-enum gm_status gm_broker_forfeit_share(struct gm_broker *broker,
-                                       const struct gm_key_public *key) GM_MUST_USE;
+enum gm_status gm_broker_forfeit_operator_repay(struct gm_broker *broker,
+                                                const struct gm_key_public *key) GM_MUST_USE;
 
 #endif

@@ -94,7 +94,7 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
                                       const struct gm_msg_earnings_ask *ask)
 {
     struct gm_key_public key;
-    if (!gm_broker_account_named(broker, ask->key, &key))
+    if (!gm_broker_account_key_resolve(broker, ask->key, &key))
         return gm_broker_refuse(broker, GM_REFUSED, "this account belongs to another key");
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
     if (worker != NULL)

@@ -95,8 +95,8 @@ static enum gm_status account_change(struct gm_broker *broker, const struct gm_a
 
 /* Adds a posting to the account's hash chain for the day, and to the index by which the account's
    owner finds its postings. */
-static enum gm_status account_mention(struct gm_broker *broker, const struct gm_account *name,
-                                      uint64_t number, const struct gm_hash *hash)
+static enum gm_status account_posting_index(struct gm_broker *broker, const struct gm_account *name,
+                                            uint64_t number, const struct gm_hash *hash)
 {
     struct gm_broker_account *account = account_find(broker, name);
     gm_tlog_chain_add(&account->row.chain, hash);
@@ -154,11 +154,11 @@ static enum gm_status posting_store(struct gm_broker *broker,
     }
     assert(parties_nano(broker, &parties) == before_nano);
     for (size_t i = 0; i < parties.count; i++)
-        GM_TRY(account_mention(broker, parties.names[i], posting->number, &hash));
+        GM_TRY(account_posting_index(broker, parties.names[i], posting->number, &hash));
     return gm_broker_out_put(broker->out, gm_broker_log_key(posting->number), token);
 }
 
-enum gm_status gm_broker_post(struct gm_broker *broker, struct gm_posting_token *posting)
+enum gm_status gm_broker_ledger_post(struct gm_broker *broker, struct gm_posting_token *posting)
 {
     struct gm_buf token;
     GM_TRY(gm_broker_ledger_tick(broker));
@@ -174,14 +174,14 @@ enum gm_status gm_broker_post(struct gm_broker *broker, struct gm_posting_token 
     return status;
 }
 
-enum gm_status gm_broker_move(struct gm_broker *broker, enum gm_posting_kind kind,
-                              struct gm_account from, struct gm_account to, uint64_t nano,
-                              const struct gm_broker_id *job)
+enum gm_status gm_broker_credits_move(struct gm_broker *broker, enum gm_posting_kind kind,
+                                      struct gm_account from, struct gm_account to, uint64_t nano,
+                                      const struct gm_broker_id *job)
 {
     struct gm_posting_token posting = {
         .kind = kind, .move_count = 1, .moves = {{.from = from, .to = to, .nano = nano}}};
     memcpy(posting.job, job->bytes, GM_ID_BYTES);
-    return nano == 0 ? GM_OK : gm_broker_post(broker, &posting);
+    return nano == 0 ? GM_OK : gm_broker_ledger_post(broker, &posting);
 }
 
 /* ---- the end of a day ---- */
@@ -198,7 +198,7 @@ static enum gm_status rows_put(struct gm_broker *broker, const struct gm_tlog_ro
     struct gm_buf leaf;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
     enum gm_status status = GM_OK;
-    for (size_t part = 0; part < gm_leaf_day_parts(rows, count) && status == GM_OK; part++) {
+    for (size_t part = 0; part < gm_leaf_day_part_count(rows, count) && status == GM_OK; part++) {
         leaf.size_bytes = 0;
         gm_leaf_put_day(&leaf, broker->ledger.book.day, rows, count, part);
         status =
@@ -210,7 +210,7 @@ static enum gm_status rows_put(struct gm_broker *broker, const struct gm_tlog_ro
 
 /* Starts a new day for every account, and deletes the empty ones, whose history stays in the
    log. */
-static enum gm_status accounts_renew(struct gm_broker *broker)
+static enum gm_status accounts_day_begin(struct gm_broker *broker)
 {
     for (size_t i = broker->ledger.account_count; i-- > 0;) {
         struct gm_broker_account *account = broker->ledger.accounts[i];
@@ -240,7 +240,7 @@ static enum gm_status day_end(struct gm_broker *broker)
             rows[count++] = account->row;
     }
     GM_TRY(rows_put(broker, rows, count));
-    return accounts_renew(broker);
+    return accounts_day_begin(broker);
 }
 
 /* Adds the other partitions' log checkpoints to this transparency log at the end of a day. A reader
@@ -256,7 +256,7 @@ static enum gm_status other_logs_note(struct gm_broker *broker)
         if (partition == broker->config.partition || text[0] == '\0')
             continue;
         leaf.size_bytes = 0;
-        gm_leaf_put_other(&leaf, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
+        gm_leaf_put_other_checkpoint(&leaf, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
         status =
             leaf.status != GM_OK ? leaf.status : gm_broker_leaf_add(broker, gm_buf_view(&leaf));
     }

@@ -24,12 +24,12 @@ struct gm_account gm_broker_account_free(const struct gm_broker *broker,
 
 /* Fills in the posting's number, time and nonce, and books it. The caller has checked that the
    accounts cover it; if they do not, this returns GM_INTERNAL. */
-enum gm_status gm_broker_post(struct gm_broker *broker,
-                              struct gm_posting_token *posting) GM_MUST_USE;
+enum gm_status gm_broker_ledger_post(struct gm_broker *broker,
+                                     struct gm_posting_token *posting) GM_MUST_USE;
 /* Books a posting with a single transfer, which is the usual case. Does nothing if `nano` is 0. */
-enum gm_status gm_broker_move(struct gm_broker *broker, enum gm_posting_kind kind,
-                              struct gm_account from, struct gm_account to, uint64_t nano,
-                              const struct gm_broker_id *job) GM_MUST_USE;
+enum gm_status gm_broker_credits_move(struct gm_broker *broker, enum gm_posting_kind kind,
+                                      struct gm_account from, struct gm_account to, uint64_t nano,
+                                      const struct gm_broker_id *job) GM_MUST_USE;
 /* Appends `leaf` unchanged to the transparency log, under the next number. */
 enum gm_status gm_broker_leaf_add(struct gm_broker *broker, struct gm_bytes leaf) GM_MUST_USE;
 /* Writes the day's account changes to the transparency log once that day is over. */

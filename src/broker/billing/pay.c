@@ -151,11 +151,11 @@ static enum gm_status pay_hold(struct gm_broker *broker, struct gm_broker_worker
     posting->moves[0] =
         (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, job.bytes),
                                  gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes), nano};
-    gm_broker_stake_wanted(broker, worker, nano, posting->price);
+    gm_broker_demand_rebate_add(broker, worker, nano, posting->price);
     /* Pay that is due is released first, with its own posting. Pay that cannot be released yet
        stays in escrow. */
     GM_TRY(gm_broker_pay_release(broker, worker));
-    gm_broker_escrow_wait(&worker->pay.escrow, now_ms);
+    gm_broker_escrow_postpone(&worker->pay.escrow, now_ms);
     gm_broker_escrow_hold(&worker->pay.escrow, nano, now_ms);
     gm_broker_income_add(&worker->pay.income, nano, now_ms / 1000);
     const enum gm_status status =
@@ -168,8 +168,9 @@ static enum gm_status pay_hold(struct gm_broker *broker, struct gm_broker_worker
     return GM_OK;
 }
 
-enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *job,
-                              const struct gm_broker_lease *lease, struct gm_broker_worker *worker)
+enum gm_status gm_broker_lease_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                   const struct gm_broker_lease *lease,
+                                   struct gm_broker_worker *worker)
 {
     if (lease->price == 0)
         return GM_OK;
@@ -191,7 +192,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     memcpy(posting.lease, lease->id.bytes, GM_ID_BYTES);
     GM_TRY(pay_hold(broker, worker, &job->owner, nano, &posting));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
-    return gm_broker_post(broker, &posting);
+    return gm_broker_ledger_post(broker, &posting);
 }
 
 /* The credits pass through the job's account, as a refund and then a payment, so that a later
@@ -219,20 +220,22 @@ enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, refund, id, GM_BROKER_NOTE_LOST));
     GM_TRY(pay_hold(broker, worker, job != NULL ? &job->owner : &broker->config.key->public_key,
                     refund.nano, &posting));
-    return gm_broker_post(broker, &posting);
+    return gm_broker_ledger_post(broker, &posting);
 }
 
 /* ---- releasing and forfeiting escrow ---- */
 
-uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_key_public *key)
+uint64_t gm_broker_escrow_oldest_day(const struct gm_broker *broker,
+                                     const struct gm_key_public *key)
 {
     size_t at;
     return lot_first(broker, key, &at) ? broker->ledger.lots[at]->day
                                        : broker->event->now.unix_ms / GM_DAY_MS;
 }
 
-uint64_t gm_broker_held_of(const struct gm_broker *broker, const struct gm_key_public *key,
-                           const struct gm_broker_id *job)
+uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
+                                        const struct gm_key_public *key,
+                                        const struct gm_broker_id *job)
 {
     uint64_t nano = 0;
     size_t at;
@@ -283,7 +286,7 @@ static enum gm_status release_post(struct gm_broker *broker, const struct gm_bro
         if (moves[i].nano > 0)
             posting.moves[posting.move_count++] = moves[i];
     }
-    return gm_broker_post(broker, &posting);
+    return gm_broker_ledger_post(broker, &posting);
 }
 
 enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_worker *worker)
@@ -332,17 +335,17 @@ static enum gm_status lot_return(struct gm_broker *broker, const struct gm_broke
     struct gm_broker_job *job = gm_broker_job_find(broker, &lot->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
     gm_broker_budget_repaid(job, lot->nano);
-    return gm_broker_move(broker, GM_POSTING_FORFEIT,
-                          gm_account_make(GM_ACCOUNT_HELD, lot->key.bytes),
-                          runs ? gm_account_make(GM_ACCOUNT_JOB, lot->job.bytes)
-                               : gm_broker_account_free(broker, &lot->owner),
-                          lot->nano, &lot->job);
+    return gm_broker_credits_move(broker, GM_POSTING_FORFEIT,
+                                  gm_account_make(GM_ACCOUNT_HELD, lot->key.bytes),
+                                  runs ? gm_account_make(GM_ACCOUNT_JOB, lot->job.bytes)
+                                       : gm_broker_account_free(broker, &lot->owner),
+                                  lot->nano, &lot->job);
 }
 
 enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     size_t at;
-    GM_TRY(gm_broker_forfeit_share(broker, &worker->key));
+    GM_TRY(gm_broker_forfeit_operator_repay(broker, &worker->key));
     gm_broker_income_forfeit(&worker->pay.income, gm_broker_escrow_held(&worker->pay.escrow));
     gm_broker_escrow_void(&worker->pay.escrow);
     gm_broker_mark_set(&worker->mark);

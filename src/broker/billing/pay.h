@@ -22,19 +22,21 @@ bool gm_broker_unpaid_declined(const struct gm_broker *broker, const struct gm_b
                                const struct gm_broker_parked *request);
 
 /* Pays the lease's worker from the job's budget. settle.c calls this once the verdict is signed. */
-enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *job,
-                              const struct gm_broker_lease *lease,
-                              struct gm_broker_worker *worker) GM_MUST_USE;
+enum gm_status gm_broker_lease_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                   const struct gm_broker_lease *lease,
+                                   struct gm_broker_worker *worker) GM_MUST_USE;
 /* Releases the worker's pay that has been in escrow long enough, less the operator's fee. */
 enum gm_status gm_broker_pay_release(struct gm_broker *broker,
                                      struct gm_broker_worker *worker) GM_MUST_USE;
 /* Releases the pay that is due from every worker's escrow, once an hour. */
 enum gm_status gm_broker_pay_tick(struct gm_broker *broker) GM_MUST_USE;
 /* Returns the day of the key's oldest work whose pay is in escrow, or today if there is none. */
-uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_key_public *key);
+uint64_t gm_broker_escrow_oldest_day(const struct gm_broker *broker,
+                                     const struct gm_key_public *key);
 /* Returns how much of the pay that the key got from this job is still in escrow. */
-uint64_t gm_broker_held_of(const struct gm_broker *broker, const struct gm_key_public *key,
-                           const struct gm_broker_id *job);
+uint64_t gm_broker_escrow_from_job_nano(const struct gm_broker *broker,
+                                        const struct gm_key_public *key,
+                                        const struct gm_broker_id *job);
 /* Returns the whole escrow of a proven cheater to the jobs that paid it, or to their owners. */
 enum gm_status gm_broker_forfeit(struct gm_broker *broker,
                                  struct gm_broker_worker *worker) GM_MUST_USE;

@@ -19,7 +19,7 @@ enum { WAIT_DAYS = 7 };
 
 static_assert(sizeof(struct gm_account) == GM_CHAIN_ACCOUNT_BYTES, "accounts travel whole");
 
-static uint64_t today(const struct gm_broker *broker)
+static uint64_t today_unix_day(const struct gm_broker *broker)
 {
     return broker->event->now.unix_ms / GM_DAY_MS;
 }
@@ -41,7 +41,7 @@ static const struct gm_chain_contract *contract_find(const struct gm_broker *bro
 /* Drops the worker's old payout addresses that are owed nothing and can get no more pay. */
 static void payouts_forget(const struct gm_broker *broker, struct gm_broker_worker *worker)
 {
-    const uint64_t since = gm_broker_held_since(broker, &worker->key);
+    const uint64_t since = gm_broker_escrow_oldest_day(broker, &worker->key);
     while (worker->payout_count > 1 && worker->payouts[0].due_nano == 0 &&
            worker->payouts[1].from_day <= since) {
         worker->payout_count--;
@@ -51,12 +51,13 @@ static void payouts_forget(const struct gm_broker *broker, struct gm_broker_work
     }
 }
 
-static struct gm_broker_payout *newest_of(struct gm_broker_worker *worker)
+static struct gm_broker_payout *newest_payout(struct gm_broker_worker *worker)
 {
     return worker->payout_count > 0 ? &worker->payouts[worker->payout_count - 1] : NULL;
 }
 
-static bool is_same(const struct gm_broker_payout *payout, const struct gm_payout_token *said)
+static bool is_same_address(const struct gm_broker_payout *payout,
+                            const struct gm_payout_token *said)
 {
     return payout != NULL && payout->chain == said->chain &&
            memcmp(payout->address, said->address, sizeof payout->address) == 0;
@@ -64,7 +65,8 @@ static bool is_same(const struct gm_broker_payout *payout, const struct gm_payou
 
 /* Returns the earlier earnings that a worker's first payout address gets, as far as they are
    unspent. */
-static uint64_t earned_before(const struct gm_broker *broker, const struct gm_broker_worker *worker)
+static uint64_t unspent_earnings_nano(const struct gm_broker *broker,
+                                      const struct gm_broker_worker *worker)
 {
     const uint64_t earned = worker->pay.escrow.released;
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &worker->key));
@@ -78,12 +80,13 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
     struct gm_buf leaf;
     /* If the address is the same, the worker is only withdrawing a change that was not in force
        yet. */
-    if (!is_same(newest_of(worker), said)) {
+    if (!is_same_address(newest_payout(worker), said)) {
         const bool first = worker->payout_count == 0;
         struct gm_broker_payout *payout = &worker->payouts[worker->payout_count++];
-        *payout = (struct gm_broker_payout){.from_day = first ? 0 : today(broker) + WAIT_DAYS,
-                                            .chain = said->chain,
-                                            .due_nano = first ? earned_before(broker, worker) : 0};
+        *payout = (struct gm_broker_payout){
+            .from_day = first ? 0 : today_unix_day(broker) + WAIT_DAYS,
+            .chain = said->chain,
+            .due_nano = first ? unspent_earnings_nano(broker, worker) : 0};
         memcpy(payout->address, said->address, sizeof payout->address);
     }
     gm_broker_mark_set(&worker->mark);
@@ -99,8 +102,9 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
 /* Returns why a new payout address is refused, or NULL if it is accepted. Each one enters the
    transparency log, so to prevent spam only keys that have earned something may set one, once a
    day. */
-static const char *refusal(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                           const struct gm_payout_token *said)
+static const char *address_refusal_reason(const struct gm_broker *broker,
+                                          struct gm_broker_worker *worker,
+                                          const struct gm_payout_token *said)
 {
     if (!gm_key_public_equal(&said->worker, &broker->event->peer) ||
         !gm_hash_equal(&said->audience, &broker->audience))
@@ -110,7 +114,8 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_work
     if (worker == NULL ||
         gm_broker_escrow_held(&worker->pay.escrow) + worker->pay.escrow.released == 0)
         return "this key has earned nothing yet: name an address once it has";
-    if (worker->payout_count > 0 && newest_of(worker)->from_day == today(broker) + WAIT_DAYS)
+    if (worker->payout_count > 0 &&
+        newest_payout(worker)->from_day == today_unix_day(broker) + WAIT_DAYS)
         return "the payout address was already changed today: try again tomorrow";
     return NULL;
 }
@@ -123,15 +128,16 @@ enum gm_status gm_broker_payout_ask(struct gm_broker *broker, const struct gm_ms
     const enum gm_status status = gm_payout_token_open(&said, ask->token, &err);
     if (status != GM_OK)
         return gm_broker_refuse(broker, status, err.text);
-    if (worker != NULL && is_same(newest_of(worker), &said))
+    if (worker != NULL && is_same_address(newest_payout(worker), &said))
         return gm_broker_ok(broker);
-    const char *why = refusal(broker, worker, &said);
+    const char *why = address_refusal_reason(broker, worker, &said);
     if (why != NULL)
         return gm_broker_refuse(broker, GM_REFUSED, why);
     payouts_forget(broker, worker);
     /* The new address replaces one that is not in force yet. */
     const size_t pending =
-        worker->payout_count > 0 && newest_of(worker)->from_day > today(broker) ? 1 : 0;
+        worker->payout_count > 0 && newest_payout(worker)->from_day > today_unix_day(broker) ? 1
+                                                                                             : 0;
     if (worker->payout_count - pending == GM_BROKER_PAYOUTS_MAX)
         return gm_broker_refuse(
             broker, GM_BUSY,
@@ -150,8 +156,8 @@ void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_
         worker->payouts[at - 1].due_nano += nano;
 }
 
-void gm_broker_payout_tell(const struct gm_broker_worker *worker, const char *currency, char *text,
-                           size_t size_bytes)
+void gm_broker_payout_describe(const struct gm_broker_worker *worker, const char *currency,
+                               char *text, size_t size_bytes)
 {
     const size_t first = worker->payout_count > 2 ? worker->payout_count - 2 : 0;
     for (size_t i = first; i < worker->payout_count; i++) {
@@ -182,9 +188,9 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
         const uint64_t left = gm_broker_balance(broker, there);
         if (contract == NULL || payout->due_nano == 0)
             continue;
-        GM_TRY(gm_broker_move(broker, GM_POSTING_SETTLE, there,
-                              gm_account_of_chain(contract, payout->address),
-                              payout->due_nano < left ? payout->due_nano : left, &none));
+        GM_TRY(gm_broker_credits_move(broker, GM_POSTING_SETTLE, there,
+                                      gm_account_of_chain(contract, payout->address),
+                                      payout->due_nano < left ? payout->due_nano : left, &none));
         payout->due_nano = 0;
         gm_broker_mark_set(&worker->mark);
     }

@@ -18,7 +18,7 @@ enum gm_status gm_broker_settle(struct gm_broker *broker,
 void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_t nano);
 /* Appends to `text`, for people to read, the worker's payout address and any upcoming change of
    it. */
-void gm_broker_payout_tell(const struct gm_broker_worker *worker, const char *currency, char *text,
-                           size_t size_bytes);
+void gm_broker_payout_describe(const struct gm_broker_worker *worker, const char *currency,
+                               char *text, size_t size_bytes);
 
 #endif

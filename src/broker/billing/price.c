@@ -61,8 +61,8 @@ static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_br
 
 /* Returns a slot's measured speed. Only keys that have been paid count, since anybody can make many
    new keys that claim any speed. */
-static uint64_t paid_rate(const struct gm_broker *broker, const struct gm_key_public *key,
-                          uint32_t slot)
+static uint64_t paid_slot_flops_per_s(const struct gm_broker *broker,
+                                      const struct gm_key_public *key, uint32_t slot)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     return worker == NULL || worker->pay.paid_flops == 0
@@ -70,7 +70,7 @@ static uint64_t paid_rate(const struct gm_broker *broker, const struct gm_key_pu
                : worker->flops_per_s[slot][GM_PROFILE_EXACT];
 }
 
-static void epoch_look(struct gm_broker *broker, uint64_t passed_ms)
+static void supply_demand_sample(struct gm_broker *broker, uint64_t passed_ms)
 {
     struct gm_broker_market *market = &broker->ledger.market;
     const uint64_t now = broker->event->now.mono_ms;
@@ -79,13 +79,15 @@ static void epoch_look(struct gm_broker *broker, uint64_t passed_ms)
     for (size_t i = 0; i < broker->parked_count; i++) {
         const struct gm_broker_parked *parked = &broker->parked[i];
         if (parked->hold.until_mono_ms == 0 && parked->price_min <= gm_broker_price(broker))
-            market->epoch.idle += paid_rate(broker, &parked->key, parked->slot) * passed_ms / 1000;
+            market->epoch.idle +=
+                paid_slot_flops_per_s(broker, &parked->key, parked->slot) * passed_ms / 1000;
     }
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
             if (gm_broker_slot_heard(broker, peer, slot, now))
-                market->epoch.able += paid_rate(broker, &peer->key, slot) * passed_ms / 1000;
+                market->epoch.able +=
+                    paid_slot_flops_per_s(broker, &peer->key, slot) * passed_ms / 1000;
         }
     }
     market->looks++;
@@ -100,7 +102,7 @@ void gm_broker_price_tick(struct gm_broker *broker)
         return;
     if (market->looks == 0)
         market->begun_mono_ms = market->looked_mono_ms = now;
-    epoch_look(broker, now - market->looked_mono_ms);
+    supply_demand_sample(broker, now - market->looked_mono_ms);
     market->looked_mono_ms = now;
     if (now - market->begun_mono_ms < EPOCH_MS)
         return;

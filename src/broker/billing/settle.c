@@ -115,7 +115,7 @@ static enum gm_status worker_pay(struct gm_broker *broker, struct gm_broker_job 
         job->tally.accepted++;
         job->dirty = true;
     }
-    return worker->banned ? GM_OK : gm_broker_earn(broker, job, lease, worker);
+    return worker->banned ? GM_OK : gm_broker_lease_pay(broker, job, lease, worker);
 }
 
 static bool is_banned(const struct gm_broker *broker, const struct gm_key_public *key)
@@ -132,7 +132,7 @@ static bool is_payable(const struct gm_broker *broker, const struct gm_broker_jo
 {
     const bool rerun = lease->segment != NULL && lease->segment->plan.purpose == GM_SEGMENT_DISPUTE;
     return !broker->restored.pending &&
-           gm_broker_budget_has(broker, job, gm_broker_lease_flops(job, lease), lease->price) &&
+           gm_broker_budget_affords(broker, job, gm_broker_lease_flops(job, lease), lease->price) &&
            (!rerun || gm_broker_budget_lack_nano(broker, job) == 0);
 }
 

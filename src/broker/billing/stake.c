@@ -23,7 +23,7 @@ enum { NOTICE_DAYS = 14, DEBT_DAYS = 7 };
 
 __extension__ typedef unsigned __int128 wide;
 
-static uint64_t today(const struct gm_broker *broker)
+static uint64_t today_unix_day(const struct gm_broker *broker)
 {
     return broker->event->now.unix_ms / GM_DAY_MS;
 }
@@ -35,14 +35,14 @@ static struct gm_account stake_of(const struct gm_broker_worker *worker)
 
 /* ---- adding and withdrawing stake ---- */
 
-static enum gm_status notice_give(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                  uint64_t nano)
+static enum gm_status withdrawal_request(struct gm_broker *broker, struct gm_broker_worker *worker,
+                                         uint64_t nano)
 {
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     if (there < nano)
         return gm_broker_credits_lack(broker, NULL, there, nano);
     worker->stake.notice_nano = nano;
-    worker->stake.notice_day = today(broker);
+    worker->stake.notice_day = today_unix_day(broker);
     gm_broker_mark_set(&worker->mark);
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
@@ -66,7 +66,7 @@ enum gm_status gm_broker_stake_ask(struct gm_broker *broker, const struct gm_msg
             broker, GM_REFUSED,
             "only a key that has earned credits on this broker can put up a stake");
     if (ask->out != 0)
-        return notice_give(broker, worker, ask->nano);
+        return withdrawal_request(broker, worker, ask->nano);
     const struct gm_account free_account = gm_broker_account_free(broker, &worker->key);
     const uint64_t there = gm_broker_balance(broker, free_account);
     if (gm_terms_rebate_ppm(broker->config.stake_ppm, broker->config.burn_ppm) == 0)
@@ -74,30 +74,30 @@ enum gm_status gm_broker_stake_ask(struct gm_broker *broker, const struct gm_msg
                                 "this broker's terms give no fee rebate for a stake");
     if (there < ask->nano)
         return gm_broker_credits_lack(broker, &worker->key, there, ask->nano);
-    GM_TRY(
-        gm_broker_move(broker, GM_POSTING_STAKE, free_account, stake_of(worker), ask->nano, &none));
+    GM_TRY(gm_broker_credits_move(broker, GM_POSTING_STAKE, free_account, stake_of(worker),
+                                  ask->nano, &none));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
 }
 
 /* Completes a withdrawal of stake once its notice period is over. Until then the stake can still be
    slashed for fraud. */
-static enum gm_status notice_end(struct gm_broker *broker, struct gm_broker_worker *worker)
+static enum gm_status withdrawal_complete(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     static const struct gm_broker_id none;
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     const uint64_t nano = worker->stake.notice_nano < there ? worker->stake.notice_nano : there;
     if (worker->banned || worker->stake.notice_nano == 0 ||
-        today(broker) < worker->stake.notice_day + NOTICE_DAYS)
+        today_unix_day(broker) < worker->stake.notice_day + NOTICE_DAYS)
         return GM_OK;
     worker->stake.notice_nano = 0;
     gm_broker_mark_set(&worker->mark);
-    return gm_broker_move(broker, GM_POSTING_STAKE, stake_of(worker),
-                          gm_broker_account_free(broker, &worker->key), nano, &none);
+    return gm_broker_credits_move(broker, GM_POSTING_STAKE, stake_of(worker),
+                                  gm_broker_account_free(broker, &worker->key), nano, &none);
 }
 
-void gm_broker_stake_tell(const struct gm_broker *broker, const struct gm_broker_worker *worker,
-                          char *text, size_t size_bytes)
+void gm_broker_stake_describe(const struct gm_broker *broker, const struct gm_broker_worker *worker,
+                              char *text, size_t size_bytes)
 {
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     const size_t length = strlen(text);
@@ -122,7 +122,7 @@ void gm_broker_stake_tell(const struct gm_broker *broker, const struct gm_broker
 
 /* ---- a share of the fee ---- */
 
-static uint64_t part(uint64_t amount, uint64_t of, uint64_t whole)
+static uint64_t proportional_share(uint64_t amount, uint64_t of, uint64_t whole)
 {
     return whole == 0 ? 0 : of >= whole ? amount : (uint64_t)((wide)amount * of / whole);
 }
@@ -133,9 +133,10 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
                                          uint64_t freed, uint64_t held, uint64_t stake,
                                          uint64_t wanted)
 {
-    const uint64_t burnt = part(fee, terms->burn_ppm, GM_PPM);
-    const uint64_t back = part(part(fee, terms->stake_ppm, GM_PPM), stake, held) +
-                          part(part(fee, terms->demand_ppm, GM_PPM), wanted, freed);
+    const uint64_t burnt = proportional_share(fee, terms->burn_ppm, GM_PPM);
+    const uint64_t back =
+        proportional_share(proportional_share(fee, terms->stake_ppm, GM_PPM), stake, held) +
+        proportional_share(proportional_share(fee, terms->demand_ppm, GM_PPM), wanted, freed);
     return (struct gm_broker_fee){
         burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
 }
@@ -143,7 +144,7 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
 struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_broker_worker *worker,
                                         uint64_t fee, uint64_t freed, uint64_t held)
 {
-    const uint64_t wanted = part(worker->stake.wanted_nano, freed, held);
+    const uint64_t wanted = proportional_share(worker->stake.wanted_nano, freed, held);
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     const uint64_t leaving = gm_u64_min(worker->stake.notice_nano, there);
     worker->stake.wanted_nano -= wanted;
@@ -151,12 +152,12 @@ struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_brok
 }
 
 /* The share rises linearly with the price, and is the whole pay at twice the base price. */
-void gm_broker_stake_wanted(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                            uint64_t nano, uint64_t price)
+void gm_broker_demand_rebate_add(const struct gm_broker *broker, struct gm_broker_worker *worker,
+                                 uint64_t nano, uint64_t price)
 {
     const uint64_t base = broker->config.price;
     if (broker->config.demand_ppm != 0 && price > base)
-        worker->stake.wanted_nano += part(nano, price - base, base);
+        worker->stake.wanted_nano += proportional_share(nano, price - base, base);
 }
 
 /* ---- slashing after proven fraud ---- */
@@ -206,12 +207,13 @@ void gm_broker_stake_freeze(const struct gm_broker *broker, struct gm_broker_wor
 {
     if (gm_broker_balance(broker, stake_of(worker)) == 0)
         return;
-    worker->stake.notice_day = today(broker); /* From now on this field holds the day of the ban. */
+    worker->stake.notice_day =
+        today_unix_day(broker); /* From now on this field holds the day of the ban. */
     worker->stake.notice_nano = 0;
 }
 
-enum gm_status gm_broker_stake_owe(struct gm_broker *broker, const struct gm_broker_job *job,
-                                   uint64_t nano)
+enum gm_status gm_broker_stake_debt_add(struct gm_broker *broker, const struct gm_broker_job *job,
+                                        uint64_t nano)
 {
     struct gm_broker_debt *debt;
     const struct gm_broker_worker *liar = gm_broker_worker_find(broker, &job->recheck.liar);
@@ -234,10 +236,10 @@ static enum gm_status debt_pay(struct gm_broker *broker, const struct gm_broker_
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
     gm_broker_budget_repaid(job, nano);
-    return gm_broker_move(broker, GM_POSTING_AMENDS, stake_of(worker),
-                          runs ? gm_account_make(GM_ACCOUNT_JOB, debt->job.bytes)
-                               : gm_broker_account_free(broker, &debt->owner),
-                          nano, &debt->job);
+    return gm_broker_credits_move(broker, GM_POSTING_AMENDS, stake_of(worker),
+                                  runs ? gm_account_make(GM_ACCOUNT_JOB, debt->job.bytes)
+                                       : gm_broker_account_free(broker, &debt->owner),
+                                  nano, &debt->job);
 }
 
 /* Returns how many debts the key has. They are adjacent in the sorted list, from index *first
@@ -259,13 +261,14 @@ static size_t debts_of(const struct gm_broker *broker, const struct gm_key_publi
 /* Slashes a banned key's stake. The harmed buyers are paid first, pro rata if there is not enough.
    Half of the rest is burnt, so that fraud costs stake even where it did no harm, and the key keeps
    the other half. */
-static enum gm_status stake_end(struct gm_broker *broker, struct gm_broker_worker *worker)
+static enum gm_status stake_slash(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     static const struct gm_broker_id none;
     const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     uint64_t owed = 0;
     size_t first;
-    if (!worker->banned || there == 0 || today(broker) < worker->stake.notice_day + DEBT_DAYS)
+    if (!worker->banned || there == 0 ||
+        today_unix_day(broker) < worker->stake.notice_day + DEBT_DAYS)
         return GM_OK;
     const size_t count = debts_of(broker, &worker->key, &first);
     for (size_t i = 0; i < count; i++)
@@ -273,7 +276,7 @@ static enum gm_status stake_end(struct gm_broker *broker, struct gm_broker_worke
     for (size_t i = 0; i < count; i++) {
         struct gm_broker_debt *debt = broker->ledger.debts[first];
         GM_TRY(debt_pay(broker, worker, debt,
-                        owed <= there ? debt->nano : part(there, debt->nano, owed)));
+                        owed <= there ? debt->nano : proportional_share(there, debt->nano, owed)));
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_debt_key(debt)));
         gm_list_remove((void **)broker->ledger.debts, &broker->ledger.debt_count, first);
         gm_broker_mark_clear(&debt->mark);
@@ -281,22 +284,22 @@ static enum gm_status stake_end(struct gm_broker *broker, struct gm_broker_worke
     }
     const uint64_t left = gm_broker_balance(broker, stake_of(worker));
     assert(there - left <= owed);
-    GM_TRY(gm_broker_move(broker, GM_POSTING_BURN, stake_of(worker),
-                          gm_account_make(GM_ACCOUNT_BURNT, NULL), left - left / 2, &none));
-    GM_TRY(gm_broker_move(broker, GM_POSTING_STAKE, stake_of(worker),
-                          gm_broker_account_free(broker, &worker->key), left / 2, &none));
+    GM_TRY(gm_broker_credits_move(broker, GM_POSTING_BURN, stake_of(worker),
+                                  gm_account_make(GM_ACCOUNT_BURNT, NULL), left - left / 2, &none));
+    GM_TRY(gm_broker_credits_move(broker, GM_POSTING_STAKE, stake_of(worker),
+                                  gm_broker_account_free(broker, &worker->key), left / 2, &none));
     assert(gm_broker_balance(broker, stake_of(worker)) == 0);
     return GM_OK;
 }
 
 enum gm_status gm_broker_stakes_tick(struct gm_broker *broker)
 {
-    if (broker->ledger.stakes_day == today(broker))
+    if (broker->ledger.stakes_day == today_unix_day(broker))
         return GM_OK;
-    broker->ledger.stakes_day = today(broker);
+    broker->ledger.stakes_day = today_unix_day(broker);
     for (size_t i = 0; i < broker->worker_count; i++) {
-        GM_TRY(notice_end(broker, broker->workers[i]));
-        GM_TRY(stake_end(broker, broker->workers[i]));
+        GM_TRY(withdrawal_complete(broker, broker->workers[i]));
+        GM_TRY(stake_slash(broker, broker->workers[i]));
     }
     return GM_OK;
 }

@@ -14,8 +14,8 @@ enum gm_status gm_broker_stake_ask(struct gm_broker *broker,
 enum gm_status gm_broker_stakes_tick(struct gm_broker *broker) GM_MUST_USE;
 
 /* Appends a description of the worker's stake to `text`, for people to read. */
-void gm_broker_stake_tell(const struct gm_broker *broker, const struct gm_broker_worker *worker,
-                          char *text, size_t size_bytes);
+void gm_broker_stake_describe(const struct gm_broker *broker, const struct gm_broker_worker *worker,
+                              char *text, size_t size_bytes);
 
 /* How a fee is split. The pure function below computes this for a `fee` on `freed` nano-credits of
    pay that leave a worker's escrow. */
@@ -31,15 +31,15 @@ struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_brok
                                         uint64_t fee, uint64_t freed, uint64_t held);
 /* Records how much of the pay `nano` earns the rebate for demand, which needs a `price` above the
    base price of the broker's terms. */
-void gm_broker_stake_wanted(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                            uint64_t nano, uint64_t price);
+void gm_broker_demand_rebate_add(const struct gm_broker *broker, struct gm_broker_worker *worker,
+                                 uint64_t nano, uint64_t price);
 
 /* Freezes the stake of a key that is being banned for a week, so that it can pay for rechecks. */
 void gm_broker_stake_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker);
 /* Records a claim on a cheater's stake: recomputing its work has cost the job `nano` more than its
    escrow gave back. */
-enum gm_status gm_broker_stake_owe(struct gm_broker *broker, const struct gm_broker_job *job,
-                                   uint64_t nano) GM_MUST_USE;
+enum gm_status gm_broker_stake_debt_add(struct gm_broker *broker, const struct gm_broker_job *job,
+                                        uint64_t nano) GM_MUST_USE;
 
 /* Creates an empty debt of a key to a job. If one exists, it is stored in *out and GM_EXISTS is
    returned. */

@@ -14,7 +14,7 @@
 #include "trust/token/token_terms.h"
 
 /* Returns the terms that the broker's start-up options ask for. */
-static struct gm_terms terms_wanted(const struct gm_broker *broker)
+static struct gm_terms terms_from_options(const struct gm_broker *broker)
 {
     const struct gm_broker_config *config = &broker->wanted;
     struct gm_terms terms = {
@@ -44,7 +44,7 @@ static struct gm_terms terms_wanted(const struct gm_broker *broker)
 }
 
 /* Copies the terms into the broker's configuration, which puts them into force. */
-static void terms_take(struct gm_broker *broker, const struct gm_terms *terms)
+static void terms_config_set(struct gm_broker *broker, const struct gm_terms *terms)
 {
     struct gm_broker_config *config = &broker->config;
     memcpy(broker->currency, terms->currency, sizeof broker->currency);
@@ -69,7 +69,7 @@ enum gm_status gm_broker_terms_restore(struct gm_broker *broker, struct gm_error
     if (broker->ledger.book.terms.size_bytes == 0)
         return GM_OK;
     GM_TRY(gm_terms_token_open(&held, gm_broker_text_view(&broker->ledger.book.terms), err));
-    terms_take(broker, &held.terms);
+    terms_config_set(broker, &held.terms);
     return GM_OK;
 }
 
@@ -119,7 +119,7 @@ static enum gm_status terms_announce(struct gm_broker *broker, const struct gm_t
     return status;
 }
 
-static enum gm_status terms_hold(struct gm_broker *broker, const struct gm_terms *terms)
+static enum gm_status terms_activate(struct gm_broker *broker, const struct gm_terms *terms)
 {
     struct gm_broker_book *book = &broker->ledger.book;
     char price[GM_TEXT_CREDITS_CHARS];
@@ -129,7 +129,7 @@ static enum gm_status terms_hold(struct gm_broker *broker, const struct gm_terms
     if (!terms->moves || book->price == 0 || !broker->config.price_moves)
         book->price = book->day_price = terms->price;
     book->dirty = true;
-    terms_take(broker, terms);
+    terms_config_set(broker, terms);
     return gm_broker_out_line(broker->out, GM_LOG_INFO, "terms: %s %s per TFLOPS-hour%s",
                               gm_text_from_credits(price, book->price), terms->currency,
                               terms->moves ? ", dynamic" : "");
@@ -144,7 +144,7 @@ static enum gm_status terms_read(const struct gm_broker_text *text, struct gm_te
 }
 
 /* Reads the terms that were announced last, whether or not they are in force yet. */
-static enum gm_status newest_read(const struct gm_broker *broker, struct gm_terms_token *out)
+static enum gm_status newest_terms_read(const struct gm_broker *broker, struct gm_terms_token *out)
 {
     const struct gm_broker_book *book = &broker->ledger.book;
     return terms_read(book->terms_next.size_bytes != 0 ? &book->terms_next : &book->terms, out);
@@ -158,11 +158,12 @@ static enum gm_status assents_lacking(const struct gm_broker *broker, const stru
     struct gm_terms_token signed_by[GM_TERMS_OPERATORS_MAX];
     for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
         GM_TRY(terms_read(&broker->ledger.book.assents[i], &signed_by[i]));
-    *lacking = gm_tlog_assent_lacks(newest, wanted, signed_by, broker->ledger.book.assent_count);
+    *lacking =
+        gm_tlog_approvals_missing(newest, wanted, signed_by, broker->ledger.book.assent_count);
     return GM_OK;
 }
 
-static enum gm_status assent_tell(struct gm_broker *broker, uint64_t lacking)
+static enum gm_status missing_signatures_warn(struct gm_broker *broker, uint64_t lacking)
 {
     if (broker->ledger.assent_told)
         return GM_OK;
@@ -193,7 +194,7 @@ static enum gm_status terms_change(struct gm_broker *broker, const struct gm_ter
 
 /* Drops the collected signatures if they are for other terms, as after a restart with other
    options. */
-static enum gm_status assents_review(struct gm_broker *broker, const struct gm_terms *wanted)
+static enum gm_status stale_signatures_drop(struct gm_broker *broker, const struct gm_terms *wanted)
 {
     struct gm_terms_token first;
     if (broker->ledger.book.assent_count == 0)
@@ -209,25 +210,25 @@ static enum gm_status assents_review(struct gm_broker *broker, const struct gm_t
 enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
 {
     const uint64_t now_s = broker->event->now.unix_ms / 1000;
-    const struct gm_terms wanted = terms_wanted(broker);
+    const struct gm_terms wanted = terms_from_options(broker);
     const bool begins = broker->ledger.book.terms.size_bytes == 0;
     struct gm_terms_token newest, next;
     uint64_t lacking = 0;
     if (begins && wanted.price == 0)
         return GM_OK;
-    GM_TRY(assents_review(broker, &wanted));
-    GM_TRY(newest_read(broker, &newest));
+    GM_TRY(stale_signatures_drop(broker, &wanted));
+    GM_TRY(newest_terms_read(broker, &newest));
     const bool changes = begins || !gm_terms_equal(&wanted, &newest.terms);
     if (changes)
         GM_TRY(assents_lacking(broker, &newest.terms, &wanted, &lacking));
     if (lacking > 0)
-        GM_TRY(assent_tell(broker, lacking));
+        GM_TRY(missing_signatures_warn(broker, lacking));
     else if (changes)
         GM_TRY(terms_change(broker, &wanted,
                             begins ? now_s : now_s + broker->config.notice_ms / 1000));
     GM_TRY(terms_read(&broker->ledger.book.terms_next, &next));
     return broker->ledger.book.terms_next.size_bytes != 0 && next.from_s <= now_s
-               ? terms_hold(broker, &next.terms)
+               ? terms_activate(broker, &next.terms)
                : GM_OK;
 }
 
@@ -235,11 +236,11 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
 
 enum gm_status gm_broker_proposed_ask(struct gm_broker *broker)
 {
-    const struct gm_terms wanted = terms_wanted(broker);
+    const struct gm_terms wanted = terms_from_options(broker);
     struct gm_message reply = {.type = GM_MESSAGE_PROPOSED};
     struct gm_terms_token newest;
     struct gm_buf token;
-    GM_TRY(newest_read(broker, &newest));
+    GM_TRY(newest_terms_read(broker, &newest));
     GM_TRY(assents_lacking(broker, &newest.terms, &wanted, &reply.proposed.lacking));
     if (reply.proposed.lacking == 0 || gm_terms_equal(&wanted, &newest.terms))
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
@@ -258,10 +259,10 @@ static bool is_operator(const struct gm_terms *terms, const struct gm_key_public
 
 enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_assent *assent)
 {
-    const struct gm_terms wanted = terms_wanted(broker);
+    const struct gm_terms wanted = terms_from_options(broker);
     struct gm_terms_token newest, said, other;
     struct gm_error err;
-    GM_TRY(newest_read(broker, &newest));
+    GM_TRY(newest_terms_read(broker, &newest));
     const enum gm_status status = gm_terms_token_open(&said, assent->token, &err);
     if (status != GM_OK)
         return gm_broker_refuse(broker, status, err.text);
@@ -270,7 +271,7 @@ enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_as
                                 "only an operator named in the current terms may sign new ones");
     if (said.from_s != 0 || !gm_terms_equal(&said.terms, &wanted))
         return gm_broker_refuse(broker, GM_STALE, "these are not the terms that are proposed");
-    GM_TRY(assents_review(broker, &wanted));
+    GM_TRY(stale_signatures_drop(broker, &wanted));
     for (size_t i = 0; i < broker->ledger.book.assent_count; i++) {
         GM_TRY(terms_read(&broker->ledger.book.assents[i], &other));
         if (gm_key_public_equal(&other.broker, &said.broker))

@@ -23,9 +23,9 @@ static uint64_t left_bytes(const struct gm_broker *broker, const struct gm_broke
                : day_bytes - (used->bytes - (uint64_t)drained_bytes);
 }
 
-static enum gm_status spend(const struct gm_broker *broker, struct gm_broker_allowance *used,
-                            uint64_t size_bytes, uint64_t mono_ms, const char *verb,
-                            struct gm_error *err)
+static enum gm_status allowance_spend(const struct gm_broker *broker,
+                                      struct gm_broker_allowance *used, uint64_t size_bytes,
+                                      uint64_t mono_ms, const char *verb, struct gm_error *err)
 {
     const uint64_t day_bytes = broker->config.quotas.base_bytes_per_day;
     const uint64_t left = left_bytes(broker, used, mono_ms);
@@ -41,9 +41,10 @@ static enum gm_status spend(const struct gm_broker *broker, struct gm_broker_all
 
 /* Whether the key is exempt from the allowance, because the operator knows it or it has paid a
    deposit. */
-static bool is_vouched_for(const struct gm_broker *broker, const struct gm_key_public *key)
+static bool is_exempt_from_allowance(const struct gm_broker *broker,
+                                     const struct gm_key_public *key)
 {
-    const size_t at = gm_broker_buyer_place(broker, key);
+    const size_t at = gm_broker_buyer_index(broker, key);
     const struct gm_broker_buyer *buyer = at < broker->buyers.count ? broker->buyers.at[at] : NULL;
     return gm_broker_is_house(broker, key) || gm_broker_member_find(broker, key) != NULL ||
            gm_key_public_equal(key, &broker->config.key->public_key) ||
@@ -54,12 +55,12 @@ static bool is_vouched_for(const struct gm_broker *broker, const struct gm_key_p
 enum gm_status gm_broker_base_fetch(struct gm_broker *broker, const struct gm_key_public *key,
                                     uint64_t size_bytes, uint64_t mono_ms, struct gm_error *err)
 {
-    if (is_vouched_for(broker, key))
+    if (is_exempt_from_allowance(broker, key))
         return GM_OK;
     if (gm_broker_price(broker) != 0 && gm_broker_is_anonymous(broker, key) &&
         gm_broker_balance(broker, gm_broker_account_free(broker, key)) == 0)
         return gm_error_set(err, GM_LIMIT, "it fetches no base for a key without credits");
-    return spend(broker, &broker->bases_fetched, size_bytes, mono_ms, "fetches", err);
+    return allowance_spend(broker, &broker->bases_fetched, size_bytes, mono_ms, "fetches", err);
 }
 
 static bool is_base_of(const struct gm_broker_job *job, const struct gm_hash *root)
@@ -93,9 +94,9 @@ enum gm_status gm_broker_base_send(struct gm_broker *broker, const struct gm_key
                                    const struct gm_hash *root, uint64_t size_bytes,
                                    uint64_t mono_ms, struct gm_error *err)
 {
-    if (is_vouched_for(broker, key) || !reads_base(broker, key, root))
+    if (is_exempt_from_allowance(broker, key) || !reads_base(broker, key, root))
         return GM_OK;
-    return spend(broker, &broker->bases_sent, size_bytes, mono_ms, "sends", err);
+    return allowance_spend(broker, &broker->bases_sent, size_bytes, mono_ms, "sends", err);
 }
 
 bool gm_broker_base_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -105,5 +106,5 @@ bool gm_broker_base_withheld(const struct gm_broker *broker, const struct gm_bro
     return job->sizes.frozen_bytes > left && !(request->has_hub && job->base.named) &&
            !gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job) &&
            !gm_broker_is_established(broker, job, &request->key) &&
-           !is_vouched_for(broker, &request->key);
+           !is_exempt_from_allowance(broker, &request->key);
 }

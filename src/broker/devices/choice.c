@@ -71,7 +71,7 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
     if ((gm_fit_recipe_features(&job->recipe) & ~features) != 0)
         return false;
     for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
-        const enum gm_broker_lack lack = gm_fit_segment_runs(&job->sizes, kind)
+        const enum gm_broker_lack lack = gm_fit_segment_has_task_kind(&job->sizes, kind)
                                              ? gm_broker_lacks(broker, job, kind, request)
                                              : GM_BROKER_LACKS_NOTHING;
         if (lack != GM_BROKER_LACKS_NOTHING && lack != GM_BROKER_LACKS_LINE)
@@ -137,7 +137,7 @@ double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct 
 
 /* ---- second runs ---- */
 
-static uint64_t nano_of(uint64_t flops, uint64_t price)
+static uint64_t flops_cost_nano(uint64_t flops, uint64_t price)
 {
     uint64_t rest = 0;
     return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
@@ -146,17 +146,19 @@ static uint64_t nano_of(uint64_t flops, uint64_t price)
 uint64_t gm_broker_steps_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
                               uint64_t price)
 {
-    return nano_of(gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count),
-                   price);
+    return flops_cost_nano(
+        gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count), price);
 }
 
-bool gm_broker_second_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment)
+bool gm_broker_second_run_affordable(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment)
 {
-    const uint64_t flops = gm_broker_second_flops(job, segment);
-    const uint64_t there =
-        gm_broker_second_reserved(job, segment) ? nano_of(flops, segment->lease->price) : 0;
-    const uint64_t needed = nano_of(flops, gm_broker_segment_price(broker, job));
+    const uint64_t flops = gm_broker_second_run_flops(job, segment);
+    const uint64_t there = gm_broker_second_run_needs_reserve(job, segment)
+                               ? flops_cost_nano(flops, segment->lease->price)
+                               : 0;
+    const uint64_t needed = flops_cost_nano(flops, gm_broker_segment_price(broker, job));
     return needed <= there || needed - there <= gm_broker_spare_nano(broker, job);
 }
 
@@ -167,15 +169,16 @@ bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broke
     /* A segment computed on several devices is longer. It counts as one device's, so that its
        length cannot rule out a checker that could replay that. */
     const double flops =
-        (double)gm_broker_segment_flops(job, segment) / gm_broker_run_gain(broker, job, segment);
+        (double)gm_broker_segment_flops(job, segment) / gm_broker_run_speedup(broker, job, segment);
     return flops_per_s >= 0 &&
-           gm_fit_replay(flops_per_s, gm_broker_pace(broker, job, &lease->key, lease->slot), flops,
-                         broker->config.segment_ms);
+           gm_fit_replay_is_timely(flops_per_s,
+                                   gm_broker_pace(broker, job, &lease->key, lease->slot), flops,
+                                   broker->config.segment_ms);
 }
 
 /* ---- all slots ---- */
 
-static bool is_lacking(enum gm_broker_lack lack)
+static bool lack_is_lasting(enum gm_broker_lack lack)
 {
     return lack != GM_BROKER_LACKS_NOTHING && lack != GM_BROKER_LACKS_LINE &&
            lack != GM_BROKER_LACKS_LUCK;
@@ -188,7 +191,7 @@ static bool runs_all_tasks(const struct gm_broker *broker, const struct gm_broke
 {
     for (enum gm_task_kind kind = GM_TASK_REDUCE; kind <= GM_TASK_EVALUATE; kind++) {
         if (job->sizes.memory[kind].plain_bytes != 0 &&
-            is_lacking(gm_broker_lacks(broker, job, kind, request)))
+            lack_is_lasting(gm_broker_lacks(broker, job, kind, request)))
             return false;
     }
     return true;
@@ -201,9 +204,9 @@ static struct gm_mode_device device_describe(const struct gm_broker *broker,
     const enum gm_broker_lack lack = gm_broker_lacks(broker, job, GM_TASK_GRADIENT, request);
     return (struct gm_mode_device){
         .trusted = request->house,
-        .fits_shards = !is_lacking(lack),
+        .fits_shards = !lack_is_lasting(lack),
         .fits_the_rest = request->house && runs_all_tasks(broker, job, request),
-        .gain = gm_broker_group_gain(broker, job, request),
+        .gain = gm_broker_group_speedup(broker, job, request),
         .uploads_slowly = lack == GM_BROKER_LACKS_LINE,
         .fits_segments =
             gm_segment_suits(&job->recipe) && gm_broker_segment_fits(broker, job, request),
@@ -236,8 +239,8 @@ static double step_delivery_ms(const struct gm_broker *broker, const struct gm_b
            gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes);
 }
 
-static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *job,
-                         const struct gm_broker_parked *request, double rate)
+static void segment_supply_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                               const struct gm_broker_parked *request, double rate)
 {
     struct gm_broker_job_supply *supply = &job->segments.supply;
     supply->eligible_mono_ms = broker->event->now.mono_ms;
@@ -265,12 +268,12 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
     }
     supply->idle_rate = fmax(supply->idle_rate, rate);
     supply->established_count += proven;
-    const double gain = proven ? gm_broker_group_gain(broker, job, request) : 1;
+    const double gain = proven ? gm_broker_group_speedup(broker, job, request) : 1;
     supply->group_rate = fmax(supply->group_rate, gain > 1 ? rate * gain : 0);
 }
 
-static void provider_add(const struct gm_broker *broker, struct gm_broker_job *job,
-                         const struct gm_broker_parked *request)
+static void shard_supply_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                             const struct gm_broker_parked *request)
 {
     double *least_ms = &job->segments.supply.provider_shard_ms;
     const double ms = gm_broker_provider_shard_ms(broker, job, request);
@@ -293,7 +296,7 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
         .eligible_mono_ms = supply->eligible_mono_ms == 0 || gm_broker_segment_tip(job) != NULL
                                 ? now
                                 : supply->eligible_mono_ms};
-    gm_broker_panel_update(broker, job);
+    gm_broker_nan_panel_update(broker, job);
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
@@ -302,9 +305,9 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
             const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
             const struct gm_mode_device device = device_describe(broker, job, &request);
             gm_mode_capacity_add(capacity, &job->sizes, &device);
-            provider_add(broker, job, &request);
+            shard_supply_add(broker, job, &request);
             if (device.fits_segments)
-                eligible_add(broker, job, &request, device.flops_per_s);
+                segment_supply_add(broker, job, &request, device.flops_per_s);
         }
     }
     supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);

@@ -38,8 +38,9 @@ uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm
 uint64_t gm_broker_steps_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
                               uint64_t price);
 /* Whether the budget covers a second run of the segment now. */
-bool gm_broker_second_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment);
+bool gm_broker_second_run_affordable(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment);
 /* Whether a device of this speed can replay the segment in time. A speed of -1 means no device. */
 bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_segment *segment, double flops_per_s);

@@ -12,8 +12,8 @@ enum { TURN_DOWNLOADS = 10, UNUSED_HEARTBEATS = 6 };
 
 /* Returns the list of jobs that the worker has cached. Its devices share one disk, so the list is
    kept at its first slot. */
-static struct gm_broker_cached *cached_of(const struct gm_broker *broker,
-                                          const struct gm_broker_parked *request)
+static struct gm_broker_cached *cached_jobs_of(const struct gm_broker *broker,
+                                               const struct gm_broker_parked *request)
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     if (peer == NULL || request->house || request->disk_bytes == 0)
@@ -72,7 +72,7 @@ static bool is_in_use(const struct gm_broker *broker, const struct gm_key_public
 bool gm_broker_disk_is_taken(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request)
 {
-    const struct gm_broker_cached *cached = cached_of(broker, request);
+    const struct gm_broker_cached *cached = cached_jobs_of(broker, request);
     if (cached == NULL || job->recipe.site_count > 0)
         return false;
     const uint32_t evicted = evicted_set(broker, job, cached, request->disk_bytes);
@@ -94,7 +94,7 @@ void gm_broker_disk_note(struct gm_broker *broker, const struct gm_broker_job *j
                          const struct gm_broker_parked *request)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
-    struct gm_broker_cached *cached = cached_of(broker, request);
+    struct gm_broker_cached *cached = cached_jobs_of(broker, request);
     if (cached == NULL)
         return;
     const uint32_t evicted = evicted_set(broker, job, cached, request->disk_bytes);

@@ -22,7 +22,7 @@ static const uint32_t VERSION_1 = 1u << GM_PROFILE_TENSOR25_1 | 1u << GM_PROFILE
 
 /* Whether it is unknown if an older worker's device has tensor cores. Only HELLO says so, and a
    restarted broker has not received it. */
-static bool cores_unknown(const struct gm_broker_slot *slot, uint32_t profiles)
+static bool tensor_cores_unknown(const struct gm_broker_slot *slot, uint32_t profiles)
 {
     const uint64_t told = slot->features & (GM_FEATURE_NATIVE | GM_FEATURE_TENSOR_2);
     return !slot->greeted && told == GM_FEATURE_NATIVE && (profiles & VERSION_1) != 0;
@@ -33,7 +33,8 @@ static bool cores_unknown(const struct gm_broker_slot *slot, uint32_t profiles)
    results are sometimes wrong through nobody's fault. */
 static bool may_miscompute(const struct gm_broker_slot *slot, uint32_t profiles)
 {
-    return cores_unknown(slot, profiles) || ((profiles & VERSION_1) >> slot->native & 1) != 0;
+    return tensor_cores_unknown(slot, profiles) ||
+           ((profiles & VERSION_1) >> slot->native & 1) != 0;
 }
 
 bool gm_broker_knows(const struct gm_broker_slot *slot, const struct gm_op_set *operations,
@@ -85,7 +86,7 @@ bool gm_broker_needs_hello(const struct gm_broker *broker, const struct gm_broke
     uint32_t profiles = broker->index.archive_profiles;
     for (size_t i = 0; i < broker->index.active_count; i++)
         profiles |= broker->index.active[i]->needs.profiles[GM_TASK_GRADIENT];
-    return peer != NULL && cores_unknown(&peer->slots[request->slot], profiles);
+    return peer != NULL && tensor_cores_unknown(&peer->slots[request->slot], profiles);
 }
 
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -102,7 +103,7 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
         gm_broker_slot_backs_off(slot, job, broker->event->now.mono_ms))
         return GM_BROKER_LACKS_LUCK;
     const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
-    if (gm_broker_is_sites(job, kind) && !gm_broker_at_site(broker, job, request))
+    if (gm_broker_is_sites(job, kind) && !gm_broker_slot_serves_site(broker, job, request))
         return GM_BROKER_LACKS_DATA;
     if (profile != GM_PROFILE_PRIVATE && (request->profiles >> gm_profile_offer(profile) & 1) == 0)
         return GM_BROKER_LACKS_PROFILE;
@@ -143,9 +144,10 @@ void gm_broker_model_note(struct gm_broker_peer *peer, const struct gm_broker_jo
     peer->models[0] = job->recipe.frozen[0];
 }
 
-static void lack_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
-                      const struct gm_broker_job *job, enum gm_task_kind kind,
-                      char out[static GM_WIRE_TEXT_MAX])
+static void lack_reason_write(const struct gm_broker *broker,
+                              const struct gm_broker_parked *request,
+                              const struct gm_broker_job *job, enum gm_task_kind kind,
+                              char out[static GM_WIRE_TEXT_MAX])
 {
     static const char *const begin = "no ready task fits this worker; the others";
     const size_t size = GM_WIRE_TEXT_MAX;
@@ -210,7 +212,8 @@ static void segment_lack_text(const struct gm_broker *broker,
 {
     static const char *const begin = "no ready task fits this worker; a job runs in segments";
     const size_t size = GM_WIRE_TEXT_MAX;
-    const uint64_t held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
+    const uint64_t held_bytes =
+        gm_fit_segment_host_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
     struct gm_broker_parked roomy = *request;
     roomy.memory_bytes = UINT64_MAX;
     if (request->segment_bytes == 0)
@@ -229,7 +232,7 @@ static void segment_lack_text(const struct gm_broker *broker,
                  begin, (unsigned long long)(request->memory_bytes >> 20));
     else if (gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_NOTHING &&
              gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_LINE)
-        lack_text(broker, &roomy, job, GM_TASK_GRADIENT, out);
+        lack_reason_write(broker, &roomy, job, GM_TASK_GRADIENT, out);
     else
         snprintf(out, size, "%s, which need a faster device or a newer gradmill here", begin);
 }
@@ -279,7 +282,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
                     GM_BROKER_LACKS_NOTHING)
                 continue;
             least_bytes = bytes;
-            lack_text(broker, request, job, (enum gm_task_kind)kind, out);
+            lack_reason_write(broker, request, job, (enum gm_task_kind)kind, out);
         }
     }
 }

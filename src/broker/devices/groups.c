@@ -71,8 +71,8 @@ static bool has_faulty_device(const struct gm_broker_peer *peer)
 
 /* Returns the speedup that the slot gets from its group. A worker divides its devices evenly among
    its segments, and devices that it has claimed but not used do not count. */
-static double slot_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_peer *peer, uint32_t slot, double gain_max)
+static double slot_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_peer *peer, uint32_t slot, double gain_max)
 {
     uint32_t devices =
         gm_broker_group_count(broker, peer, slot) / (1 + runs_count(broker, peer, slot, 0));
@@ -82,7 +82,7 @@ static double slot_gain(const struct gm_broker *broker, const struct gm_broker_j
         return 1;
     const struct gm_group_step step = gm_group_step_make(
         &job->recipe, &job->sizes, gm_broker_pace(broker, job, &peer->key, slot));
-    return gm_group_gain(&step, gm_group_size(&step, devices, gain_max));
+    return gm_group_speedup(&step, gm_group_size(&step, devices, gain_max));
 }
 
 /* Returns the key that repeats the steps of the worker `first` to check them, as far as that is
@@ -101,8 +101,8 @@ static const struct gm_key_public *twin_key(const struct gm_broker_job *job,
 
 /* Returns the largest useful speedup for a slot that computes the job's steps, given the speed of
    the key that repeats them. */
-static double gain_max(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       const struct gm_key_public *key, uint32_t slot)
+static double useful_speedup_max(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_key_public *key, uint32_t slot)
 {
     if (job->recipe.replicate_ppm != GM_PPM || !gm_broker_unit(job)->chained ||
         gm_broker_is_house(broker, key))
@@ -112,49 +112,50 @@ static double gain_max(const struct gm_broker *broker, const struct gm_broker_jo
     for (uint32_t i = 0; twin != NULL && i < GM_SLOTS_MAX; i++) {
         if (is_connected(broker, twin, i))
             twin_rate = fmax(twin_rate, gm_broker_pace(broker, job, &twin->key, i) *
-                                            slot_gain(broker, job, twin, i, INFINITY));
+                                            slot_speedup(broker, job, twin, i, INFINITY));
     }
-    return gm_group_gain_beside(gm_broker_pace(broker, job, key, slot), twin_rate);
+    return gm_group_speedup_max_with_twin(gm_broker_pace(broker, job, key, slot), twin_rate);
 }
 
-double gm_broker_group_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_parked *request)
+double gm_broker_group_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_parked *request)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     if (peer == NULL || peer->slots[request->slot].group == 0)
         return 1;
-    return slot_gain(broker, job, peer, request->slot,
-                     gain_max(broker, job, &request->key, request->slot));
+    return slot_speedup(broker, job, peer, request->slot,
+                        useful_speedup_max(broker, job, &request->key, request->slot));
 }
 
 /* ---- the devices of one running segment ---- */
 
-static struct gm_group_step run_step(const struct gm_broker *broker,
-                                     const struct gm_broker_job *job,
-                                     const struct gm_broker_segment *run)
+static struct gm_group_step run_group_step_make(const struct gm_broker *broker,
+                                                const struct gm_broker_job *job,
+                                                const struct gm_broker_segment *run)
 {
     return gm_group_step_make(&job->recipe, &job->sizes,
                               gm_broker_pace(broker, job, &run->lease->key, run->lease->slot));
 }
 
-double gm_broker_run_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_broker_segment *run)
+double gm_broker_run_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *run)
 {
     if (run == NULL || run->device_count < 2)
         return 1;
-    const struct gm_group_step step = run_step(broker, job, run);
-    return gm_group_gain(&step, run->device_count);
+    const struct gm_group_step step = run_group_step_make(broker, job, run);
+    return gm_group_speedup(&step, run->device_count);
 }
 
-struct gm_group_use gm_broker_run_use(const struct gm_broker *broker,
-                                      const struct gm_broker_job *job,
-                                      const struct gm_broker_segment *run, uint32_t offered)
+struct gm_group_use gm_broker_run_group_use(const struct gm_broker *broker,
+                                            const struct gm_broker_job *job,
+                                            const struct gm_broker_segment *run, uint32_t offered)
 {
-    const struct gm_group_step step = run_step(broker, job, run);
-    return gm_group_use_make(&job->recipe, &step, offered,
-                             run->plan.purpose == GM_SEGMENT_TRAIN
-                                 ? gain_max(broker, job, &run->lease->key, run->lease->slot)
-                                 : INFINITY);
+    const struct gm_group_step step = run_group_step_make(broker, job, run);
+    return gm_group_use_make(
+        &job->recipe, &step, offered,
+        run->plan.purpose == GM_SEGMENT_TRAIN
+            ? useful_speedup_max(broker, job, &run->lease->key, run->lease->slot)
+            : INFINITY);
 }
 
 /* A dispute's rerun gets one device, since its outcome must not depend on several. So does a
@@ -167,7 +168,7 @@ uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
     const bool alone =
         peer == NULL || run->plan.purpose == GM_SEGMENT_DISPUTE || has_faulty_device(peer);
     const struct gm_broker_job *job = gm_broker_job_find(broker, &run->lease->job);
-    return alone ? 1 : gm_broker_run_use(broker, job, run, GM_SLOTS_MAX).used;
+    return alone ? 1 : gm_broker_run_group_use(broker, job, run, GM_SLOTS_MAX).used;
 }
 
 /* A segment's first step says nothing about the group's size, since it may load the base model and

@@ -19,17 +19,17 @@ bool gm_broker_group_is_at_work(const struct gm_broker *broker, const struct gm_
 
 /* Returns the speedup expected from the idle devices of the slot's group, if the slot ran the job's
    next segment now. */
-double gm_broker_group_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_parked *request);
+double gm_broker_group_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_parked *request);
 /* Returns the run's speedup from the devices that its worker says it uses. A measured rate is
    divided by this, so a key that overstates their number only makes its device seem slower. */
-double gm_broker_run_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_broker_segment *run);
+double gm_broker_run_speedup(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *run);
 /* Returns how many of `offered` devices would speed up the run, and how many of those it may
    use. */
-struct gm_group_use gm_broker_run_use(const struct gm_broker *broker,
-                                      const struct gm_broker_job *job,
-                                      const struct gm_broker_segment *run, uint32_t offered);
+struct gm_group_use gm_broker_run_group_use(const struct gm_broker *broker,
+                                            const struct gm_broker_job *job,
+                                            const struct gm_broker_segment *run, uint32_t offered);
 /* Returns the largest number of devices that the run may use now. */
 uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
                                    const struct gm_broker_segment *run);

@@ -119,8 +119,8 @@ static void state_join(struct gm_machine_state *whole, struct gm_machine_state p
         *whole = (struct gm_machine_state){part.activity, part.why, part.label, false};
 }
 
-static void reported_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                         uint64_t mono_ms, struct gm_broker_machines *out)
+static void reported_machines_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                  uint64_t mono_ms, struct gm_broker_machines *out)
 {
     for (size_t i = 0; i < peer->machine_count; i++) {
         const struct gm_broker_machine *machine = &peer->machines[i];
@@ -143,8 +143,9 @@ static bool is_unreported(const struct gm_broker *broker, const struct gm_broker
 
 /* Adds the machines that have sent no report. Their devices are grouped by `slot_first`, which is
    the same for all devices of one worker. */
-static void unreported_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                           uint64_t mono_ms, struct gm_broker_machines *out)
+static void unreported_machines_add(const struct gm_broker *broker,
+                                    const struct gm_broker_peer *peer, uint64_t mono_ms,
+                                    struct gm_broker_machines *out)
 {
     struct gm_machine_state *by_first[GM_SLOTS_MAX] = {NULL};
     for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
@@ -157,8 +158,8 @@ static void unreported_add(const struct gm_broker *broker, const struct gm_broke
     }
 }
 
-static const char *farewell_of(const struct gm_broker_presence *presence,
-                               const struct gm_broker_member *member, bool awaited)
+static const char *exit_reason_of(const struct gm_broker_presence *presence,
+                                  const struct gm_broker_member *member, bool awaited)
 {
     if (presence->seen_unix_ms == 0)
         return "";
@@ -178,10 +179,10 @@ struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
                          mono_ms < broker->loaded_mono_ms + GM_PRESENCE_MS_MAX;
     struct gm_broker_machines all = {
         .whole = {.activity = GM_ACTIVITY_GONE,
-                  .why = farewell_of(presence, gm_broker_member_record(broker, key), awaited)}};
+                  .why = exit_reason_of(presence, gm_broker_member_record(broker, key), awaited)}};
     if (peer != NULL) {
-        reported_add(broker, peer, mono_ms, &all);
-        unreported_add(broker, peer, mono_ms, &all);
+        reported_machines_add(broker, peer, mono_ms, &all);
+        unreported_machines_add(broker, peer, mono_ms, &all);
     }
     for (size_t i = 0; i < all.count; i++)
         state_join(&all.whole, all.at[i]);
@@ -253,8 +254,9 @@ void gm_broker_machine_note(const struct gm_broker *broker, struct gm_broker_pee
 /* Assigns the unreported devices to a machine that exits before its first report, as can happen
    just after the broker's restart. Any that belong to another machine come back when they are next
    heard. */
-static void unreported_adopt(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                             struct gm_broker_machine *machine)
+static void unreported_devices_assign(const struct gm_broker *broker,
+                                      const struct gm_broker_peer *peer,
+                                      struct gm_broker_machine *machine)
 {
     static const uint8_t none[GM_SLOTS_MAX];
     if (memcmp(machine->slots, none, sizeof none) != 0)
@@ -273,7 +275,7 @@ void gm_broker_machine_leave(const struct gm_broker *broker, struct gm_broker_pe
     if (farewell->machine == 0)
         return;
     struct gm_broker_machine *machine = machine_get(peer, farewell->machine, farewell->label);
-    unreported_adopt(broker, peer, machine);
+    unreported_devices_assign(broker, peer, machine);
     machine->left = true;
     machine->due_mono_ms = broker->event->now.mono_ms;
     gm_plain_copy(machine->why, sizeof machine->why, farewell->text);

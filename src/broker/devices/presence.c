@@ -149,7 +149,7 @@ enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_brok
 
 /* Timestamps the slots whose requests wait for a task, so that a device does not seem gone between
    the reply to a long poll and its next request. */
-static void parked_note(struct gm_broker *broker)
+static void waiting_slots_touch(struct gm_broker *broker)
 {
     for (size_t i = 0; i < broker->parked_count; i++) {
         struct gm_broker_peer *peer = gm_broker_peer_find(broker, &broker->parked[i].key);
@@ -161,7 +161,7 @@ static void parked_note(struct gm_broker *broker)
 enum gm_status gm_broker_presence_tick(struct gm_broker *broker)
 {
     const uint64_t passed_ms = broker->event->now.mono_ms - broker->presence_mono_ms;
-    parked_note(broker);
+    waiting_slots_touch(broker);
     if (passed_ms < SAMPLE_MS)
         return GM_OK;
     broker->presence_mono_ms += passed_ms;

@@ -17,8 +17,8 @@ enum { NATIVE_TIMES_MAX = 32 };
 /* Returns the slot's rate on tensor cores. A proof of capacity spends a third of its time on random
    numbers and hashing, so it proves about half the rate. Without one, the rate in f32 bounds the
    claim. */
-static uint64_t cores_rate(const struct gm_broker_slot *slot, const struct gm_broker_proven *proven,
-                           uint64_t f32_per_s)
+static uint64_t tensor_core_rate(const struct gm_broker_slot *slot,
+                                 const struct gm_broker_proven *proven, uint64_t f32_per_s)
 {
     const uint64_t claimed =
         slot->native_flops_claimed != 0 ? slot->native_flops_claimed : f32_per_s;
@@ -58,7 +58,7 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
     const bool is_gpu = claimed >= GPU_FLOPS_PER_S || f32_per_s >= GPU_FLOPS_PER_S;
     if (peer->slots[slot].native != profile)
         return f32_per_s / (is_gpu ? EMULATION_GPU : EMULATION_CPU);
-    return cores_rate(&peer->slots[slot], proven, f32_per_s);
+    return tensor_core_rate(&peer->slots[slot], proven, f32_per_s);
 }
 
 uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_public *key,

@@ -23,7 +23,7 @@ enum { WAIT_SEGMENTS = 6 };
 
 static const struct gm_key_public nobody;
 
-uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker)
+uint64_t gm_broker_checker_start_wait_ms(const struct gm_broker *broker)
 {
     return WAIT_SEGMENTS * broker->config.segment_ms + broker->config.lease_ms_min;
 }
@@ -62,8 +62,8 @@ void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key
 
 /* Returns the FLOP/s of the peer's fastest slot that can compute for the job. That is 0 if the
    speed is unknown, and -1 if there is no such slot. */
-static double rate_of(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_broker_peer *peer)
+static double best_slot_rate(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_peer *peer)
 {
     double rate = -1;
     if (peer != NULL && strikes_of(job, &peer->key) >= GM_BROKER_STRIKES_OUT)
@@ -82,16 +82,16 @@ static double rate_of(const struct gm_broker *broker, const struct gm_broker_job
 bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key)
 {
-    return rate_of(broker, job, gm_broker_peer_find(broker, key)) >= 0;
+    return best_slot_rate(broker, job, gm_broker_peer_find(broker, key)) >= 0;
 }
 
 /* ---- keys that serve other jobs ---- */
 
 /* Returns the other running job for which the peer is the standing checker (second key), or
    NULL. */
-static const struct gm_broker_job *seconded_job(const struct gm_broker *broker,
-                                                const struct gm_broker_job *job,
-                                                const struct gm_broker_peer *peer)
+static const struct gm_broker_job *other_checked_job(const struct gm_broker *broker,
+                                                     const struct gm_broker_job *job,
+                                                     const struct gm_broker_peer *peer)
 {
     const struct gm_broker_job *other = gm_broker_job_find(broker, &peer->second_of);
     return other != NULL && other != job && other->segments.count > 0 &&
@@ -102,9 +102,9 @@ static const struct gm_broker_job *seconded_job(const struct gm_broker *broker,
 }
 
 /* Returns the other job of which the slot holds an open segment, or NULL. */
-static const struct gm_broker_id *leased_job(const struct gm_broker *broker,
-                                             const struct gm_broker_job *job,
-                                             const struct gm_broker_parked *request)
+static const struct gm_broker_id *other_leased_job(const struct gm_broker *broker,
+                                                   const struct gm_broker_job *job,
+                                                   const struct gm_broker_parked *request)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
     for (size_t i = 0; i < own.count; i++) {
@@ -121,14 +121,14 @@ static const struct gm_broker_id *leased_job(const struct gm_broker *broker,
 static bool has_free_device(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_peer *peer, double first_claimed)
 {
-    const struct gm_broker_job *seconded = seconded_job(broker, job, peer);
+    const struct gm_broker_job *seconded = other_checked_job(broker, job, peer);
     uint32_t free_count = 0;
     for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
         if (!peer->slots[slot].asked ||
             !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
             continue;
         const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
-        const struct gm_broker_id *leased = leased_job(broker, job, &request);
+        const struct gm_broker_id *leased = other_leased_job(broker, job, &request);
         const double claimed =
             (double)gm_broker_rate_claimed(broker, &peer->key, slot, job->recipe.profile);
         if (leased != NULL && seconded != NULL && gm_broker_id_equal(leased, &seconded->id))
@@ -188,7 +188,7 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
         gm_key_public_equal(&peer->key, lottery->excluded[0]) ||
         gm_key_public_equal(&peer->key, lottery->excluded[1]))
         return false;
-    out->flops_per_s = rate_of(broker, lottery->job, peer);
+    out->flops_per_s = best_slot_rate(broker, lottery->job, peer);
     if (out->flops_per_s < 0 || !has_device_offered(broker, peer))
         return false;
     const struct gm_broker_lease *first = lottery->idle_for;
@@ -218,7 +218,7 @@ static bool has_just_started(const struct gm_broker *broker)
 
 /* Whether draws must wait for known keys to reconnect after the broker's start. Otherwise whoever
    connects first would win. */
-static bool keys_return(const struct gm_broker *broker)
+static bool awaits_reconnecting_keys(const struct gm_broker *broker)
 {
     const struct gm_broker_time now = broker->event->now;
     if (!has_just_started(broker))
@@ -237,8 +237,8 @@ static bool keys_return(const struct gm_broker *broker)
 static struct gm_key_public key_draw(const struct lottery *lottery, enum gm_draw_tier *tier)
 {
     const struct gm_broker *broker = lottery->broker;
-    const struct gm_draw_result result =
-        gm_draw_key(entrant_get, lottery, keys_return(broker) ? 0 : broker->peer_count);
+    const struct gm_draw_result result = gm_draw_checker_key(
+        entrant_get, lottery, awaits_reconnecting_keys(broker) ? 0 : broker->peer_count);
     if (tier != NULL)
         *tier = result.tier;
     return result.tier == GM_DRAW_NOBODY ? nobody : broker->peers[result.index]->key;
@@ -262,7 +262,8 @@ static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
 
 /* ---- the job's second key, which repeats all of its steps ---- */
 
-static bool is_own(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+static bool is_run_by_second_key(const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
 {
     return gm_key_public_equal(&segment->lease->key, &job->segments.second.key);
 }
@@ -273,7 +274,8 @@ static const struct gm_broker_segment *waiting_segment(const struct gm_broker *b
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        if (!is_own(job, segment) && gm_broker_second_wanted(broker, job, segment))
+        if (!is_run_by_second_key(job, segment) &&
+            gm_broker_second_run_wanted(broker, job, segment))
             return segment;
     }
     return NULL;
@@ -303,13 +305,14 @@ static bool is_checking(const struct gm_broker *broker, const struct gm_key_publ
     return false;
 }
 
-uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job)
+uint64_t gm_broker_checker_absence_max_ms(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job)
 {
     return job->segments.second.choice == GM_SECOND_WEIGHTED ? broker->config.segment_ms
                                                              : broker->config.lease_ms_min;
 }
 
-static bool has_failed(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool second_key_has_failed(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_second_key *second = &job->segments.second;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &second->key);
@@ -318,8 +321,8 @@ static bool has_failed(const struct gm_broker *broker, const struct gm_broker_jo
     return (worker != NULL && worker->banned) ||
            (member != NULL && (member->banned || member->removed)) ||
            strikes_of(job, &second->key) >= GM_BROKER_STRIKES_MAX ||
-           now_ms - second->heard_mono_ms > gm_broker_second_away_ms(broker, job) ||
-           now_ms - second->busy_mono_ms > gm_broker_second_wait_ms(broker);
+           now_ms - second->heard_mono_ms > gm_broker_checker_absence_max_ms(broker, job) ||
+           now_ms - second->busy_mono_ms > gm_broker_checker_start_wait_ms(broker);
 }
 
 static void second_key_update(struct gm_broker *broker, struct gm_broker_job *job)
@@ -335,12 +338,12 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
     if (loaded || !needed || is_checking(broker, &second->key))
         second->busy_mono_ms = now_ms;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &second->key);
-    if (peer != NULL && seconded_job(broker, job, peer) == NULL)
+    if (peer != NULL && other_checked_job(broker, job, peer) == NULL)
         /* Setting this here also covers a key that the buyer named, and a restart of the broker. */
         peer->second_of = job->id;
     if (!needed || second->choice == GM_SECOND_NAMED)
         return;
-    const bool vacant = !drawn || has_failed(broker, job);
+    const bool vacant = !drawn || second_key_has_failed(broker, job);
     if (!vacant && !gm_broker_draw_skips(broker, job, &second->key))
         return;
     enum gm_draw_tier tier = GM_DRAW_NEW;
@@ -369,7 +372,7 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
 {
     const struct gm_broker_lease *lease = segment->lease;
     const bool required = segment->second == GM_BROKER_SECOND_REQUIRED;
-    if (required && !is_own(job, segment))
+    if (required && !is_run_by_second_key(job, segment))
         return job->segments.second.key;
     const bool even = required && job->segments.second.choice == GM_SECOND_EVEN;
     const struct gm_key_public idle =
@@ -379,7 +382,7 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
     const struct gm_key_public key = key_draw(
         &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL}, NULL);
-    const double rate = rate_of(broker, job, gm_broker_peer_find(broker, &key));
+    const double rate = best_slot_rate(broker, job, gm_broker_peer_find(broker, &key));
     return gm_broker_second_due(segment) || gm_broker_replay_fits(broker, job, segment, rate)
                ? key
                : nobody;
@@ -393,9 +396,9 @@ static void idler_strike(const struct gm_broker *broker, struct gm_broker_job *j
     if (!segment->owed || segment->second == GM_BROKER_SECOND_REQUIRED)
         return;
     if (gm_broker_is_nobody(&segment->checker) || is_checking(broker, &segment->checker) ||
-        !gm_broker_second_affordable(broker, job, segment)) {
+        !gm_broker_second_run_affordable(broker, job, segment)) {
         segment->drawn_mono_ms = now_ms;
-    } else if (now_ms - segment->drawn_mono_ms > gm_broker_second_wait_ms(broker)) {
+    } else if (now_ms - segment->drawn_mono_ms > gm_broker_checker_start_wait_ms(broker)) {
         if (strikes_of(job, &segment->checker) < GM_BROKER_STRIKES_MAX)
             gm_broker_strike(job, &segment->checker, GM_BROKER_STRIKES_MAX);
         segment->drawn_mono_ms = now_ms;
@@ -406,11 +409,11 @@ static void idler_strike(const struct gm_broker *broker, struct gm_broker_job *j
 
 /* Whether this key, which is past probation, has reproduced the claim that a step yields NaN. With
    NULL, whether any such key has. */
-static bool has_repeated_claim(const struct gm_broker_job *job, const struct gm_key_public *key)
+static bool has_reproduced_nan(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_key_public *own = &job->segments.at[i]->lease->key;
-        if (gm_broker_backs_claim(job, job->segments.at[i]) &&
+        if (gm_broker_run_backs_nan_claim(job, job->segments.at[i]) &&
             (key != NULL ? gm_key_public_equal(own, key)
                          : !gm_key_public_equal(own, &job->segments.claimant)))
             return true;
@@ -426,7 +429,7 @@ bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_br
     const struct gm_broker_segmenting *all = &job->segments;
     if (gm_broker_buyer_trusts(broker, job, key))
         return true;
-    if (gm_key_public_equal(key, &all->claimant) || has_repeated_claim(job, key))
+    if (gm_key_public_equal(key, &all->claimant) || has_reproduced_nan(job, key))
         return false;
     if (gm_broker_is_established(broker, job, key))
         return gm_key_public_among(key, all->supply.panel, all->supply.panel_count);
@@ -441,12 +444,12 @@ static bool claim_awaits_somebody(const struct gm_broker *broker, const struct g
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     for (uint32_t i = 0; i < supply->panel_count; i++) {
-        if (!has_repeated_claim(job, &supply->panel[i]))
+        if (!has_reproduced_nan(job, &supply->panel[i]))
             return true;
     }
     for (size_t i = 0; gm_broker_unit(job)->chained && i < broker->peer_count; i++) {
         if (gm_broker_buyer_trusts(broker, job, &broker->peers[i]->key) &&
-            rate_of(broker, job, broker->peers[i]) >= 0)
+            best_slot_rate(broker, job, broker->peers[i]) >= 0)
             return true;
     }
     return false;
@@ -455,15 +458,15 @@ static bool claim_awaits_somebody(const struct gm_broker *broker, const struct g
 static bool panel_agrees(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
-    if (job->segments.nan_contested || !has_repeated_claim(job, NULL))
+    if (job->segments.nan_contested || !has_reproduced_nan(job, NULL))
         return false;
     if (has_just_started(broker))
         return false; /* Honest keys may not have reconnected yet. */
     return !claim_awaits_somebody(broker, job) ||
-           now_ms - job->step_mono_ms > gm_broker_second_wait_ms(broker);
+           now_ms - job->step_mono_ms > gm_broker_checker_start_wait_ms(broker);
 }
 
-void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job)
+void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
     const struct lottery lottery = {broker, job, &job->id, {&all->claimant, &nobody}, true, NULL};
@@ -474,7 +477,7 @@ void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job
         if (gm_broker_is_nobody(&key))
             break;
         all->supply.panel[all->supply.panel_count++] = key;
-        job->news |= !has_repeated_claim(job, &key);
+        job->news |= !has_reproduced_nan(job, &key);
     }
     if (all->claim == GM_BROKER_CLAIM_OPEN && panel_agrees(broker, job)) {
         all->claim = GM_BROKER_CLAIM_CONFIRMED;
@@ -489,7 +492,7 @@ void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *j
         second_key_update(broker, job);
     for (size_t i = 0; i < job->segments.count; i++) {
         struct gm_broker_segment *segment = job->segments.at[i];
-        if (!gm_broker_second_wanted(broker, job, segment))
+        if (!gm_broker_second_run_wanted(broker, job, segment))
             continue;
         idler_strike(broker, job, segment);
         const struct gm_key_public key = checker_draw(broker, job, segment);

@@ -27,18 +27,19 @@ void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *j
 /* Draws the keys that test a worker's claim that a step yields NaN. Unless the buyer contests the
    claim, it is confirmed once another key has reproduced it and the remaining testers have agreed
    or timed out. */
-void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job);
+void gm_broker_nan_panel_update(const struct gm_broker *broker, struct gm_broker_job *job);
 /* Adds `count` strikes for a failed second run or dispute. A count of 0 clears the key's
    strikes. */
 void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count);
 /* Returns how long a drawn key may take to begin, as it may have its own segment to finish. */
-uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker);
+uint64_t gm_broker_checker_start_wait_ms(const struct gm_broker *broker);
 /* Whether the key may run the step that another key claims to yield NaN. */
 bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key);
 
 /* Returns how long the key drawn to check a job may be absent before another one is drawn. */
-uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job);
+uint64_t gm_broker_checker_absence_max_ms(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job);
 /* Whether the key has a connected device that can run the job, and has lost no dispute in it. */
 bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key);

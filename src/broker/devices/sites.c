@@ -46,14 +46,14 @@ static int compare_before(const void *key, const void *element)
 
 /* Returns the first index of this dataset in the sorted job->federation.sites, or where it would
    be. */
-static size_t place_of(const struct gm_broker_job *job, const struct gm_hash *set)
+static size_t dataset_index(const struct gm_broker_job *job, const struct gm_hash *set)
 {
     int found;
     return gm_list_find((void *const *)job->federation.sites, job->recipe.site_count, set,
                         compare_before, &found);
 }
 
-static bool stands_at(const struct gm_broker_job *job, size_t at, const struct gm_hash *set)
+static bool dataset_is_at(const struct gm_broker_job *job, size_t at, const struct gm_hash *set)
 {
     return at < job->recipe.site_count && gm_hash_equal(job->federation.sites[at], set);
 }
@@ -68,7 +68,7 @@ size_t gm_broker_sites_skip(const struct gm_broker_job *job, size_t at)
 
 /* ---- late sites ---- */
 
-static uint32_t level_count(const struct gm_broker_job *job)
+static uint32_t site_tasks_per_round(const struct gm_broker_job *job)
 {
     return job->recipe.keys != NULL ? 2 : 1;
 }
@@ -86,12 +86,13 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
            (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
 }
 
-static bool stands_in(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_broker_parked *request)
+static bool stands_in_for_late_site(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct gm_broker_parked *request)
 {
     const bool away = job->federation.away_count > 0;
     return gm_broker_is_house(broker, &request->key) &&
-           (is_late(broker, job, 0, away) || is_late(broker, job, level_count(job) - 1, away));
+           (is_late(broker, job, 0, away) ||
+            is_late(broker, job, site_tasks_per_round(job) - 1, away));
 }
 
 static bool has_missed(const struct gm_broker_job *job, uint32_t site)
@@ -149,7 +150,7 @@ static bool is_federated(const struct gm_broker_job *job)
 
 /* Whether the round waits for its quorum: too few sites are present, and none has been given a
    task. */
-static bool is_gathering(const struct gm_broker_job *job)
+static bool awaits_quorum(const struct gm_broker_job *job)
 {
     for (uint32_t i = 0; !job->federation.quorate && i < job->recipe.site_count; i++) {
         const struct gm_broker_task *task =
@@ -165,8 +166,8 @@ static void presence_note(const struct gm_broker *broker, struct gm_broker_job *
 {
     for (uint32_t i = 0; i < request->site_count; i++) {
         const struct gm_hash *set = &request->sites[i];
-        for (size_t at = place_of(job, set);
-             stands_at(job, at, set) && gm_broker_job_admits(broker, job, &request->key); at++)
+        for (size_t at = dataset_index(job, set);
+             dataset_is_at(job, at, set) && gm_broker_job_admits(broker, job, &request->key); at++)
             job->federation.seen_mono_ms[job->federation.sites[at] - job->recipe.sites] =
                 broker->event->now.mono_ms;
     }
@@ -178,7 +179,7 @@ static void quorum_review(const struct gm_broker *broker, struct gm_broker_job *
     uint32_t present = 0;
     for (uint32_t i = 0; i < job->recipe.site_count && present < quorum_of(job); i++)
         present += !is_absent(job, i, now);
-    if (is_gathering(job))
+    if (awaits_quorum(job))
         job->federation.gathered_mono_ms = now;
     job->news |= !job->federation.quorate && present == quorum_of(job);
     job->federation.quorate = present == quorum_of(job);
@@ -223,7 +224,7 @@ static void site_append(char out[static GM_WIRE_TEXT_MAX], uint32_t site, uint32
 bool gm_broker_sites_awaited(const struct gm_broker_job *job, uint64_t mono_ms,
                              char out[static GM_WIRE_TEXT_MAX])
 {
-    if (!is_federated(job) || !is_gathering(job))
+    if (!is_federated(job) || !awaits_quorum(job))
         return false;
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
                    "waits for the sites that have the data: a round needs %u of %u; absent, by "
@@ -254,11 +255,12 @@ void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_
 
 /* Returns the position in the job, counted from 1, of the slot's first dataset that the job uses,
    or 0 if there is none. */
-static size_t set_number(const struct gm_broker_job *job, const struct gm_broker_parked *request)
+static size_t dataset_number(const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request)
 {
     for (uint32_t i = 0; i < request->site_count; i++) {
-        const size_t at = place_of(job, &request->sites[i]);
-        if (stands_at(job, at, &request->sites[i]))
+        const size_t at = dataset_index(job, &request->sites[i]);
+        if (dataset_is_at(job, at, &request->sites[i]))
             return (size_t)(job->federation.sites[at] - job->recipe.sites) + 1;
     }
     return 0;
@@ -266,8 +268,8 @@ static size_t set_number(const struct gm_broker_job *job, const struct gm_broker
 
 /* Writes a dataset's name, from the dataset cards that the site sent with HELLO, one to a line. If
    no card matches, writes the dataset's number. */
-static void set_label(const struct gm_broker_job *job, const struct gm_broker_peer *peer,
-                      size_t number, char out[static GM_CARD_TEXT_SIZE])
+static void dataset_label_write(const struct gm_broker_job *job, const struct gm_broker_peer *peer,
+                                size_t number, char out[static GM_CARD_TEXT_SIZE])
 {
     const size_t size = peer == NULL ? 0 : peer->sites.size_bytes;
     for (size_t at = 0; at < size;) {
@@ -289,7 +291,7 @@ static void set_label(const struct gm_broker_job *job, const struct gm_broker_pe
     (void)snprintf(out, GM_CARD_TEXT_SIZE, "number %zu", number);
 }
 
-static bool knows_v2(const struct gm_broker_peer *peer)
+static bool supports_secagg_v2(const struct gm_broker_peer *peer)
 {
     return peer != NULL && (peer->features & GM_FEATURE_SECAGG_V2) != 0;
 }
@@ -298,7 +300,7 @@ static bool trusted_outdated(const struct gm_broker *broker)
 {
     bool any = false;
     for (size_t i = 0; i < broker->peer_count; i++) {
-        if (broker->peers[i]->house && knows_v2(broker->peers[i]))
+        if (broker->peers[i]->house && supports_secagg_v2(broker->peers[i]))
             return false;
         any = any || broker->peers[i]->house;
     }
@@ -318,12 +320,12 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
     }
     for (size_t i = 0; i < broker->parked_count; i++) {
         const struct gm_broker_parked *request = &broker->parked[i];
-        const size_t number = set_number(job, request);
+        const size_t number = dataset_number(job, request);
         const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
         const bool admitted = gm_broker_job_admits(broker, job, &request->key);
-        if (number > 0 && (!admitted || (v2 && !knows_v2(peer)))) {
+        if (number > 0 && (!admitted || (v2 && !supports_secagg_v2(peer)))) {
             char label[GM_CARD_TEXT_SIZE];
-            set_label(job, peer, number, label);
+            dataset_label_write(job, peer, number, label);
             (void)snprintf(out, GM_WIRE_TEXT_MAX, "dataset %.40s is left out: its worker %s", label,
                            admitted ? lacks : "is not among the job's --workers");
             return true;
@@ -334,21 +336,22 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
 
 /* ---- assigning tasks to sites ---- */
 
-bool gm_broker_site_named(const struct gm_broker_job *job, const struct gm_broker_parked *request)
+bool gm_broker_slot_has_job_dataset(const struct gm_broker_job *job,
+                                    const struct gm_broker_parked *request)
 {
-    return job->loaded && set_number(job, request) > 0;
+    return job->loaded && dataset_number(job, request) > 0;
 }
 
-bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       const struct gm_broker_parked *request)
+bool gm_broker_slot_serves_site(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_parked *request)
 {
-    return set_number(job, request) > 0 || stands_in(broker, job, request);
+    return dataset_number(job, request) > 0 || stands_in_for_late_site(broker, job, request);
 }
 
-static struct gm_broker_task *own_pick(const struct gm_broker_job *job, const struct gm_hash *set,
-                                       uint32_t level)
+static struct gm_broker_task *dataset_task_pick(const struct gm_broker_job *job,
+                                                const struct gm_hash *set, uint32_t level)
 {
-    for (size_t at = place_of(job, set); stands_at(job, at, set); at++) {
+    for (size_t at = dataset_index(job, set); dataset_is_at(job, at, set); at++) {
         const uint32_t shard = (uint32_t)(job->federation.sites[at] - job->recipe.sites);
         struct gm_broker_task *task = gm_broker_task_find(
             job, (struct gm_task_id){GM_TASK_GRADIENT, job->step, level, shard});
@@ -358,8 +361,8 @@ static struct gm_broker_task *own_pick(const struct gm_broker_job *job, const st
     return NULL;
 }
 
-static struct gm_broker_task *late_pick(const struct gm_broker *broker,
-                                        const struct gm_broker_job *job)
+static struct gm_broker_task *late_site_task_pick(const struct gm_broker *broker,
+                                                  const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->task_count; i++) {
         struct gm_broker_task *task = job->tasks[i];
@@ -375,14 +378,14 @@ struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
                                            const struct gm_broker_job *job,
                                            const struct gm_broker_parked *request)
 {
-    if (is_gathering(job))
+    if (awaits_quorum(job))
         return NULL;
-    for (uint32_t level = 0; level < level_count(job); level++) {
+    for (uint32_t level = 0; level < site_tasks_per_round(job); level++) {
         for (uint32_t i = 0; i < request->site_count; i++) {
-            struct gm_broker_task *task = own_pick(job, &request->sites[i], level);
+            struct gm_broker_task *task = dataset_task_pick(job, &request->sites[i], level);
             if (task != NULL)
                 return task;
         }
     }
-    return stands_in(broker, job, request) ? late_pick(broker, job) : NULL;
+    return stands_in_for_late_site(broker, job, request) ? late_site_task_pick(broker, job) : NULL;
 }

@@ -25,10 +25,11 @@ static inline bool gm_broker_is_sites(const struct gm_broker_job *job, enum gm_t
 size_t gm_broker_sites_skip(const struct gm_broker_job *job, size_t at);
 
 /* Whether the requesting slot has one of the job's datasets. */
-bool gm_broker_site_named(const struct gm_broker_job *job, const struct gm_broker_parked *request);
+bool gm_broker_slot_has_job_dataset(const struct gm_broker_job *job,
+                                    const struct gm_broker_parked *request);
 /* Whether the slot has one of the job's datasets, or is trusted and may report for a late site. */
-bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       const struct gm_broker_parked *request);
+bool gm_broker_slot_serves_site(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_parked *request);
 /* Returns a ready task for one of the slot's datasets or, to a trusted worker, the task of a late
    site. Returns NULL if there is none, or if the round awaits its quorum. */
 struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,

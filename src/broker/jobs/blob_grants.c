@@ -47,8 +47,8 @@ static bool has_output(const struct gm_broker *broker, const struct gm_broker_le
 
 /* Returns whether one of the key's attested results still waits for the upload of this blob. With
    `note`, the blob is also marked as uploaded. */
-static bool results_note(struct gm_broker *broker, const struct gm_key_public *key,
-                         const struct gm_hash *root, bool note)
+static bool results_await_blob(struct gm_broker *broker, const struct gm_key_public *key,
+                               const struct gm_hash *root, bool note)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
     bool news = false;
@@ -66,8 +66,8 @@ static bool results_note(struct gm_broker *broker, const struct gm_key_public *k
     return news;
 }
 
-static bool stage_awaits(const struct gm_broker *broker, const struct gm_key_public *key,
-                         const struct gm_hash *root)
+static bool staged_upload_is_pending(const struct gm_broker *broker,
+                                     const struct gm_key_public *key, const struct gm_hash *root)
 {
     const struct gm_broker_staged *staged = gm_broker_staged_find(broker, key, root);
     return staged != NULL && staged->awaited;
@@ -76,15 +76,16 @@ static bool stage_awaits(const struct gm_broker *broker, const struct gm_key_pub
 bool gm_broker_awaits(struct gm_broker *broker, const struct gm_key_public *key,
                       const struct gm_hash *root)
 {
-    return (stage_awaits(broker, key, root) && !gm_broker_jobs_name(broker, key, root)) ||
-           results_note(broker, key, root, false);
+    return (staged_upload_is_pending(broker, key, root) &&
+            !gm_broker_jobs_name(broker, key, root)) ||
+           results_await_blob(broker, key, root, false);
 }
 
 bool gm_broker_blob_uploaded(struct gm_broker *broker, const struct gm_key_public *key,
                              const struct gm_hash *root)
 {
-    (void)results_note(broker, key, root, true);
-    return stage_awaits(broker, key, root);
+    (void)results_await_blob(broker, key, root, true);
+    return staged_upload_is_pending(broker, key, root);
 }
 
 /* ---- submissions ---- */

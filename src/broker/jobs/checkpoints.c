@@ -11,7 +11,7 @@
 
 /* Whether a task needs the state of this step, to replay it, to evaluate it, or to recompute the
    next state. */
-static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
+static bool state_needed_by_tasks(const struct gm_broker_job *job, uint32_t step)
 {
     if (step >= gm_broker_job_oldest(job) && step <= job->step)
         return true;
@@ -31,7 +31,7 @@ static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
 
 /* Whether this is the job's first state. A job that moved here from another broker may also have
    brought states from before the one that it began with. */
-static bool is_first(const struct gm_broker_job *job, uint32_t step)
+static bool is_first_state(const struct gm_broker_job *job, uint32_t step)
 {
     return step == job->kept[0]->step || step == job->segments.moved_steps;
 }
@@ -39,8 +39,8 @@ static bool is_first(const struct gm_broker_job *job, uint32_t step)
 /* Whether the buyer needs this state: the first, the newest, the newest multiples of the checkpoint
    interval, or the one before the last step. A finished job also keeps the newest state whose
    results the buyer can recompute. */
-static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        uint32_t step)
+static bool state_needed_by_buyer(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  uint32_t step)
 {
     const uint32_t head = gm_broker_job_head(job);
     if (step == head)
@@ -49,7 +49,7 @@ static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_j
         return true;
     if (job->state != GM_JOB_RUNNING)
         return false;
-    if (is_first(job, step) || step + 1 == gm_broker_loss_curve_last_step(job, head))
+    if (is_first_state(job, step) || step + 1 == gm_broker_loss_curve_last_step(job, head))
         return true;
     /* Older stores lack `moved_steps`. There, a job that moved here with its best state began from
        its second kept state. */
@@ -76,7 +76,7 @@ uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t un
    that asks for checkpoints also keeps the best state before each later one, as a recheck may go
    back to that one and replace all that follows. Other jobs keep their best state while the disk
    has room. */
-static bool fetch_needs(const struct gm_broker_job *job, size_t at, bool tight)
+static bool state_needed_by_fetch(const struct gm_broker_job *job, size_t at, bool tight)
 {
     const uint32_t step = job->kept[at]->step, head = gm_broker_job_head(job);
     const uint32_t every = job->recipe.save_every;
@@ -107,10 +107,10 @@ static bool has_tasks_in(const struct gm_broker_job *job, uint32_t from, uint32_
 /* Whether a recheck may have to begin from this state, because a step before the next such
    checkpoint is unverified or may become so. The first state stands in for checkpoints that were
    deleted. */
-static bool recheck_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          uint32_t step)
+static bool state_needed_by_recheck(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    uint32_t step)
 {
-    if (!job->loaded || (is_first(job, step) && gm_broker_job_recheckable(job)))
+    if (!job->loaded || (is_first_state(job, step) && gm_broker_job_recheckable(job)))
         return true;
     const uint64_t interval = recheck_interval(broker, job);
     const uint32_t end = step + interval < UINT32_MAX ? (uint32_t)(step + interval) : UINT32_MAX;
@@ -133,10 +133,11 @@ static enum gm_status trim(struct gm_broker *broker, struct gm_broker_job *job, 
     const bool wanted = gm_broker_job_rechecking(job);
     for (size_t i = job->kept_count; i-- > 0;) {
         const uint32_t step = job->kept[i]->step;
-        if (buyer_needs(broker, job, step) || tasks_need(job, step) || fetch_needs(job, i, tight) ||
+        if (state_needed_by_buyer(broker, job, step) || state_needed_by_tasks(job, step) ||
+            state_needed_by_fetch(job, i, tight) ||
             gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, step) ||
             (wanted && step == gm_broker_recheck_first(job)) ||
-            (!tight && recheck_needs(broker, job, step)))
+            (!tight && state_needed_by_recheck(broker, job, step)))
             continue;
         GM_TRY(gm_broker_past_forget(broker, job, step, step));
         GM_TRY(gm_broker_kept_remove(broker, job, i));

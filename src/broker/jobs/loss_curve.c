@@ -126,7 +126,8 @@ uint32_t gm_broker_loss_curve_empty_rounds(const struct gm_broker_job *job, uint
     return count;
 }
 
-static struct gm_bytes part_of(const struct gm_buf *points, size_t first_bytes, size_t most_bytes)
+static struct gm_bytes points_slice(const struct gm_buf *points, size_t first_bytes,
+                                    size_t most_bytes)
 {
     if (first_bytes >= points->size_bytes)
         return (struct gm_bytes){NULL, 0};
@@ -137,7 +138,7 @@ static struct gm_bytes part_of(const struct gm_buf *points, size_t first_bytes, 
 struct gm_bytes gm_broker_loss_curve_block(const struct gm_broker_job *job, uint32_t block)
 {
     const size_t block_bytes = (size_t)GM_BROKER_LOSS_CURVE_BLOCK * GM_POINT_BYTES;
-    return part_of(&job->losses.curve, block * block_bytes, block_bytes);
+    return points_slice(&job->losses.curve, block * block_bytes, block_bytes);
 }
 
 enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
@@ -152,8 +153,8 @@ enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
     until.size_bytes = until.size_bytes < end ? until.size_bytes : end;
     if (ask->first > gm_broker_job_progress(job))
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
-    GM_TRY(gm_broker_out_copy(broker->out,
-                              part_of(&until, (size_t)ask->first * GM_POINT_BYTES, ANSWER_BYTES),
-                              &reply.curve.points));
+    GM_TRY(gm_broker_out_copy(
+        broker->out, points_slice(&until, (size_t)ask->first * GM_POINT_BYTES, ANSWER_BYTES),
+        &reply.curve.points));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

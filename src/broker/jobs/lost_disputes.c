@@ -15,7 +15,7 @@ static enum gm_status run_withdraw(struct gm_broker *broker, struct gm_broker_se
     struct gm_broker_job *job = gm_broker_job_find(broker, &run->lease->job);
     const uint32_t step = gm_broker_segment_step(run);
     if (run->adopted)
-        GM_TRY(gm_broker_segment_doubt(broker, job, run));
+        GM_TRY(gm_broker_segment_mark_doubtful(broker, job, run));
     /* A job that is not loaded may use DiLoCo, so the run's whole round is marked as doubtful. */
     if (run->adopted && !job->loaded && step < job->step)
         GM_TRY(gm_broker_provenance_doubt(job, step, false));
@@ -68,14 +68,14 @@ enum gm_status gm_broker_disputes_reconcile(struct gm_broker *broker)
 
 /* ---- the decision ---- */
 
-static bool decides(const struct gm_broker_segment *segment,
-                    const struct gm_broker_dispute_record *record)
+static bool segment_decides_dispute(const struct gm_broker_segment *segment,
+                                    const struct gm_broker_dispute_record *record)
 {
     if (record->phase != GM_BROKER_RECORD_LOST ||
         !gm_broker_id_equal(&record->job, &segment->lease->job) ||
         record->step < segment->plan.first || record->step >= gm_broker_segment_end(segment))
         return false;
-    const struct gm_hash input = gm_broker_step_input(segment, record->step);
+    const struct gm_hash input = gm_broker_step_input_hash(segment, record->step);
     return gm_hash_equal(&input, &record->input);
 }
 
@@ -83,7 +83,7 @@ bool gm_broker_lost_dispute_awaits(const struct gm_broker *broker,
                                    const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; i < broker->dispute_count; i++) {
-        if (decides(segment, &broker->disputes[i]))
+        if (segment_decides_dispute(segment, &broker->disputes[i]))
             return true;
     }
     return false;
@@ -94,9 +94,9 @@ enum gm_status gm_broker_lost_disputes_judge(struct gm_broker *broker,
 {
     for (size_t i = 0; i < broker->dispute_count; i++) {
         struct gm_broker_dispute_record *record = &broker->disputes[i];
-        if (!decides(segment, record))
+        if (!segment_decides_dispute(segment, record))
             continue;
-        const struct gm_hash output = gm_broker_step_output(segment, record->step);
+        const struct gm_hash output = gm_broker_step_output_hash(segment, record->step);
         const bool upheld = gm_hash_equal(&output, &record->output);
         record->parties[upheld ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER].price = 0;
         GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
@@ -116,7 +116,7 @@ static bool is_upheld_by_job(const struct gm_broker *broker,
         gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step))
         return false;
     const struct gm_hash output =
-        gm_broker_recorded_output(job, step, gm_broker_loss_curve_at(job, step));
+        gm_broker_recorded_output_hash(job, step, gm_broker_loss_curve_at(job, step));
     return gm_hash_equal(&output, &record->output);
 }
 

@@ -58,14 +58,14 @@ static bool programs_read(const struct gm_broker *broker, struct gm_broker_job *
 
 /* Whether the cheating key's escrow covers the recheck of a finished job. The buyer has not asked
    for it, so it must cost neither credits nor the privacy budget of federated sites. */
-static bool forfeit_pays(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         const struct gm_key_public *key)
+static bool escrow_covers_recheck(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_key_public *key)
 {
     if (key == NULL || !gm_broker_job_over(job) || gm_broker_job_shown_state(job) != GM_JOB_DONE ||
         !can_reopen(job) || job->recheck.choice == GM_RECHECK_KEEP ||
         !gm_profile_is_exact(job->recipe.profile))
         return false;
-    const uint64_t held_nano = gm_broker_held_of(broker, key, &job->id);
+    const uint64_t held_nano = gm_broker_escrow_from_job_nano(broker, key, &job->id);
     return held_nano > 0 && held_nano >= gm_broker_recheck_cost(broker, job).least_nano;
 }
 
@@ -86,7 +86,7 @@ enum gm_status gm_broker_recheck_begin(struct gm_broker *broker, const struct gm
                                   "and its results in %u of them were not verified",
                                   job->recipe.name, doubted.computed, gm_broker_unit(job)->word,
                                   gm_text_s(doubted.computed), doubted.unverified));
-        if (forfeit_pays(broker, job, key) && programs_read(broker, job))
+        if (escrow_covers_recheck(broker, job, key) && programs_read(broker, job))
             GM_TRY(job_reopen(broker, job));
     }
     return GM_OK;
@@ -94,8 +94,8 @@ enum gm_status gm_broker_recheck_begin(struct gm_broker *broker, const struct gm
 
 /* ---- a step that differs ---- */
 
-static bool is_unproven(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_task *task)
+static bool result_is_unverified(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_task *task)
 {
     return task->id.step == job->step && task->traced && task->replay != GM_BROKER_CONFIRMED &&
            !gm_broker_is_house(broker, &task->key);
@@ -111,7 +111,7 @@ enum gm_status gm_broker_recheck_differs(struct gm_broker *broker, struct gm_bro
         return GM_OK;
     for (size_t i = 0; i < job->task_count; i++) {
         struct gm_broker_task *task = job->tasks[i];
-        if (task->id.kind != GM_TASK_GRADIENT || !is_unproven(broker, job, task))
+        if (task->id.kind != GM_TASK_GRADIENT || !result_is_unverified(broker, job, task))
             continue;
         task->replay = GM_BROKER_FORCED;
         gm_broker_mark_set(&task->mark);
@@ -147,7 +147,7 @@ bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job)
 
 /* Whether the job may move to another step now. A step that has begun is finished first, so that no
    honest result is wasted, unless it has diverged or the buyer has declined the recheck. */
-static bool may_move(const struct gm_broker_job *job)
+static bool may_change_step(const struct gm_broker_job *job)
 {
     const bool abandoned =
         job->recheck.choice == GM_RECHECK_KEEP || gm_broker_job_diverged(job) != NULL;
@@ -160,10 +160,11 @@ static bool may_move(const struct gm_broker_job *job)
 
 /* Adjusts where the job ends. Recomputed weights have other losses, so early stopping may end it
    sooner or later than before. */
-static enum gm_status end_settle(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status job_end_adjust(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (gm_broker_job_repeats(job) && job->recheck.choice != GM_RECHECK_KEEP &&
-        gm_broker_job_stops(job) && gm_broker_job_wanted_step(job) >= job->step && may_move(job))
+        gm_broker_job_stops(job) && gm_broker_job_wanted_step(job) >= job->step &&
+        may_change_step(job))
         return gm_broker_job_cut(broker, job, "early stopping ends the rechecked job sooner");
     if (job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
         !gm_broker_job_at_end(job)) {
@@ -175,9 +176,9 @@ static enum gm_status end_settle(struct gm_broker *broker, struct gm_broker_job 
 
 enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    GM_TRY(end_settle(broker, job));
+    GM_TRY(job_end_adjust(broker, job));
     const uint32_t wanted = gm_broker_job_wanted_step(job);
-    if (wanted != job->step && may_move(job))
+    if (wanted != job->step && may_change_step(job))
         GM_TRY(gm_broker_job_move(broker, job, wanted));
     if (gm_broker_job_repeats(job)) {
         /* The job may have come here only to move on, and now has to compute this step after all,
@@ -241,7 +242,7 @@ static enum gm_status disputed_mark(struct gm_broker_job *job, bool doubtful)
         const uint32_t end = gm_broker_unit(job)->chained ? gm_broker_segment_end(run) : first + 1;
         for (uint32_t step = first; step < end; step++)
             GM_TRY(doubtful ? gm_broker_provenance_doubt(job, step, false)
-                            : gm_broker_provenance_undoubt(job, step));
+                            : gm_broker_provenance_suspect_clear(job, step));
     }
     return GM_OK;
 }
@@ -253,15 +254,15 @@ static enum gm_status disputed_recompute(struct gm_broker *broker, struct gm_bro
     GM_TRY(disputed_mark(job, true));
     for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++) {
         if (gm_broker_taints_weights(job, job->segments.at[i]))
-            GM_TRY(gm_broker_segment_doubt(broker, job, job->segments.at[i]));
+            GM_TRY(gm_broker_segment_mark_doubtful(broker, job, job->segments.at[i]));
     }
     return GM_OK;
 }
 
 /* ---- the buyer ---- */
 
-static const char *refusal(const struct gm_broker *broker, struct gm_broker_job *job,
-                           uint64_t choice)
+static const char *recheck_refusal_reason(const struct gm_broker *broker, struct gm_broker_job *job,
+                                          uint64_t choice)
 {
     if (gm_broker_assurance(broker, job).doubtful == 0 &&
         !(choice == GM_RECHECK_PAY && gm_broker_ended_by_claim(job)))
@@ -279,8 +280,9 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_job 
 
 /* Returns the budget that a recheck still lacks in the worst case. If the buyer is already paying
    for one, the job holds part of that, besides what its remaining steps need. */
-static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                struct gm_broker_recheck_cost cost)
+static uint64_t worst_case_shortfall_nano(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job,
+                                          struct gm_broker_recheck_cost cost)
 {
     const uint64_t left = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
     const bool paying = job->recheck.choice == GM_RECHECK_PAY ||
@@ -300,7 +302,7 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
     const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &job->owner));
     const uint64_t least_nano = gm_broker_job_over(job) ? cost.least_nano : 0;
-    const uint64_t lack_nano = worst_lack_nano(broker, job, cost);
+    const uint64_t lack_nano = worst_case_shortfall_nano(broker, job, cost);
     if (nano == 0)
         nano = there < lack_nano ? there : lack_nano;
     *funded = there >= nano && nano >= least_nano;
@@ -323,7 +325,7 @@ static enum gm_status request_decide(struct gm_broker *broker, struct gm_broker_
     const bool pays = ask->recheck == GM_RECHECK_PAY, marks = pays && !gm_broker_job_doubtful(job);
     if (marks)
         GM_TRY(disputed_mark(job, true));
-    const char *why = refusal(broker, job, ask->recheck);
+    const char *why = recheck_refusal_reason(broker, job, ask->recheck);
     *granted = why == NULL;
     if (why != NULL)
         GM_TRY(gm_broker_refuse(broker, GM_REFUSED, why));
@@ -362,8 +364,8 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
     return gm_broker_ok(broker);
 }
 
-static void cost_tell(const struct gm_broker *broker, const struct gm_broker_job *job, char *text,
-                      size_t size_bytes)
+static void recheck_cost_write(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               char *text, size_t size_bytes)
 {
     const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
     if (gm_broker_job_over(job) && !can_reopen(job))
@@ -405,7 +407,7 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
                        gm_broker_unit(job)->word, gm_broker_recheck_first(job),
                        gm_broker_recheck_steps(job));
     else
-        cost_tell(broker, job, then, sizeof then);
+        recheck_cost_write(broker, job, then, sizeof then);
     (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, "; DOUBTFUL weights: %s; %s", why,
                    then);
     return wrong ? GM_REASON_WEIGHTS_WRONG : GM_REASON_NONE;

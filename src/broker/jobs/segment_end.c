@@ -23,8 +23,8 @@
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 
-void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment)
+void gm_broker_unused_steps_refund(const struct gm_broker *broker, struct gm_broker_job *job,
+                                   const struct gm_broker_segment *segment)
 {
     const uint64_t unused =
         gm_broker_segment_flops(job, segment) - gm_broker_segment_done_flops(job, segment);
@@ -39,7 +39,7 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
         /* Evidence that has arrived is dropped. Evidence still in transit is accepted, but decides
            nothing. */
-        if (rerun->query_count > gm_broker_segment_owed(rerun))
+        if (rerun->query_count > gm_broker_segment_open_queries(rerun))
             gm_broker_query_remove(rerun, rerun->queries);
         if (paid || rerun->side == loser)
             rerun->lease->price = 0;
@@ -56,27 +56,29 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
 
 /* Clears the doubt on a segment whose challenger has lost, if the job is over. A running job
    computes the steps again in any case, which gives it a second run of them. */
-static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_broker_job *job,
-                                   const struct gm_broker_segment *loser)
+static enum gm_status winner_steps_clear(const struct gm_broker *broker, struct gm_broker_job *job,
+                                         const struct gm_broker_segment *loser)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &loser->checks);
     if (!gm_broker_job_over(job) || !gm_broker_unit(job)->chained || !segment->doubted ||
-        !gm_broker_segment_on_record(job, segment) || job->segments.zeros_step != 0 ||
+        !gm_broker_segment_is_in_weights(job, segment) || job->segments.zeros_step != 0 ||
         gm_broker_worker_find(broker, &segment->lease->key)->faults > 0)
         return GM_OK;
     segment->doubted = false;
     gm_broker_segment_touch(job, segment);
     for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
-        GM_TRY(gm_broker_provenance_undoubt(job, step));
+        GM_TRY(gm_broker_provenance_suspect_clear(job, step));
     return GM_OK;
 }
 
 /* Marks the steps of a segment that lost its dispute as doubtful, even if one key has reproduced
    them meanwhile. That key may be an accomplice, so its result is no evidence against the
    winner. */
-static enum gm_status loser_doubt(struct gm_broker_job *job, const struct gm_broker_segment *loser)
+static enum gm_status loser_steps_mark_doubtful(struct gm_broker_job *job,
+                                                const struct gm_broker_segment *loser)
 {
-    const bool repeated = gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, loser);
+    const bool repeated =
+        gm_broker_unit(job)->chained && gm_broker_segment_is_in_weights(job, loser);
     for (uint32_t step = loser->plan.first; repeated && step < gm_broker_segment_end(loser);
          step++) {
         if (gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step))
@@ -92,11 +94,12 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     assert(segment->lease->segment == segment && !gm_broker_lease_open(segment->lease));
     assert(segment->lease->verdict != GM_VERDICT_PENDING);
     struct gm_broker_segment *dispute =
-        gm_broker_disputes(segment) ? segment : gm_broker_dispute_of(job, segment);
+        gm_broker_is_challenger(segment) ? segment : gm_broker_dispute_of(job, segment);
     const enum gm_broker_party side =
         dispute == segment ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
     if (dispute != NULL && lost)
-        GM_TRY(dispute == segment ? winner_clear(broker, job, segment) : loser_doubt(job, segment));
+        GM_TRY(dispute == segment ? winner_steps_clear(broker, job, segment)
+                                  : loser_steps_mark_doubtful(job, segment));
     if (dispute != NULL)
         GM_TRY(gm_broker_dispute_end(broker, job, dispute, lost ? side : GM_BROKER_NEITHER));
     if (segment->plan.purpose == GM_SEGMENT_REPLAY && lost)
@@ -157,14 +160,15 @@ static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_brok
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
     if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||
-        segment->lease->task.kind == GM_TASK_EVALUATE || !gm_broker_segment_on_record(job, segment))
+        segment->lease->task.kind == GM_TASK_EVALUATE ||
+        !gm_broker_segment_is_in_weights(job, segment))
         return GM_OK;
     job->segments.unreplayed += gm_broker_unit(job)->chained
                                     ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, step,
                                                                  gm_broker_segment_end(segment))
                                     : gm_broker_segment_done(segment);
     return gm_broker_is_diloco(job) && step < gm_broker_job_head(job)
-               ? gm_broker_provenance_single(job, step)
+               ? gm_broker_provenance_unconfirmed_mark(job, step)
                : GM_OK;
 }
 
@@ -192,7 +196,7 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
             gm_text_s(gm_broker_segment_done(segment)), why));
     if (segment->adopted && gm_broker_is_diloco(job))
         GM_TRY(unconfirmed_note(job, segment));
-    gm_broker_segment_unplan(broker, job, segment);
+    gm_broker_unused_steps_refund(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment, true);
 }
@@ -205,8 +209,8 @@ void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public 
     losers[0] = *key;
 }
 
-enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,
-                                      const char *why)
+enum gm_status gm_broker_segment_void_blamed(struct gm_broker *broker,
+                                             struct gm_broker_segment *segment, const char *why)
 {
     const struct gm_broker_lease *lease = segment->lease;
     struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
@@ -229,13 +233,13 @@ enum gm_status gm_broker_segment_fail(struct gm_broker *broker, struct gm_broker
                                       enum gm_broker_blame blame, const char *why)
 {
     GM_TRY(gm_broker_failure_note(broker, segment->lease, blame, why));
-    return gm_broker_segment_lose(broker, segment, why);
+    return gm_broker_segment_void_blamed(broker, segment, why);
 }
 
 /* Marks a DiLoCo replica's round as doubtful. If its result is not in the weights yet, the replica
    is simply computed again. */
-static enum gm_status replica_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                    const struct gm_broker_segment *segment)
+static enum gm_status replica_mark_doubtful(struct gm_broker *broker, struct gm_broker_job *job,
+                                            const struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
     struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
@@ -249,8 +253,8 @@ static enum gm_status replica_doubt(struct gm_broker *broker, struct gm_broker_j
                : GM_OK;
 }
 
-static enum gm_status steps_doubt(struct gm_broker_job *job,
-                                  const struct gm_broker_segment *segment)
+static enum gm_status steps_mark_doubtful(struct gm_broker_job *job,
+                                          const struct gm_broker_segment *segment)
 {
     for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
         GM_TRY(gm_broker_provenance_doubt(job, step, false));
@@ -258,11 +262,11 @@ static enum gm_status steps_doubt(struct gm_broker_job *job,
 }
 
 /* The segment needs no second run any more, since the run that replaces it gets its own. */
-enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *segment)
+enum gm_status gm_broker_segment_mark_doubtful(struct gm_broker *broker, struct gm_broker_job *job,
+                                               struct gm_broker_segment *segment)
 {
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
-    const bool due = !segment->doubted && gm_broker_segment_on_record(job, segment);
+    const bool due = !segment->doubted && gm_broker_segment_is_in_weights(job, segment);
     struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
     /* The dispute's deadline restarts, since the segment's worker may be asked to answer only
        now. */
@@ -280,8 +284,8 @@ enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broke
     job->segments.suspect = segment->lease->key;
     job->step_mono_ms = broker->event->now.mono_ms;
     gm_broker_stall_note(job, &segment->lease->key);
-    GM_TRY(gm_broker_unit(job)->chained ? steps_doubt(job, segment)
-                                        : replica_doubt(broker, job, segment));
+    GM_TRY(gm_broker_unit(job)->chained ? steps_mark_doubtful(job, segment)
+                                        : replica_mark_doubtful(broker, job, segment));
     const uint64_t after_nano = gm_broker_recheck_cost(broker, job).least_nano;
     if (job->segments.disputes <= GM_BROKER_DISPUTES_APPROVED && gm_broker_job_doubtful(job) &&
         after_nano > before_nano)
@@ -317,8 +321,8 @@ static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_s
     return false;
 }
 
-enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *second)
+enum gm_status gm_broker_second_run_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                          struct gm_broker_segment *second)
 {
     if (second->is_claim)
         return gm_broker_segment_void(broker, job, second, "its claim of NaN is settled");
@@ -334,19 +338,19 @@ enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broke
 {
     /* A dispute is still open here only if the job has lost its blobs and cannot continue it. */
     if (gm_broker_dispute_of(job, segment) != NULL)
-        GM_TRY(gm_broker_segment_doubt(broker, job, segment));
+        GM_TRY(gm_broker_segment_mark_doubtful(broker, job, segment));
     GM_TRY(unconfirmed_note(job, segment));
     return gm_broker_segment_pay(broker, job, segment);
 }
 
-static bool stays(const struct gm_broker_job *job, const struct gm_broker_segment *run,
-                  uint32_t step)
+static bool run_survives_close(const struct gm_broker_job *job, const struct gm_broker_segment *run,
+                               uint32_t step)
 {
     if (job->broken)
         return false;
     return job->recheck.closing
                ? gm_broker_outlives_job(job, run)
-               : gm_broker_segment_step(run) < step || gm_broker_survives_move(job, run);
+               : gm_broker_segment_step(run) < step || gm_broker_run_survives_rewind(job, run);
 }
 
 /* Returns the next run to close, or NULL. Segments come first, so that the runs that dispute them
@@ -356,7 +360,8 @@ static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, 
     struct gm_broker_segment *found = NULL;
     for (size_t i = 0; i < job->segments.count; i++) {
         struct gm_broker_segment *run = job->segments.at[i];
-        if (!stays(job, run, step) && (found == NULL || run->plan.purpose < found->plan.purpose))
+        if (!run_survives_close(job, run, step) &&
+            (found == NULL || run->plan.purpose < found->plan.purpose))
             found = run;
     }
     return found;
@@ -370,7 +375,7 @@ enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_brok
             GM_TRY(gm_broker_segment_close(broker, job, run));
         else if (job->loaded && run->plan.purpose == GM_SEGMENT_REPLAY &&
                  gm_broker_segment_delivered(run))
-            GM_TRY(gm_broker_second_close(broker, job, run));
+            GM_TRY(gm_broker_second_run_close(broker, job, run));
         else
             GM_TRY(gm_broker_segment_void(broker, job, run, "the job no longer needs it"));
     }

@@ -18,7 +18,7 @@ enum {
 static const double FACTOR_MIN = 0.25;
 
 /* 2^-times, with the same bits on every machine. A float would round away a second's decay. */
-static double halved(double times)
+static double decay_factor(double times)
 {
     enum { TERMS = 18, TIMES_MAX = 1000 };
     if (times > TIMES_MAX)
@@ -41,18 +41,19 @@ static uint64_t age_ms(const struct gm_broker *broker, struct gm_broker_usage us
     return broker->buyers.unix_ms > usage.unix_ms ? broker->buyers.unix_ms - usage.unix_ms : 0;
 }
 
-static struct gm_broker_usage decayed(const struct gm_broker *broker, struct gm_broker_usage usage)
+static struct gm_broker_usage usage_decayed(const struct gm_broker *broker,
+                                            struct gm_broker_usage usage)
 {
     const double ms = (double)age_ms(broker, usage);
-    const double kept = halved(ms / (double)turn_half_life_ms(broker));
+    const double kept = decay_factor(ms / (double)turn_half_life_ms(broker));
     return (struct gm_broker_usage){
-        .flops = usage.flops * halved(ms / (double)broker->config.quotas.half_life_ms),
+        .flops = usage.flops * decay_factor(ms / (double)broker->config.quotas.half_life_ms),
         .turn = usage.turn * kept,
         .recent = usage.recent * kept,
         .unix_ms = broker->buyers.unix_ms};
 }
 
-static double turn_of(const struct gm_broker_buyer *buyer, double flops)
+static double weighted_usage(const struct gm_broker_buyer *buyer, double flops)
 {
     return flops / ((double)buyer->weight * buyer->factor);
 }
@@ -62,16 +63,17 @@ static double turn_of(const struct gm_broker_buyer *buyer, double flops)
 /* Returns the buyer's recent usage plus the penalty for fetching the model. The penalty is capped
    at half the rival's usage; since usage decays, a larger one could keep the model from ever being
    fetched. */
-static double claim_turn(struct gm_broker_claim claim, const struct gm_broker_buyer *rival)
+static double claim_weighted_usage(struct gm_broker_claim claim,
+                                   const struct gm_broker_buyer *rival)
 {
     const struct gm_broker_buyer *buyer = claim.job->buyer;
     if (claim.detour_flops == 0)
         return buyer->usage.turn;
     return buyer->usage.turn +
-           fmin(turn_of(buyer, (double)claim.detour_flops), rival->usage.turn / 2);
+           fmin(weighted_usage(buyer, (double)claim.detour_flops), rival->usage.turn / 2);
 }
 
-static uint64_t sum(uint64_t a, uint64_t b)
+static uint64_t saturating_add(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
@@ -79,10 +81,11 @@ static uint64_t sum(uint64_t a, uint64_t b)
 bool gm_broker_claim_precedes(struct gm_broker_claim a, struct gm_broker_claim b)
 {
     if (a.job->buyer != b.job->buyer)
-        return claim_turn(a, b.job->buyer) < claim_turn(b, a.job->buyer);
+        return claim_weighted_usage(a, b.job->buyer) < claim_weighted_usage(b, a.job->buyer);
     if (a.job->priority != b.job->priority)
         return a.job->priority > b.job->priority;
-    return sum(a.job->work, a.detour_flops) < sum(b.job->work, b.detour_flops);
+    return saturating_add(a.job->work, a.detour_flops) <
+           saturating_add(b.job->work, b.detour_flops);
 }
 
 bool gm_broker_job_precedes(const struct gm_broker_job *a, const struct gm_broker_job *b)
@@ -123,17 +126,17 @@ void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
     /* An idle buyer saves up no claim: on its return it starts level with the buyer that was served
        last. */
     if (age_ms(broker, buyer->charged) > turn_half_life_ms(broker)) {
-        const struct gm_broker_usage served = decayed(broker, broker->buyers.served);
+        const struct gm_broker_usage served = usage_decayed(broker, broker->buyers.served);
         buyer->usage.turn = fmax(buyer->usage.turn, served.turn);
         buyer->usage.recent = fmax(buyer->usage.recent, served.recent);
     }
     broker->buyers.served = buyer->usage;
     const bool trains = lease->role == GM_BROKER_SEGMENT ||
                         (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_GRADIENT);
-    lease->turn_per_flop = turn_of(buyer, 1);
+    lease->turn_per_flop = weighted_usage(buyer, 1);
     usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop,
               trains ? (double)flops : 0);
-    job->work = sum(job->work, flops);
+    job->work = saturating_add(job->work, flops);
     job->dirty = true;
 }
 
@@ -144,29 +147,32 @@ void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job
         return;
     /* Only the part of the charge that has not decayed yet is refunded. After a restart the lease's
        rate is unknown, so the current one is used. */
-    const double rate = lease->turn_per_flop != 0 ? lease->turn_per_flop : turn_of(job->buyer, 1);
+    const double rate =
+        lease->turn_per_flop != 0 ? lease->turn_per_flop : weighted_usage(job->buyer, 1);
     const struct gm_broker_usage left =
-        decayed(broker, (struct gm_broker_usage){(double)flops, (double)flops * rate,
-                                                 lease->granted_unix_ms, (double)flops});
+        usage_decayed(broker, (struct gm_broker_usage){(double)flops, (double)flops * rate,
+                                                       lease->granted_unix_ms, (double)flops});
     usage_add(job->buyer, -left.flops, -left.turn, -left.recent);
     job->work -= flops < job->work ? flops : job->work;
 }
 
-bool gm_broker_usage_spent(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
+bool gm_broker_usage_has_decayed(const struct gm_broker *broker,
+                                 const struct gm_broker_buyer *buyer)
 {
     return buyer->charged.unix_ms == 0 ||
            age_ms(broker, buyer->charged) / SPENT_HALF_LIVES > broker->config.quotas.half_life_ms;
 }
 
 /* Slurm's classic formula: 1 without usage, 1/2 for a buyer who has had exactly its share. */
-static double factor_of(const struct gm_broker_buyers *all, const struct gm_broker_buyer *buyer)
+static double fair_share_factor(const struct gm_broker_buyers *all,
+                                const struct gm_broker_buyer *buyer)
 {
     const double flops = all->flops + (buyer->competes ? 0 : buyer->usage.flops);
     const double weight = all->weight + (buyer->competes ? 0 : (double)buyer->weight);
     if (flops == 0)
         return 1;
     return fmax(FACTOR_MIN,
-                halved((buyer->usage.flops / flops) / ((double)buyer->weight / weight)));
+                decay_factor((buyer->usage.flops / flops) / ((double)buyer->weight / weight)));
 }
 
 void gm_broker_shares_refresh(struct gm_broker *broker, uint64_t unix_ms)
@@ -178,10 +184,10 @@ void gm_broker_shares_refresh(struct gm_broker *broker, uint64_t unix_ms)
         struct gm_broker_buyer *buyer = all->at[i];
         const struct gm_broker_member *member = gm_broker_member_find(broker, &buyer->key);
         buyer->weight = member != NULL && member->weight != 0 ? member->weight : 1;
-        buyer->usage = decayed(broker, buyer->charged);
+        buyer->usage = usage_decayed(broker, buyer->charged);
         all->flops += buyer->competes ? buyer->usage.flops : 0;
         all->weight += buyer->competes ? (double)buyer->weight : 0;
     }
     for (size_t i = 0; i < all->count; i++)
-        all->at[i]->factor = factor_of(all, all->at[i]);
+        all->at[i]->factor = fair_share_factor(all, all->at[i]);
 }

@@ -32,6 +32,7 @@ void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job
 /* Decays every buyer's past usage, and recomputes the buyers' weights and fair-share factors. */
 void gm_broker_shares_refresh(struct gm_broker *broker, uint64_t unix_ms);
 /* Whether the buyer's usage has decayed so far that it may be forgotten. */
-bool gm_broker_usage_spent(const struct gm_broker *broker, const struct gm_broker_buyer *buyer);
+bool gm_broker_usage_has_decayed(const struct gm_broker *broker,
+                                 const struct gm_broker_buyer *buyer);
 
 #endif

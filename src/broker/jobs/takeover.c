@@ -38,7 +38,7 @@ static double shard_ms(const struct gm_broker_job *job, double flops_per_s)
 
 /* ---- giving up a whole step for a segment ---- */
 
-static bool segment_waits(const struct gm_broker_job *job)
+static bool segment_awaits_shards(const struct gm_broker_job *job)
 {
     return job->segments.chosen && gm_broker_may_use_shards(job) && !job->recheck.closing &&
            job->segments.supply.capacity.segment_devices > 0 &&
@@ -52,8 +52,8 @@ static bool segment_is_sooner(const struct gm_broker *broker, const struct gm_br
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     return job->takeover.step_count < attempts_max(broker) && !gm_broker_job_repeats(job) &&
            gm_broker_twin_at(job, job->step) == NULL && gm_broker_job_diverged(job) == NULL &&
-           gm_fit_holds_up(supply->capacity.trusted_ms, shards_left(job),
-                           shard_ms(job, supply->idle_rate), job->recipe.shard_count);
+           gm_fit_is_straggler(supply->capacity.trusted_ms, shards_left(job),
+                               shard_ms(job, supply->idle_rate), job->recipe.shard_count);
 }
 
 /* Whether to abandon a step that has begun in shards. It always is if no trusted worker can confirm
@@ -70,7 +70,7 @@ static bool gives_step_up(const struct gm_broker *broker, const struct gm_broker
 enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_task_id evaluation = {GM_TASK_EVALUATE, job->step, 0, 0};
-    if (!segment_waits(job) || !gives_step_up(broker, job))
+    if (!segment_awaits_shards(job) || !gives_step_up(broker, job))
         return GM_OK;
     /* A pending evaluation is added again below, since a segment does not evaluate the state that
        it begins with. */
@@ -91,13 +91,13 @@ enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broke
 bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request)
 {
-    if (!request->house && segment_waits(job) && segment_is_sooner(broker, job))
+    if (!request->house && segment_awaits_shards(job) && segment_is_sooner(broker, job))
         return true;
     if (!request->house && !broker->roster.closed)
         return false;
     const double own_ms = shard_ms(job, gm_broker_pace(broker, job, &request->key, request->slot));
     return (double)(broker->event->now.mono_ms - job->step_mono_ms) < own_ms &&
-           gm_fit_holds_up(own_ms, 1, job->segments.supply.provider_shard_ms, shards_left(job));
+           gm_fit_is_straggler(own_ms, 1, job->segments.supply.provider_shard_ms, shards_left(job));
 }
 
 bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -113,8 +113,8 @@ bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_bro
     const double slow_ms = shard_ms(job, gm_broker_pace(broker, job, &lease->key, lease->slot));
     const double ran_ms = (double)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms);
     /* An overdue shard is expected to need as much more time as it is already late. */
-    return slow_ms > 0 && gm_fit_holds_up(slow_ms, fabs(1 - ran_ms / slow_ms),
-                                          gm_broker_provider_shard_ms(broker, job, request), 1);
+    return slow_ms > 0 && gm_fit_is_straggler(slow_ms, fabs(1 - ran_ms / slow_ms),
+                                              gm_broker_provider_shard_ms(broker, job, request), 1);
 }
 
 enum gm_status gm_broker_take_over(struct gm_broker *broker, struct gm_broker_job *job,

@@ -49,7 +49,7 @@ bool gm_broker_is_declined(const struct gm_broker *broker, const struct gm_broke
 {
     return release->declined != 0 && lease->state == GM_BROKER_LEASE_LIVE &&
            (lease->segment == NULL || (gm_broker_segment_done(lease->segment) == 0 &&
-                                       gm_broker_segment_owed(lease->segment) == 0)) &&
+                                       gm_broker_segment_open_queries(lease->segment) == 0)) &&
            (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms < DECLINE_MS;
 }
 

@@ -41,9 +41,9 @@ static enum gm_status fields_set(const struct gm_broker *broker,
                : gm_broker_groups_add(broker, set->groups, member->name, member->groups, err);
 }
 
-static enum gm_status action_take(const struct gm_broker *broker,
-                                  const struct gm_msg_member_set *set,
-                                  struct gm_broker_member *member, struct gm_error *err)
+static enum gm_status member_action_apply(const struct gm_broker *broker,
+                                          const struct gm_msg_member_set *set,
+                                          struct gm_broker_member *member, struct gm_error *err)
 {
     const bool recorded = member->version != 0;
     if ((set->action == GM_MEMBER_BAN || set->action == GM_MEMBER_REMOVE) &&
@@ -111,7 +111,7 @@ enum gm_status gm_broker_member_change(struct gm_broker *broker,
     const struct gm_broker_member before =
         record != NULL ? *record : (struct gm_broker_member){.key = *key, .removed = true};
     struct gm_broker_member member = before;
-    if (action_take(broker, set, &member, err) != GM_OK ||
+    if (member_action_apply(broker, set, &member, err) != GM_OK ||
         (rights_equal(&before, &member) && settings_equal(&before, &member)))
         return GM_OK;
     /* Invitations older than `decided_version` stop working for this key. Adding a key for the

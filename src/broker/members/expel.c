@@ -7,7 +7,7 @@
 #include "broker/state/records/record.h"
 #include "broker/state/table.h"
 
-static enum gm_status parked_refuse(struct gm_broker *broker)
+static enum gm_status waiting_requests_refuse(struct gm_broker *broker)
 {
     for (size_t i = broker->parked_count; i-- > 0;) {
         const uint64_t handle = broker->parked[i].handle;
@@ -63,7 +63,7 @@ static enum gm_status jobs_cancel(struct gm_broker *broker)
 
 enum gm_status gm_broker_expel(struct gm_broker *broker)
 {
-    GM_TRY(parked_refuse(broker));
+    GM_TRY(waiting_requests_refuse(broker));
     peers_forget(broker);
     GM_TRY(leases_end(broker));
     return jobs_cancel(broker);

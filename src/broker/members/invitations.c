@@ -72,8 +72,8 @@ enum gm_status gm_broker_invite(struct gm_broker *broker, const struct gm_msg_in
     return gm_broker_invitation_store(broker, &invitation);
 }
 
-static const struct gm_broker_invitation *named_find(const struct gm_broker *broker,
-                                                     const char *text)
+static const struct gm_broker_invitation *invitation_find_by_text(const struct gm_broker *broker,
+                                                                  const char *text)
 {
     uint8_t bytes[GM_INVITATION_CODE_BYTES];
     if (gm_hex_decode(bytes, sizeof bytes, text)) {
@@ -94,7 +94,7 @@ enum gm_status gm_broker_revoke(struct gm_broker *broker, const struct gm_msg_re
     char text[GM_WIRE_TEXT_MAX + 1];
     (void)snprintf(text, sizeof text, "%.*s", (int)revoke->which.size_bytes,
                    (const char *)revoke->which.data);
-    const struct gm_broker_invitation *found = named_find(broker, text);
+    const struct gm_broker_invitation *found = invitation_find_by_text(broker, text);
     if (found == NULL) {
         (void)gm_error_set(err, GM_NOT_FOUND,
                            "there is no such invitation: give its code, or the id that members "
@@ -108,9 +108,9 @@ enum gm_status gm_broker_revoke(struct gm_broker *broker, const struct gm_msg_re
 }
 
 /* Returns why the invitation is invalid for this key, or NULL if it is valid. */
-static const char *flaw_of(const struct gm_broker *broker,
-                           const struct gm_broker_invitation *invitation,
-                           const struct gm_broker_member *record)
+static const char *invitation_refusal_reason(const struct gm_broker *broker,
+                                             const struct gm_broker_invitation *invitation,
+                                             const struct gm_broker_member *record)
 {
     if (invitation == NULL)
         return "is not known to this broker";
@@ -149,7 +149,7 @@ enum gm_status gm_broker_redeem(struct gm_broker *broker, const struct gm_msg_re
     const struct gm_broker_invitation *found = find(broker, &id);
     const struct gm_broker_member *record = gm_broker_member_record(broker, key);
     const struct gm_broker_member *before = gm_broker_member_find(broker, key);
-    const char *flaw = flaw_of(broker, found, record);
+    const char *flaw = invitation_refusal_reason(broker, found, record);
     char hex[GM_KEY_HEX_SIZE];
     if (record != NULL && record->banned)
         (void)gm_error_set(err, GM_REFUSED,

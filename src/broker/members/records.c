@@ -30,7 +30,7 @@ static const struct gm_schema_field record_fields[] = {
     GM_SCHEMA_END,
 };
 
-static struct record record_name(struct record record, const char *name, const char *groups)
+static struct record record_with_names(struct record record, const char *name, const char *groups)
 {
     memcpy(record.name, name, sizeof record.name);
     memcpy(record.groups, groups, sizeof record.groups);
@@ -43,7 +43,7 @@ static struct record member_record(const struct gm_broker_member *m)
                                   .numbers = {m->roles, m->banned, m->removed, m->weight,
                                               m->jobs_max, m->stage_bytes_max, m->requests_per_s,
                                               m->joined_unix_ms, m->decided_version}};
-    return record_name(record, m->name, m->groups);
+    return record_with_names(record, m->name, m->groups);
 }
 
 static struct record invitation_record(const struct gm_broker_invitation *i)
@@ -51,7 +51,7 @@ static struct record invitation_record(const struct gm_broker_invitation *i)
     const struct record record = {
         GM_ENTRY_INVITATION, i->id.bytes, i->version,
         .numbers = {i->roles, i->uses, i->used, i->expires_unix_ms, i->revoked, i->first_version}};
-    return record_name(record, i->name, i->groups);
+    return record_with_names(record, i->name, i->groups);
 }
 
 static struct record access_record(const struct gm_broker_stored_access *a)
@@ -81,7 +81,7 @@ static enum gm_status record_publish(struct gm_broker *broker, struct record rec
     GM_TRY(record_put(broker->out, record));
     const struct gm_entry entry = broker->out->entries[broker->out->entry_count - 1];
     if (record.kind != GM_ENTRY_INVITATION && broker->config.partition == 1)
-        GM_TRY(gm_broker_members_tell(broker, &entry));
+        GM_TRY(gm_broker_members_broadcast(broker, &entry));
     return gm_broker_ledger_revise(broker);
 }
 
@@ -103,7 +103,7 @@ size_t gm_broker_invitation_place(const struct gm_broker *broker, const struct g
 static enum gm_status member_set(struct gm_broker *broker, const struct gm_broker_member *member)
 {
     int found;
-    const size_t at = gm_broker_member_place(broker, &member->key, &found);
+    const size_t at = gm_broker_member_index(broker, &member->key, &found);
     struct gm_broker_member *own = found ? broker->roster.members[at] : gm_mem_new(1, sizeof *own);
     if (own == NULL)
         return GM_NO_MEMORY;

@@ -74,7 +74,7 @@ static enum gm_status listing_reply(struct gm_broker *broker, bool members,
     int found;
     memcpy(key.bytes, first, GM_KEY_BYTES);
     memcpy(id.bytes, first, GM_KEY_BYTES);
-    size_t at = members ? gm_broker_member_place(broker, &key, &found)
+    size_t at = members ? gm_broker_member_index(broker, &key, &found)
                         : gm_broker_invitation_place(broker, &id, &found);
     const size_t count = members ? broker->roster.member_count : broker->roster.invitation_count;
     const size_t end = all ? count : at + (found != 0);
@@ -136,7 +136,7 @@ enum gm_status gm_broker_members_request(struct gm_broker *broker)
         return gm_broker_out_error(broker->out, handle, err.status, 0, "%s", err.text);
     /* The client is told to retry, and gets its success only once all partitions have the
        change. */
-    if ((change || redeem) && !gm_broker_members_told(broker))
+    if ((change || redeem) && !gm_broker_members_delivered(broker))
         return gm_broker_out_error(broker->out, handle, GM_BUSY, PARTITIONS_RETRY_MS,
                                    "the change is stored, and on its way to the other partitions");
     return redeem ? redeemed_reply(broker)

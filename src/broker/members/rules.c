@@ -110,7 +110,7 @@ static bool may_have_money(const struct gm_broker *broker, const struct gm_key_p
 
 static bool has_jobs(const struct gm_broker *broker, const struct gm_key_public *key)
 {
-    const size_t at = gm_broker_buyer_place(broker, key);
+    const size_t at = gm_broker_buyer_index(broker, key);
     return at < broker->buyers.count && gm_key_public_equal(&broker->buyers.at[at]->key, key) &&
            broker->buyers.at[at]->has_jobs;
 }
@@ -153,8 +153,9 @@ bool gm_broker_is_expelled(const struct gm_broker *broker, const struct gm_key_p
     return gm_broker_member_record(broker, key) != NULL && !gm_broker_serves(broker, key);
 }
 
-static enum gm_status refusal(const struct gm_broker *broker, const struct gm_key_public *key,
-                              const struct rule *rule, struct gm_error *err)
+static enum gm_status refusal_error_set(const struct gm_broker *broker,
+                                        const struct gm_key_public *key, const struct rule *rule,
+                                        struct gm_error *err)
 {
     const struct gm_broker_member *record = gm_broker_member_record(broker, key);
     char hex[GM_KEY_HEX_SIZE];
@@ -187,7 +188,7 @@ enum gm_status gm_broker_may_send(const struct gm_broker *broker, const struct g
                             gm_message_name(type));
     const struct rule *rule = &rules[type];
     if ((classes_of(broker, key) & rule->who) == 0)
-        return refusal(broker, key, rule, err);
+        return refusal_error_set(broker, key, rule, err);
     const struct gm_broker_worker *worker =
         rule->honest ? gm_broker_worker_find(broker, key) : NULL;
     if (worker != NULL && worker->banned)

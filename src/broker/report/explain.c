@@ -28,8 +28,8 @@
 
 enum { STORY_BYTES_MAX = 8 << 10, SLOW_LINES_MAX = 8, REPLICA_LINES_MAX = 20 };
 
-static void say(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
-static void say(struct gm_buf *out, const char *format, ...)
+static void line_print(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
+static void line_print(struct gm_buf *out, const char *format, ...)
 {
     char text[GM_WIRE_TEXT_MAX + 64];
     va_list arguments;
@@ -40,14 +40,14 @@ static void say(struct gm_buf *out, const char *format, ...)
     gm_buf_append(out, "\n", 1);
 }
 
-static const char *ago(char out[GM_TEXT_SIZE_CHARS], uint64_t now_ms, uint64_t since_ms)
+static const char *elapsed_text(char out[GM_TEXT_SIZE_CHARS], uint64_t now_ms, uint64_t since_ms)
 {
     return gm_text_from_seconds(out, now_ms > since_ms ? (double)(now_ms - since_ms) / 1000 : 0);
 }
 
 /* Lists the anomalies that were detected for a key or a job, newest first. */
-static void alarms_tell(const struct gm_broker *broker, const struct gm_key_public *key,
-                        const struct gm_broker_id *job, struct gm_buf *out)
+static void anomalies_explain(const struct gm_broker *broker, const struct gm_key_public *key,
+                              const struct gm_broker_id *job, struct gm_buf *out)
 {
     const struct gm_broker_alarms *all = &broker->alarms;
     char when[GM_TEXT_SIZE_CHARS];
@@ -55,15 +55,15 @@ static void alarms_tell(const struct gm_broker *broker, const struct gm_key_publ
         const struct gm_broker_alarm *alarm = &all->newest[(i - 1) % GM_BROKER_ALARMS];
         if ((key != NULL && gm_key_public_equal(&alarm->key, key)) ||
             (job != NULL && memcmp(alarm->job.bytes, job->bytes, GM_ID_BYTES) == 0))
-            say(out, "anomaly, %s ago%s", ago(when, broker->event->now.unix_ms, alarm->unix_ms),
-                alarm->text);
+            line_print(out, "anomaly, %s ago%s",
+                       elapsed_text(when, broker->event->now.unix_ms, alarm->unix_ms), alarm->text);
     }
 }
 
 /* ---- a job ---- */
 
-static void slow_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      struct gm_buf *out)
+static void slow_leases_explain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                struct gm_buf *out)
 {
     char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS];
     size_t count = 0;
@@ -74,19 +74,20 @@ static void slow_tell(const struct gm_broker *broker, const struct gm_broker_job
             !(backed || gm_broker_lease_lags(broker, job, lease)) || count++ >= SLOW_LINES_MAX)
             continue;
         if (!backed)
-            say(out, "key %s has held step %u gradient %u for %s without delivering it",
-                gm_key_public_hex(hex, &lease->key), lease->task.step, lease->task.index,
-                ago(when, broker->event->now.unix_ms, lease->granted_unix_ms));
+            line_print(out, "key %s has held step %u gradient %u for %s without delivering it",
+                       gm_key_public_hex(hex, &lease->key), lease->task.step, lease->task.index,
+                       elapsed_text(when, broker->event->now.unix_ms, lease->granted_unix_ms));
         else
-            say(out, "key %s was slow with step %u gradient %u, so a trusted worker got it too",
-                gm_key_public_hex(hex, &lease->key), lease->task.step, lease->task.index);
+            line_print(out,
+                       "key %s was slow with step %u gradient %u, so a trusted worker got it too",
+                       gm_key_public_hex(hex, &lease->key), lease->task.step, lease->task.index);
     }
     if (count > SLOW_LINES_MAX)
-        say(out, "%zu tasks in all were slow", count);
+        line_print(out, "%zu tasks in all were slow", count);
 }
 
-static void segments_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          struct gm_buf *out)
+static void segments_explain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             struct gm_buf *out)
 {
     char text[GM_WIRE_TEXT_MAX], hex[GM_KEY_HEX_SIZE];
     const struct gm_diloco *diloco = &job->recipe.diloco;
@@ -99,21 +100,22 @@ static void segments_tell(const struct gm_broker *broker, const struct gm_broker
                        gm_text_s(job->segments.supply.capacity.segment_devices));
     else
         gm_broker_choice_text(job, text);
-    say(out, "%s", text);
+    line_print(out, "%s", text);
     const size_t shown = gm_broker_is_diloco(job) ? REPLICA_LINES_MAX : SLOW_LINES_MAX;
     for (size_t i = 0; i < job->segments.count && i < shown; i++) {
         gm_broker_segment_text(broker, job, job->segments.at[i], broker->event->now.mono_ms, text);
-        say(out, "key %s, %s", gm_key_public_hex(hex, &job->segments.at[i]->lease->key), text);
+        line_print(out, "key %s, %s", gm_key_public_hex(hex, &job->segments.at[i]->lease->key),
+                   text);
     }
     if (job->segments.count > shown)
-        say(out, "it has %zu open segments in all", job->segments.count);
+        line_print(out, "it has %zu open segments in all", job->segments.count);
     const struct gm_key_public *awaited = &job->segments.supply.awaited;
     if (gm_broker_key_serves_others(broker, job, awaited))
-        say(out, "its second run is queued at key %s, which serves another job%s",
-            gm_key_public_hex(hex, awaited),
-            broker->config.draws_evenly || job->segments.second.choice == GM_SECOND_NAMED
-                ? ""
-                : "; a broker with --draw even would take an idle key");
+        line_print(out, "its second run is queued at key %s, which serves another job%s",
+                   gm_key_public_hex(hex, awaited),
+                   broker->config.draws_evenly || job->segments.second.choice == GM_SECOND_NAMED
+                       ? ""
+                       : "; a broker with --draw even would take an idle key");
 }
 
 static void unreached_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -123,51 +125,54 @@ static void unreached_tell(const struct gm_broker *broker, const struct gm_broke
     char text[GM_ASSURANCE_CHARS] = "";
     gm_unreached_append(&known.unreached, text);
     for (const char *at = text; *at != '\0'; at += strcspn(at, "\n") + 1)
-        say(out, "%.*s", (int)strcspn(at, "\n"), at);
+        line_print(out, "%.*s", (int)strcspn(at, "\n"), at);
 }
 
-static void job_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                     struct gm_buf *out)
+static void job_explain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        struct gm_buf *out)
 {
     const struct gm_broker_time now = broker->event->now;
     char text[GM_WIRE_TEXT_MAX], when[GM_TEXT_SIZE_CHARS];
     gm_broker_job_text(broker, job, now.mono_ms, text);
-    say(out, "job %s: %s", job->loaded ? job->recipe.name : "?", text);
-    alarms_tell(broker, NULL, &job->id, out);
-    slow_tell(broker, job, out);
+    line_print(out, "job %s: %s", job->loaded ? job->recipe.name : "?", text);
+    anomalies_explain(broker, NULL, &job->id, out);
+    slow_leases_explain(broker, job, out);
     unreached_tell(broker, job, out);
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
     if (gm_broker_admitted_text(broker, job, text))
-        say(out, "%s", text);
-    segments_tell(broker, job, out);
+        line_print(out, "%s", text);
+    segments_explain(broker, job, out);
     if (gm_broker_job_over(job))
         return;
-    gm_broker_share_tell(broker, job, out);
+    gm_broker_share_explain(broker, job, out);
     const char *unit = gm_broker_unit(job)->word;
     const bool repeats = gm_broker_job_repeats(job);
     if (repeats)
-        say(out, "its newest state is at %s %u of %u, and its recheck is at %s %u", unit,
-            gm_broker_job_head(job), job->recipe.step_count, unit, job->step);
+        line_print(out, "its newest state is at %s %u of %u, and its recheck is at %s %u", unit,
+                   gm_broker_job_head(job), job->recipe.step_count, unit, job->step);
     else if (gm_broker_is_diloco(job) && job->step < job->recipe.step_count)
-        say(out, "round %u began %s ago", job->step + 1, ago(when, now.mono_ms, job->step_mono_ms));
+        line_print(out, "round %u began %s ago", job->step + 1,
+                   elapsed_text(when, now.mono_ms, job->step_mono_ms));
     else if (!gm_broker_in_segments(job))
-        say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
-            ago(when, now.mono_ms, job->step_mono_ms));
+        line_print(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
+                   elapsed_text(when, now.mono_ms, job->step_mono_ms));
     if (job->budget.stopped_unix_ms != 0 && repeats)
-        say(out,
+        line_print(
+            out,
             "the recheck has waited for %s: gradmill recheck pays for it, gradmill recheck --keep "
             "goes on with the doubtful weights, and gradmill budget changes --redo or the other "
             "limits; without a choice the job is ended after 30 d",
-            ago(when, now.unix_ms, job->budget.stopped_unix_ms));
+            elapsed_text(when, now.unix_ms, job->budget.stopped_unix_ms));
     else if (job->budget.stopped_unix_ms != 0)
-        say(out,
+        line_print(
+            out,
             "its budget has blocked it since %s; it is ended after 30 d unless gradmill budget "
             "adds credits or changes its limits",
-            ago(when, now.unix_ms, job->budget.stopped_unix_ms));
+            elapsed_text(when, now.unix_ms, job->budget.stopped_unix_ms));
     if (job->rewinds > 0)
-        say(out, "%llu recheck%s found a wrong %s, and recomputed the %ss after it",
-            (unsigned long long)job->rewinds, gm_text_s(job->rewinds), unit, unit);
+        line_print(out, "%llu recheck%s found a wrong %s, and recomputed the %ss after it",
+                   (unsigned long long)job->rewinds, gm_text_s(job->rewinds), unit, unit);
 }
 
 /* ---- a lease ---- */
@@ -211,31 +216,33 @@ static const char *work_text(const struct gm_broker *broker, const struct gm_bro
     return out;
 }
 
-static void lease_tell(const struct gm_broker *broker, const struct gm_broker_lease *lease,
-                       struct gm_buf *out)
+static void lease_explain(const struct gm_broker *broker, const struct gm_broker_lease *lease,
+                          struct gm_buf *out)
 {
     const struct gm_broker_time now = broker->event->now;
     char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS];
     char text[GM_WIRE_TEXT_MAX];
-    say(out, "lease of %s, given to %s %s ago", work_text(broker, lease, text),
-        gm_key_public_hex(hex, &lease->key), ago(when, now.unix_ms, lease->granted_unix_ms));
+    line_print(out, "lease of %s, given to %s %s ago", work_text(broker, lease, text),
+               gm_key_public_hex(hex, &lease->key),
+               elapsed_text(when, now.unix_ms, lease->granted_unix_ms));
     if (lease->segment != NULL)
         gm_broker_segment_text(broker, gm_broker_job_find(broker, &lease->job), lease->segment,
                                broker->event->now.mono_ms, text);
-    say(out, "%s", lease->segment != NULL ? text : verdict_text(lease));
+    line_print(out, "%s", lease->segment != NULL ? text : verdict_text(lease));
     if (gm_broker_unanswered(lease))
-        say(out, "a trusted worker's replay of the task will show whether the result was wrong");
+        line_print(out,
+                   "a trusted worker's replay of the task will show whether the result was wrong");
     if (lease->price != 0)
-        say(out, "it is paid at %s per TFLOPS-hour, once its result is accepted",
-            GM_MONEY(lease->price, broker->config.currency));
+        line_print(out, "it is paid at %s per TFLOPS-hour, once its result is accepted",
+                   GM_MONEY(lease->price, broker->config.currency));
     else
-        say(out, "it is not paid: it stated no price");
+        line_print(out, "it is not paid: it stated no price");
 }
 
 /* ---- a worker ---- */
 
-static void slot_tell(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                      uint32_t number, struct gm_buf *out)
+static void slot_explain(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                         uint32_t number, struct gm_buf *out)
 {
     const struct gm_broker_slot *slot = &peer->slots[number];
     const uint64_t now = broker->event->now.mono_ms;
@@ -243,29 +250,30 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
     const struct gm_broker_parked request = gm_broker_slot_request(peer, number);
     const struct gm_machine_state state = gm_broker_device_state(broker, peer, number, now);
     if (state.activity > GM_ACTIVITY_IDLE)
-        say(out, "slot %u is %s: %s", number, gm_activity_name(state.activity), state.why);
+        line_print(out, "slot %u is %s: %s", number, gm_activity_name(state.activity), state.why);
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         if (!gm_broker_lease_open(lease) || lease->slot != number ||
             !gm_key_public_equal(&lease->key, &peer->key))
             continue;
-        say(out, "slot %u works on %s", number, work_text(broker, lease, text));
+        line_print(out, "slot %u works on %s", number, work_text(broker, lease, text));
         return;
     }
     if (state.activity == GM_ACTIVITY_GONE)
-        say(out, "slot %u was last heard %s ago", number, ago(when, now, slot->heard_mono_ms));
+        line_print(out, "slot %u was last heard %s ago", number,
+                   elapsed_text(when, now, slot->heard_mono_ms));
     else if (state.activity == GM_ACTIVITY_IDLE && !state.online)
-        say(out, "slot %u is idle, and does not ask for work", number);
+        line_print(out, "slot %u is idle, and does not ask for work", number);
     if (!state.online)
         return;
     gm_broker_idle_text(broker, &request, text);
     if (gm_broker_group_is_at_work(broker, peer, number))
         gm_text_append(text, sizeof text, "; its group of equal devices is computing a segment");
-    say(out, "slot %u: %s", number, text);
+    line_print(out, "slot %u: %s", number, text);
 }
 
-static void own_segments_tell(const struct gm_broker *broker, const struct gm_key_public *key,
-                              struct gm_buf *out)
+static void worker_segments_explain(const struct gm_broker *broker, const struct gm_key_public *key,
+                                    struct gm_buf *out)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
     char text[GM_WIRE_TEXT_MAX];
@@ -278,52 +286,56 @@ static void own_segments_tell(const struct gm_broker *broker, const struct gm_ke
         unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE &&
                   own.at[i]->verdict == GM_VERDICT_PENDING;
         stuck += gm_broker_second_due(segment) && segment->adopted &&
-                 job->segments.supply.lacks_second && gm_broker_second_wanted(broker, job, segment);
+                 job->segments.supply.lacks_second &&
+                 gm_broker_second_run_wanted(broker, job, segment);
         if (count++ >= SLOW_LINES_MAX)
             continue;
         gm_broker_segment_text(broker, job, segment, broker->event->now.mono_ms, text);
-        say(out, "%s", text);
+        line_print(out, "%s", text);
     }
     if (count > SLOW_LINES_MAX)
-        say(out, "it has %zu open segments in all", count);
+        line_print(out, "it has %zu open segments in all", count);
     if (unpaid > 0)
-        say(out, "the pay for %zu segment%s waits for a replay by another key", unpaid,
-            gm_text_s(unpaid));
+        line_print(out, "the pay for %zu segment%s waits for a replay by another key", unpaid,
+                   gm_text_s(unpaid));
     if (stuck > 0)
-        say(out,
+        line_print(
+            out,
             "the job requires that replay for %zu of them, and no other connected worker can run "
             "it now",
             stuck);
 }
 
-static void worker_tell(const struct gm_broker *broker, const struct gm_key_public *key,
-                        struct gm_buf *out)
+static void worker_explain(const struct gm_broker *broker, const struct gm_key_public *key,
+                           struct gm_buf *out)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     char count[GM_TEXT_SIZE_CHARS];
     if (worker != NULL && worker->banned)
-        say(out, "this key is banned permanently: %s", worker->why);
+        line_print(out, "this key is banned permanently: %s", worker->why);
     if (worker != NULL)
-        say(out,
+        line_print(
+            out,
             "%s operations of its results were verified; until that is %u times the size of a "
             "shard, every shard of that size is replayed before it counts (segments are audited "
             "more often instead)",
             gm_text_from_count(count, worker->verified_flops), broker->config.replay_first);
     if (gm_broker_unanswered_key(broker, key))
-        say(out,
+        line_print(
+            out,
             "it left an audit challenge unanswered, or a job ended while its result was "
             "contested: all its pay stays in escrow until a trusted worker has replayed that task");
     for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
         if (peer->slots[i].there ||
             gm_broker_device_state(broker, peer, i, broker->event->now.mono_ms).activity !=
                 GM_ACTIVITY_GONE)
-            slot_tell(broker, peer, i, out);
+            slot_explain(broker, peer, i, out);
     }
-    own_segments_tell(broker, key, out);
-    alarms_tell(broker, key, NULL, out);
+    worker_segments_explain(broker, key, out);
+    anomalies_explain(broker, key, NULL, out);
     if (peer == NULL)
-        say(out, "it has not connected since the broker started, or for a long time");
+        line_print(out, "it has not connected since the broker started, or for a long time");
 }
 
 /* ---- requests for an explanation ---- */
@@ -338,16 +350,16 @@ static bool lease_visible(const struct gm_broker *broker, const struct gm_broker
            gm_key_public_equal(&broker->config.key->public_key, peer);
 }
 
-static bool id_tell(const struct gm_broker *broker, const uint8_t id_bytes[static GM_ID_BYTES],
-                    struct gm_buf *out)
+static bool job_or_lease_explain(const struct gm_broker *broker,
+                                 const uint8_t id_bytes[static GM_ID_BYTES], struct gm_buf *out)
 {
     const struct gm_broker_id id = gm_broker_id_of(id_bytes);
     const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
     const struct gm_broker_job *job = gm_broker_job_seen(broker, id_bytes);
     if (job != NULL)
-        job_tell(broker, job, out);
+        job_explain(broker, job, out);
     else if (lease != NULL && lease_visible(broker, lease))
-        lease_tell(broker, lease, out);
+        lease_explain(broker, lease, out);
     else
         return false;
     return true;
@@ -355,12 +367,13 @@ static bool id_tell(const struct gm_broker *broker, const uint8_t id_bytes[stati
 
 /* Explains the job, lease or worker `what`. Returns false if it is unknown, or the sender may not
    ask about it. */
-static bool story_tell(const struct gm_broker *broker, struct gm_bytes what, struct gm_buf *out)
+static bool subject_explain(const struct gm_broker *broker, struct gm_bytes what,
+                            struct gm_buf *out)
 {
     const struct gm_key_public *peer = &broker->event->peer;
     struct gm_key_public key;
     if (what.size_bytes == GM_ID_BYTES)
-        return id_tell(broker, what.data, out);
+        return job_or_lease_explain(broker, what.data, out);
     if (what.size_bytes != GM_KEY_BYTES)
         return false;
     memcpy(key.bytes, what.data, GM_KEY_BYTES);
@@ -368,7 +381,7 @@ static bool story_tell(const struct gm_broker *broker, struct gm_bytes what, str
         !gm_key_public_equal(&broker->config.key->public_key, peer) &&
         !gm_broker_is_house(broker, peer))
         return false;
-    worker_tell(broker, &key, out);
+    worker_explain(broker, &key, out);
     return true;
 }
 
@@ -377,7 +390,7 @@ enum gm_status gm_broker_explain_ask(struct gm_broker *broker, const struct gm_m
     struct gm_message reply = {.type = GM_MESSAGE_EXPLAIN};
     struct gm_buf out;
     gm_buf_init(&out, STORY_BYTES_MAX);
-    const bool known = story_tell(broker, ask->what, &out);
+    const bool known = subject_explain(broker, ask->what, &out);
     enum gm_status status = gm_broker_out_copy(broker->out, gm_buf_view(&out), &reply.explain.text);
     gm_buf_fini(&out);
     GM_TRY(status);
@@ -386,12 +399,12 @@ enum gm_status gm_broker_explain_ask(struct gm_broker *broker, const struct gm_m
                                     "no job, lease or worker of that name that you may ask about");
 }
 
-bool gm_broker_story(struct gm_broker *broker, struct gm_broker_time now, struct gm_bytes what,
-                     struct gm_buf *out)
+bool gm_broker_explanation_write(struct gm_broker *broker, struct gm_broker_time now,
+                                 struct gm_bytes what, struct gm_buf *out)
 {
     const struct gm_broker_event event = {.now = now, .peer = broker->config.key->public_key};
     broker->event = &event;
-    const bool known = story_tell(broker, what, out);
+    const bool known = subject_explain(broker, what, out);
     broker->event = NULL;
     return known;
 }

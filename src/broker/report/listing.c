@@ -27,7 +27,7 @@ void gm_row_begin(struct gm_row *row, const char *state, uint64_t rank)
     gm_row_text(row, "state", state);
 }
 
-char *gm_row_room(struct gm_row *row, size_t size_bytes)
+char *gm_row_text_alloc(struct gm_row *row, size_t size_bytes)
 {
     assert(size_bytes <= sizeof row->texts - row->text_bytes);
     row->text_bytes += size_bytes;
@@ -41,7 +41,7 @@ void gm_row_text(struct gm_row *row, const char *name, const char *text)
 
 void gm_row_id(struct gm_row *row, const char *name, const uint8_t *bytes, size_t size_bytes)
 {
-    char *hex = gm_row_room(row, 2 * size_bytes + 1);
+    char *hex = gm_row_text_alloc(row, 2 * size_bytes + 1);
     gm_hex_encode(hex, bytes, size_bytes);
     cell_add(row, name, GM_CELL_ID)->text = hex;
 }
@@ -125,7 +125,7 @@ struct place {
     char text[SORTED_BYTES];
 };
 
-static enum gm_status place_fill(struct place *place, const struct gm_row *row, const char *sort)
+static enum gm_status sort_key_fill(struct place *place, const struct gm_row *row, const char *sort)
 {
     for (const struct gm_cell *cell = row->cells; cell < row->cells + row->cell_count; cell++) {
         if (strcmp(cell->name, sort) != 0)
@@ -160,7 +160,7 @@ static int text_compare(const char *a, const char *b)
 }
 
 /* Rows without a value come last in either direction. */
-static int place_compare(const void *left, const void *right)
+static int sort_key_compare(const void *left, const void *right)
 {
     const struct place *a = left, *b = right;
     if (a->empty != b->empty)
@@ -213,9 +213,9 @@ static enum gm_status rows_select(const struct gm_listing *listing,
         struct place *place = &selection->places[selection->matched++];
         *place =
             (struct place){.at = at, .rank = row.rank, .direction = query->descending ? -1 : 1};
-        GM_TRY(place_fill(place, &row, query->sort));
+        GM_TRY(sort_key_fill(place, &row, query->sort));
     }
-    qsort(selection->places, selection->matched, sizeof *selection->places, place_compare);
+    qsort(selection->places, selection->matched, sizeof *selection->places, sort_key_compare);
     return GM_OK;
 }
 

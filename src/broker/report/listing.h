@@ -36,7 +36,7 @@ struct gm_row {
 /* Empties the row, and adds the cell "state". */
 void gm_row_begin(struct gm_row *row, const char *state, uint64_t rank);
 /* Allocates memory for a cell's text, which lasts as long as the row. */
-char *gm_row_room(struct gm_row *row, size_t size_bytes);
+char *gm_row_text_alloc(struct gm_row *row, size_t size_bytes);
 /* `text` is not copied. */
 void gm_row_text(struct gm_row *row, const char *name, const char *text);
 void gm_row_id(struct gm_row *row, const char *name, const uint8_t *bytes, size_t size_bytes);

@@ -12,15 +12,16 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 
-static void family(struct gm_buf *out, const char *name, const char *type, const char *help)
+static void metric_header_put(struct gm_buf *out, const char *name, const char *type,
+                              const char *help)
 {
     gm_buf_print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static void figure(struct gm_buf *out, const char *name, const char *type, const char *help,
-                   double value)
+static void metric_put(struct gm_buf *out, const char *name, const char *type, const char *help,
+                       double value)
 {
-    family(out, name, type, help);
+    metric_header_put(out, name, type, help);
     gm_buf_print(out, "%s %.17g\n", name, value);
 }
 
@@ -83,8 +84,9 @@ static void results_put(const struct gm_broker_counts *counts, struct gm_buf *ou
     } rows[] = {{"accepted", counts->accepted}, {"audited", tally->audits},
                 {"replayed", tally->replays},   {"replicated", tally->replicas},
                 {"wrong", tally->wrong},        {"silent", tally->silent}};
-    family(out, "gradmill_results_total", "counter",
-           "Results of untrusted workers, by what happened to them. One may count under several.");
+    metric_header_put(
+        out, "gradmill_results_total", "counter",
+        "Results of untrusted workers, by what happened to them. One may count under several.");
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         gm_buf_print(out, "gradmill_results_total{finding=\"%s\"} %" PRIu64 "\n", rows[i].finding,
                      rows[i].count);
@@ -92,8 +94,8 @@ static void results_put(const struct gm_broker_counts *counts, struct gm_buf *ou
 
 static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
 {
-    family(out, "gradmill_alarms_total", "counter",
-           "Anomalies detected since this process started.");
+    metric_header_put(out, "gradmill_alarms_total", "counter",
+                      "Anomalies detected since this process started.");
     for (int i = 0; i < GM_ALARM_KINDS; i++)
         gm_buf_print(out, "gradmill_alarms_total{kind=\"%s\"} %" PRIu64 "\n", gm_alarm_names[i],
                      broker->alarms.count[i]);
@@ -101,7 +103,7 @@ static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
 
 static void jobs_put(const struct gm_broker *broker, struct gm_buf *out)
 {
-    family(out, "gradmill_job_steps", "gauge", "Completed steps of each running job.");
+    metric_header_put(out, "gradmill_job_steps", "gauge", "Completed steps of each running job.");
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *job = broker->jobs[i];
         char id[GM_ID_BYTES * 2 + 1];
@@ -117,9 +119,10 @@ static void jobs_put(const struct gm_broker *broker, struct gm_buf *out)
 /* Only buyers with running jobs are listed, so the limit on jobs bounds the number of labels. */
 static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
 {
-    family(out, "gradmill_buyer_usage_flops", "gauge",
-           "Decayed floating-point operations of each buyer with a running job, as fair share "
-           "counts them.");
+    metric_header_put(
+        out, "gradmill_buyer_usage_flops", "gauge",
+        "Decayed floating-point operations of each buyer with a running job, as fair share "
+        "counts them.");
     for (size_t i = 0; i < broker->buyers.count; i++) {
         const struct gm_broker_buyer *buyer = broker->buyers.at[i];
         char hex[GM_KEY_HEX_SIZE];
@@ -134,7 +137,8 @@ static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
 
 static void refusals_put(const struct gm_broker_refusals *refused, struct gm_buf *out)
 {
-    family(out, "gradmill_quota_refusals_total", "counter", "Requests that a quota refused.");
+    metric_header_put(out, "gradmill_quota_refusals_total", "counter",
+                      "Requests that a quota refused.");
     gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"jobs\"} %" PRIu64 "\n", refused->jobs);
     gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"bytes\"} %" PRIu64 "\n",
                  refused->bytes);
@@ -149,7 +153,8 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
     int64_t sums[GM_ACCOUNT_KINDS] = {0};
     for (size_t i = 0; i < broker->ledger.account_count; i++)
         sums[broker->ledger.accounts[i]->row.account.bytes[0]] += broker->ledger.accounts[i]->nano;
-    family(out, "gradmill_ledger_credits", "gauge", "Balance by kind of account; the sum is 0.");
+    metric_header_put(out, "gradmill_ledger_credits", "gauge",
+                      "Balance by kind of account; the sum is 0.");
     for (int i = 0; i < GM_ACCOUNT_KINDS; i++)
         gm_buf_print(out, "gradmill_ledger_credits{account=\"%s\"} %.9f\n", names[i],
                      (double)sums[i] * 1e-9);
@@ -161,27 +166,29 @@ static void counts_put(const struct gm_broker *broker, struct gm_buf *out)
     for (size_t i = 0; i < broker->job_count; i++)
         gm_broker_counts_add(&counts, broker->jobs[i], 1);
     results_put(&counts, out);
-    figure(out, "gradmill_work_flops_total", "counter",
-           "Floating-point operations of accepted results of untrusted workers.",
-           counts.accepted_flops);
-    figure(out, "gradmill_leases_reissued_total", "counter",
-           "Leases that ended without a usable result.", (double)counts.reissued);
-    figure(out, "gradmill_rewinds_total", "counter", "Rechecks that found a wrong step.",
-           (double)counts.rewinds);
+    metric_put(out, "gradmill_work_flops_total", "counter",
+               "Floating-point operations of accepted results of untrusted workers.",
+               counts.accepted_flops);
+    metric_put(out, "gradmill_leases_reissued_total", "counter",
+               "Leases that ended without a usable result.", (double)counts.reissued);
+    metric_put(out, "gradmill_rewinds_total", "counter", "Rechecks that found a wrong step.",
+               (double)counts.rewinds);
 }
 
 static void census_put(const struct gm_broker_census *census, struct gm_buf *out)
 {
-    figure(out, "gradmill_jobs_running", "gauge", "Running jobs.", (double)census->jobs_running);
-    figure(out, "gradmill_workers", "gauge", "Untrusted workers with a device that takes work.",
-           (double)census->workers);
-    figure(out, "gradmill_house_workers", "gauge", "Trusted workers with a device that takes work.",
-           (double)census->trusted_workers);
-    figure(out, "gradmill_devices", "gauge", "Devices of both kinds of worker.",
-           (double)census->devices);
-    figure(out, "gradmill_keys_banned", "gauge",
-           "Keys banned by the operator or for a wrong result.", (double)census->banned);
-    family(out, "gradmill_members", "gauge", "Members with each role. One may have both.");
+    metric_put(out, "gradmill_jobs_running", "gauge", "Running jobs.",
+               (double)census->jobs_running);
+    metric_put(out, "gradmill_workers", "gauge", "Untrusted workers with a device that takes work.",
+               (double)census->workers);
+    metric_put(out, "gradmill_house_workers", "gauge",
+               "Trusted workers with a device that takes work.", (double)census->trusted_workers);
+    metric_put(out, "gradmill_devices", "gauge", "Devices of both kinds of worker.",
+               (double)census->devices);
+    metric_put(out, "gradmill_keys_banned", "gauge",
+               "Keys banned by the operator or for a wrong result.", (double)census->banned);
+    metric_header_put(out, "gradmill_members", "gauge",
+                      "Members with each role. One may have both.");
     gm_buf_print(out, "gradmill_members{role=\"worker\"} %" PRIu64 "\n", census->worker_members);
     gm_buf_print(out, "gradmill_members{role=\"buyer\"} %" PRIu64 "\n", census->buyer_members);
 }
@@ -189,7 +196,7 @@ static void census_put(const struct gm_broker_census *census, struct gm_buf *out
 static void machines_put(const struct gm_broker *broker, uint64_t mono_ms, struct gm_buf *out)
 {
     uint64_t counts[GM_ACTIVITY_GONE + 1] = {0};
-    for (size_t i = 0; i < gm_broker_worker_places(broker); i++) {
+    for (size_t i = 0; i < gm_broker_worker_index_end(broker); i++) {
         const struct gm_key_public *key = gm_broker_worker_at(broker, i, mono_ms);
         if (key == NULL)
             continue;
@@ -197,13 +204,14 @@ static void machines_put(const struct gm_broker *broker, uint64_t mono_ms, struc
         for (size_t j = 0; j < all.count; j++)
             counts[all.at[j].activity]++;
     }
-    family(out, "gradmill_machines", "gauge", "Listed worker processes, by what they are doing.");
+    metric_header_put(out, "gradmill_machines", "gauge",
+                      "Listed worker processes, by what they are doing.");
     for (enum gm_activity i = GM_ACTIVITY_COMPUTING; i <= GM_ACTIVITY_GONE; i++)
         gm_buf_print(out, "gradmill_machines{activity=\"%s\"} %" PRIu64 "\n", gm_activity_name(i),
                      counts[i]);
 }
 
-static uint64_t checks_due(const struct gm_broker *broker)
+static uint64_t pending_audit_count(const struct gm_broker *broker)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < broker->lease_count; i++) {
@@ -224,17 +232,17 @@ void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now
     counts_put(broker, out);
     census_put(&census, out);
     machines_put(broker, now.mono_ms, out);
-    figure(out, "gradmill_audit_queue", "gauge",
-           "Answers to audits that have arrived and are not checked yet.",
-           (double)checks_due(broker));
-    figure(out, "gradmill_paused", "gauge",
-           "1 while no leases are issued because the broker cannot write.",
-           broker->paused[0] != '\0');
-    figure(out, "gradmill_price_credits", "gauge",
-           "Price of a TFLOPS-hour, in the operator's currency.",
-           (double)gm_broker_price(broker) / 1e9);
-    figure(out, "gradmill_log_entries_total", "counter", "Entries in the ledger.",
-           (double)broker->ledger.book.next);
+    metric_put(out, "gradmill_audit_queue", "gauge",
+               "Answers to audits that have arrived and are not checked yet.",
+               (double)pending_audit_count(broker));
+    metric_put(out, "gradmill_paused", "gauge",
+               "1 while no leases are issued because the broker cannot write.",
+               broker->paused[0] != '\0');
+    metric_put(out, "gradmill_price_credits", "gauge",
+               "Price of a TFLOPS-hour, in the operator's currency.",
+               (double)gm_broker_price(broker) / 1e9);
+    metric_put(out, "gradmill_log_entries_total", "counter", "Entries in the ledger.",
+               (double)broker->ledger.book.next);
     gm_broker_uploads_metrics(&broker->uploads, out);
     ledger_put(broker, out);
     alarms_put(broker, out);

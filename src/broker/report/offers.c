@@ -44,8 +44,8 @@ static const struct gm_broker_peer *next_find(const struct gm_broker *broker,
     return NULL;
 }
 
-static void record_add(const struct gm_broker_worker *worker,
-                       const struct gm_broker_description *said, struct gm_msg_offer *offer)
+static void worker_record_add(const struct gm_broker_worker *worker,
+                              const struct gm_broker_description *said, struct gm_msg_offer *offer)
 {
     const struct gm_broker_proven *proven = gm_broker_proven_find(worker, said->device);
     offer->accepted = worker->accepted;
@@ -86,6 +86,6 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(gm_broker_key_name(broker, &peer->key)),
                               &offer->member));
     if (worker != NULL)
-        record_add(worker, &said, offer);
+        worker_record_add(worker, &said, offer);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

@@ -28,8 +28,8 @@ uint64_t gm_broker_workers_known(const struct gm_broker *broker)
 }
 
 /* Replaces *nearest with `key` if that sorts after `after` and before *nearest. */
-static void nearer_take(const struct gm_key_public **nearest, const struct gm_key_public *key,
-                        const uint8_t after[static GM_KEY_BYTES])
+static void next_key_update(const struct gm_key_public **nearest, const struct gm_key_public *key,
+                            const uint8_t after[static GM_KEY_BYTES])
 {
     if (memcmp(key->bytes, after, GM_KEY_BYTES) > 0 &&
         (*nearest == NULL || memcmp(key->bytes, (*nearest)->bytes, GM_KEY_BYTES) < 0))
@@ -42,11 +42,11 @@ static const struct gm_key_public *key_after(const struct gm_broker *broker,
 {
     const struct gm_key_public *nearest = NULL;
     for (size_t i = 0; i < broker->worker_count; i++)
-        nearer_take(&nearest, &broker->workers[i]->key, after);
+        next_key_update(&nearest, &broker->workers[i]->key, after);
     for (size_t i = 0; i < broker->peer_count; i++) {
         if (memcmp(broker->peers[i]->key.bytes, after, GM_KEY_BYTES) > 0 &&
             gm_broker_worker_is_here(broker, broker->peers[i], broker->event->now.mono_ms)) {
-            nearer_take(&nearest, &broker->peers[i]->key, after);
+            next_key_update(&nearest, &broker->peers[i]->key, after);
             break; /* peers are sorted by key */
         }
     }

@@ -190,7 +190,7 @@ void gm_broker_summary(const struct gm_broker *broker, struct gm_broker_time now
     gm_json_write_close(out, '}');
 }
 
-void gm_broker_events(const struct gm_broker *broker, struct gm_buf *out)
+void gm_broker_anomalies_write(const struct gm_broker *broker, struct gm_buf *out)
 {
     gm_json_write_open(out, NULL, '{');
     alarms_put(broker, out);
@@ -210,7 +210,7 @@ void gm_broker_overview(const struct gm_broker *broker, struct gm_broker_time no
     }
     gm_json_write_close(out, ']');
     gm_json_write_open(out, "workers", '[');
-    for (size_t i = 0; i < gm_broker_worker_places(broker); i++) {
+    for (size_t i = 0; i < gm_broker_worker_index_end(broker); i++) {
         const struct gm_key_public *key = gm_broker_worker_at(broker, i, now.mono_ms);
         if (key != NULL)
             worker_put(broker, key, now.mono_ms, out);

@@ -13,7 +13,7 @@ enum { GM_OVERVIEW_BYTES_MAX = 16 << 20 };
 void gm_broker_overview(const struct gm_broker *broker, struct gm_broker_time now,
                         struct gm_buf *out);
 /* Writes only the detected anomalies, and leaves the JSON object open. */
-void gm_broker_events(const struct gm_broker *broker, struct gm_buf *out);
+void gm_broker_anomalies_write(const struct gm_broker *broker, struct gm_buf *out);
 /* Writes the totals for the top of the status page, as JSON. */
 void gm_broker_summary(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out);
@@ -24,8 +24,8 @@ bool gm_broker_job_write(const struct gm_broker *broker, struct gm_broker_time n
                          struct gm_buf *out);
 /* Explains the state of a job or lease (`what` has 16 bytes) or of a worker (32 bytes), with one
    sentence on each line. Returns false if `what` is unknown. */
-bool gm_broker_story(struct gm_broker *broker, struct gm_broker_time now, struct gm_bytes what,
-                     struct gm_buf *out);
+bool gm_broker_explanation_write(struct gm_broker *broker, struct gm_broker_time now,
+                                 struct gm_bytes what, struct gm_buf *out);
 
 /* Counts for the status page and metrics. Only workers and devices that are online count. */
 struct gm_broker_census {

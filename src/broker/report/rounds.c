@@ -44,7 +44,8 @@ static enum stage stage_of(const struct gm_broker_segment *segment)
                                                                 : IN_AUDIT;
 }
 
-static void task_count(const struct gm_broker_job *job, struct gm_task_id task, struct round *round)
+static void round_task_add(const struct gm_broker_job *job, struct gm_task_id task,
+                           struct round *round)
 {
     enum stage stage = WAITING;
     unsigned runs = 0, done = 0;
@@ -77,13 +78,13 @@ static struct round round_of(const struct gm_broker_job *job)
         const struct gm_task_id id = job->tasks[i]->id;
         if (job->tasks[i]->state != GM_BROKER_ACCEPTED &&
             (id.kind == GM_TASK_EVALUATE || (id.kind == GM_TASK_GRADIENT && id.step == job->step)))
-            task_count(job, id, &round);
+            round_task_add(job, id, &round);
     }
     return round;
 }
 
-static void replicas_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct round *round, char out[static GM_WIRE_TEXT_MAX])
+static void replica_progress_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct round *round, char out[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t replicas = job->recipe.diloco.replicas;
     gm_text_append(out, GM_WIRE_TEXT_MAX, "%sround %u of %u: %u of %u replicas delivered",
@@ -148,7 +149,7 @@ static struct devices devices_of(const struct gm_broker *broker, const struct gm
     return devices;
 }
 
-static void old_tell(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
+static void outdated_devices_append(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
 {
     if (devices.old > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX,
@@ -161,20 +162,21 @@ static unsigned long long mib(uint64_t bytes)
     return (unsigned long long)(bytes >> 20) + 1;
 }
 
-void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+void gm_broker_device_needs_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct devices devices = devices_of(broker, job, mono_ms);
     const unsigned others = devices.all - devices.old - devices.unwilling - devices.resting;
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
-                   held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
+                   held_bytes =
+                       gm_fit_segment_host_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
     const uint64_t shared_bytes = GM_FIT_SHARED_PART * held_bytes;
     gm_text_append(out, GM_WIRE_TEXT_MAX,
                    ", with at least %llu MiB on a GPU and %llu MiB on its host, or with "
                    "--memory %lluMiB on a CPU",
                    mib(device_bytes), mib(held_bytes),
                    mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
-    old_tell(devices, out);
+    outdated_devices_append(devices, out);
     if (devices.unwilling > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s no segments",
                        devices.unwilling, devices.unwilling == 1 ? " offers" : "s offer");
@@ -189,12 +191,12 @@ void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_
                        others, others == 1 ? " is" : "s are");
 }
 
-static void replays_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         char out[static GM_WIRE_TEXT_MAX])
+static void replay_counts_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 char out[static GM_WIRE_TEXT_MAX])
 {
     unsigned waiting = 0, checked = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
-        waiting += gm_broker_second_wanted(broker, job, job->segments.at[i]);
+        waiting += gm_broker_second_run_wanted(broker, job, job->segments.at[i]);
         checked +=
             job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
@@ -215,11 +217,11 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     out[0] = '\0';
     if (no_device) {
         gm_text_append(out, GM_WIRE_TEXT_MAX, "waits for a worker that can run a replica");
-        gm_broker_no_device_append(broker, job, mono_ms, out);
+        gm_broker_device_needs_append(broker, job, mono_ms, out);
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; ");
     }
     if (round.open > 0)
-        replicas_tell(broker, job, &round, out);
+        replica_progress_append(broker, job, &round, out);
     else if (trusted != NULL)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "%s is %s a trusted worker",
                        gm_broker_round_task_text(job, trusted->id, name),
@@ -230,9 +232,9 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     if (round.evaluations > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u evaluation%s to come", round.evaluations,
                        gm_text_s(round.evaluations));
-    replays_tell(broker, job, out);
+    replay_counts_append(broker, job, out);
     if (wants && !no_device)
-        old_tell(devices_of(broker, job, mono_ms), out);
+        outdated_devices_append(devices_of(broker, job, mono_ms), out);
     if (wants && job->failure[0] != '\0')
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.200s", job->failure);
     return no_device;

@@ -13,8 +13,8 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
 
 /* Continues the text "waits for a worker" with what a device needs for the job's segments, and why
    the connected ones get none. */
-void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
+void gm_broker_device_needs_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
 
 /* Returns a task's name, such as "replica 2 of round 3", "the outer step of round 3" or "the
    evaluation after round 3". */

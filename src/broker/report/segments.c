@@ -42,7 +42,7 @@ static const char *stage_of(const struct gm_broker *broker, const struct gm_brok
     if (phase == GM_BROKER_RUN_DELIVERED)
         return gm_broker_unit(job)->chained ? "waiting for the segment before it"
                                             : "waiting for its verdict";
-    if (gm_broker_second_wanted(broker, job, segment))
+    if (gm_broker_second_run_wanted(broker, job, segment))
         return "waiting for a replay by another key";
     return gm_broker_state_doubtful(job, gm_broker_segment_step(segment))
                ? "waiting for the recheck of earlier steps"
@@ -81,7 +81,7 @@ static void group_append(const struct gm_broker *broker, const struct gm_broker_
     if (offered < 2 || run->device_count == 0 || lease->state != GM_BROKER_LEASE_LIVE ||
         run->plan.purpose == GM_SEGMENT_DISPUTE)
         return;
-    const struct gm_group_use use = gm_broker_run_use(broker, job, run, offered);
+    const struct gm_group_use use = gm_broker_run_group_use(broker, job, run, offered);
     gm_text_append(out, GM_WIRE_TEXT_MAX, "; it uses %u of its worker's %u equal devices",
                    run->device_count, offered);
     gm_group_advice_append(&use, out);
@@ -114,7 +114,7 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
         return false;
     for (size_t i = 0; i < count; i++) {
         waiting += job->segments.at[i]->adopted &&
-                   gm_broker_second_wanted(broker, job, job->segments.at[i]);
+                   gm_broker_second_run_wanted(broker, job, job->segments.at[i]);
         checked +=
             job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
@@ -132,7 +132,7 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
     (void)snprintf(out, GM_WIRE_TEXT_MAX, "in segments: %s", state);
     if (tip == NULL && !gm_broker_job_stops(job) &&
         job->segments.supply.capacity.segment_devices == 0)
-        gm_broker_no_device_append(broker, job, mono_ms, out);
+        gm_broker_device_needs_append(broker, job, mono_ms, out);
     if (checked > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX,
                        "; %u segment%s being replayed, %u waiting for another key",
@@ -166,8 +166,8 @@ bool gm_broker_second_append(const struct gm_broker *broker, const struct gm_bro
         (void)snprintf(
             out + length, room, "; its second key %.16s is not connected, or cannot run it%s%s",
             gm_key_public_hex(hex, &supply->awaited), named ? "" : ", and is replaced after ",
-            named
-                ? ""
-                : gm_text_from_seconds(away, (double)gm_broker_second_away_ms(broker, job) / 1000));
+            named ? ""
+                  : gm_text_from_seconds(
+                        away, (double)gm_broker_checker_absence_max_ms(broker, job) / 1000));
     return gm_broker_segment_tip(job) == NULL;
 }

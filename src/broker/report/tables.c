@@ -202,7 +202,7 @@ void gm_broker_machines_write(const struct gm_broker_machines *all, struct gm_bu
     gm_json_write_close(out, ']');
 }
 
-size_t gm_broker_worker_places(const struct gm_broker *broker)
+size_t gm_broker_worker_index_end(const struct gm_broker *broker)
 {
     return broker->worker_count + broker->peer_count;
 }
@@ -259,7 +259,7 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
         memory_bytes += said->memory_bytes;
         flops_per_s += rate != 0 ? rate : said->flops_claimed;
     }
-    char *names = gm_row_room(row, DEVICES_TEXT_SIZE);
+    char *names = gm_row_text_alloc(row, DEVICES_TEXT_SIZE);
     names_join(devices, count, names);
     gm_row_text(row, "hardware", names);
     gm_row_count(row, "devices", count);
@@ -267,10 +267,10 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     gm_row_count(row, "flops_per_s", flops_per_s);
     gm_row_count(row, "job_flops_per_s", job_flops_per_s);
     gm_row_credits(row, "price_min", price_min);
-    char *versions = gm_row_room(row, GM_BROKER_VERSIONS_SIZE);
+    char *versions = gm_row_text_alloc(row, GM_BROKER_VERSIONS_SIZE);
     gm_broker_worker_versions(broker, peer, mono_ms, versions);
     gm_row_text(row, "version", versions);
-    char *troubles = gm_row_room(row, GM_WIRE_TEXT_MAX);
+    char *troubles = gm_row_text_alloc(row, GM_WIRE_TEXT_MAX);
     gm_broker_worker_troubles(peer, mono_ms, troubles);
     gm_row_text(row, "trouble", troubles);
 }
@@ -356,7 +356,7 @@ static bool worker_get(const void *ctx, size_t at, struct gm_row *row)
     return key != NULL;
 }
 
-static void worker_more(const void *ctx, size_t at, struct gm_buf *out)
+static void worker_machines_write(const void *ctx, size_t at, struct gm_buf *out)
 {
     const struct source *source = ctx;
     const struct gm_broker_machines all = gm_broker_machines_of(
@@ -445,8 +445,8 @@ enum gm_status gm_broker_table_write(const struct gm_broker *broker, uint64_t mo
     if (strcmp(name, "jobs") == 0)
         listing = (struct gm_listing){broker->job_count, job_get, &source, NULL};
     else if (strcmp(name, "workers") == 0)
-        listing =
-            (struct gm_listing){gm_broker_worker_places(broker), worker_get, &source, worker_more};
+        listing = (struct gm_listing){gm_broker_worker_index_end(broker), worker_get, &source,
+                                      worker_machines_write};
     else if (strcmp(name, "members") == 0)
         listing = (struct gm_listing){broker->roster.member_count, member_get, &source, NULL};
     else

@@ -23,7 +23,7 @@ const char *gm_broker_key_name(const struct gm_broker *broker, const struct gm_k
 /* These two iterate over the workers: first those with a stored record, then connected ones without
    one. gm_broker_worker_at returns NULL if the key at that index is not a worker's, or was listed
    earlier. */
-size_t gm_broker_worker_places(const struct gm_broker *broker);
+size_t gm_broker_worker_index_end(const struct gm_broker *broker);
 const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, size_t at,
                                                 uint64_t mono_ms);
 /* Whether the key has a connected machine, or has recently reported a problem. */

@@ -68,7 +68,7 @@ static uint64_t untrusted_steps(const struct gm_broker *broker,
 static void block_add(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_broker_provenance *block, struct timeline *timeline)
 {
-    const struct gm_broker_assured assured = gm_broker_block_assured(broker, job, block);
+    const struct gm_broker_assured assured = gm_broker_block_verified_steps(broker, job, block);
     const uint64_t first = (uint64_t)block->number * GM_BROKER_PROVENANCE_STEPS;
     const uint64_t untrusted = untrusted_steps(broker, block);
     uint64_t sets[KEYS_MAX + 1][DEEDS] = {{0}};

@@ -28,7 +28,7 @@ enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker
     if (!silent)
         GM_TRY(gm_broker_failure_note(broker, lease, GM_BROKER_BLAME_OPEN, why));
     if (lease->segment != NULL)
-        return gm_broker_segment_lose(broker, lease->segment, why);
+        return gm_broker_segment_void_blamed(broker, lease->segment, why);
     return gm_broker_challenge_is_open(lease) ? gm_broker_silence(broker, lease, why)
                                               : gm_broker_lease_end(broker, lease, why);
 }
@@ -49,7 +49,7 @@ static bool lease_used(const struct gm_broker *broker, const struct gm_broker_le
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
     if (gm_broker_unanswered(lease))
         return true;
-    if (job != NULL && job->restore.lost_nano != 0 && gm_broker_lease_is_kept(lease))
+    if (job != NULL && job->restore.lost_nano != 0 && gm_broker_lease_survived_restore(lease))
         /* The lease shows that its pay goes to the buyer, not the operator, if it is forfeited. */
         return true;
     if (task == NULL || task->state == GM_BROKER_READY)
@@ -60,7 +60,7 @@ static bool lease_used(const struct gm_broker *broker, const struct gm_broker_le
            (gm_broker_replica_open(task) && gm_broker_id_equal(&task->replica_lease, &lease->id));
 }
 
-static int compare_over(const void *a, const void *b)
+static int compare_end_times(const void *a, const void *b)
 {
     const struct gm_broker_lease *x = *(struct gm_broker_lease *const *)a;
     const struct gm_broker_lease *y = *(struct gm_broker_lease *const *)b;
@@ -71,8 +71,8 @@ static int compare_over(const void *a, const void *b)
 
 /* If a backup run has overtaken `lease`, removes that backup from `ended`, since the two will still
    be compared. Returns the new count. */
-static size_t backup_keep(const struct gm_broker_lease *lease, struct gm_broker_lease **ended,
-                          size_t count)
+static size_t backup_lease_keep(const struct gm_broker_lease *lease, struct gm_broker_lease **ended,
+                                size_t count)
 {
     if (lease->role != GM_BROKER_OVERTAKEN || !gm_broker_lease_open(lease))
         return count;
@@ -97,8 +97,8 @@ static enum gm_status oldest_forget(struct gm_broker *broker)
             ended[count++] = broker->leases[i];
     }
     for (size_t i = 0; i < broker->lease_count; i++)
-        count = backup_keep(broker->leases[i], ended, count);
-    qsort(ended, count, sizeof(struct gm_broker_lease *), compare_over);
+        count = backup_lease_keep(broker->leases[i], ended, count);
+    qsort(ended, count, sizeof(struct gm_broker_lease *), compare_end_times);
     for (size_t i = 0; i + broker->config.leases_kept < count; i++)
         GM_TRY(gm_broker_lease_remove(broker, ended[i]));
     return GM_OK;

@@ -20,8 +20,8 @@ enum { CPU_FLOPS_PER_S = 1000000000 }; /* Deadlines assume that a CPU is at leas
 
 /* Whether a trusted worker must run the task on its CPU. Its device may be faulty, so the device's
    result alone never convicts anybody, and once it is found faulty the CPU does all its tasks. */
-static bool cpu_is_due(const struct gm_broker *broker, const struct gm_broker_offer *offer,
-                       const struct gm_broker_parked *request)
+static bool must_run_on_cpu(const struct gm_broker *broker, const struct gm_broker_offer *offer,
+                            const struct gm_broker_parked *request)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     return (offer->role == GM_BROKER_REPLAY && offer->task->doubted) ||
@@ -31,8 +31,8 @@ static bool cpu_is_due(const struct gm_broker *broker, const struct gm_broker_of
 
 /* Returns a lease's duration: the download plus eight times the expected compute time, or a fixed
    time if the rate is unknown. */
-static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint64_t flops,
-                            uint64_t input_bytes)
+static uint64_t lease_duration_ms(const struct gm_broker *broker, uint64_t rate, uint64_t flops,
+                                  uint64_t input_bytes)
 {
     const struct gm_broker_config *config = &broker->config;
     if (rate == 0)
@@ -65,7 +65,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
        much state as it writes; it also reads the gradients, for which no time is added. */
     const uint64_t input_bytes = gm_u64_max(job->sizes.upload_bytes[GM_TASK_GRADIENT],
                                             job->sizes.upload_bytes[lease->task.kind]);
-    lease->length_ms = length_find(broker, rate, work.flops, input_bytes);
+    lease->length_ms = lease_duration_ms(broker, rate, work.flops, input_bytes);
     if (gm_graph_frozen_count(&job->recipe, lease->task.kind) > 0 &&
         !gm_broker_has_model(gm_broker_peer_find(broker, &lease->key), job))
         lease->length_ms = gm_u64_max(
@@ -76,7 +76,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
 }
 
 /* Records in the task that this lease is computing it. */
-static void task_take(struct gm_broker_task *task, const struct gm_broker_lease *lease)
+static void task_mark_leased(struct gm_broker_task *task, const struct gm_broker_lease *lease)
 {
     gm_broker_mark_set(&task->mark);
     switch (lease->role) {
@@ -109,7 +109,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     const bool redo = offer->role == GM_BROKER_REDO;
     const struct gm_task_id id = offer->owed != NULL ? offer->owed->task : offer->task->id;
     const bool backup = redo && offer->owed == NULL;
-    const bool by_processor = cpu_is_due(broker, offer, request);
+    const bool by_processor = must_run_on_cpu(broker, offer, request);
     const uint64_t price = gm_broker_price_for(
         broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
     /* A slow trusted worker, or a worker whose answer to an audit is late, now loses the task. */
@@ -128,7 +128,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
         GM_TRY(gm_broker_text_set(&lease->inputs, gm_broker_text_view(&offer->owed->inputs)));
     GM_TRY(lease_fill(broker, job, lease));
     if (!redo)
-        task_take(gm_broker_task_find(job, id), lease);
+        task_mark_leased(gm_broker_task_find(job, id), lease);
     if (peer != NULL)
         gm_broker_model_note(peer, job, id.kind);
     gm_broker_share_charge(broker, job, lease,

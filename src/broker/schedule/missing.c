@@ -299,7 +299,8 @@ static enum gm_status job_resume(struct gm_broker *broker, struct gm_broker_job 
 
 /* Checks whether a job's blobs are back, and resumes it if so. Sets *read if its recipe has only
    now been loaded; the caller then enforces the bans. */
-static enum gm_status job_look(struct gm_broker *broker, struct gm_broker_job *job, bool *read)
+static enum gm_status job_blobs_recheck(struct gm_broker *broker, struct gm_broker_job *job,
+                                        bool *read)
 {
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
     const uint64_t now = broker->event->now.mono_ms;
@@ -389,7 +390,7 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
     return job_resume(broker, job);
 }
 
-static enum gm_status job_wait(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status job_timeouts_apply(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now = broker->event->now.mono_ms;
     if (job->state != GM_JOB_RUNNING) {
@@ -416,9 +417,9 @@ enum gm_status gm_broker_missing_tick(struct gm_broker *broker)
     for (size_t i = 0; i < broker->job_count; i++) {
         struct gm_broker_job *job = broker->jobs[i];
         if (job->broken)
-            GM_TRY(job_look(broker, job, &read));
+            GM_TRY(job_blobs_recheck(broker, job, &read));
         if (job->broken)
-            GM_TRY(job_wait(broker, job));
+            GM_TRY(job_timeouts_apply(broker, job));
         summary_add(&summary, job);
     }
     broker->missing = summary;
@@ -454,7 +455,7 @@ enum gm_status gm_broker_missing_resubmit(struct gm_broker *broker, struct gm_br
     if (!job->broken || job->state != GM_JOB_RUNNING)
         return GM_OK;
     job->missing.reread_mono_ms = 0;
-    GM_TRY(job_look(broker, job, &read));
+    GM_TRY(job_blobs_recheck(broker, job, &read));
     if (read)
         GM_TRY(gm_broker_bans_enforce(broker));
     return job->broken && !job->missing.inputs ? job_fall_back(broker, job) : GM_OK;

@@ -83,7 +83,7 @@ static bool is_needed_site(const struct gm_broker *broker, const struct gm_broke
 {
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state == GM_JOB_RUNNING && gm_broker_site_named(job, request))
+        if (job->state == GM_JOB_RUNNING && gm_broker_slot_has_job_dataset(job, request))
             return true;
     }
     return false;

@@ -45,7 +45,8 @@ static uint64_t pool_bytes(const struct gm_broker_config *config)
 
 /* Returns how many whole deposits the key's credits amount to, or UINT64_MAX if it needs no
    deposit. */
-static uint64_t deposits(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
+static uint64_t deposit_multiple(const struct gm_broker *broker,
+                                 const struct gm_broker_buyer *buyer)
 {
     const uint64_t deposit_nano = broker->config.quotas.deposit_nano;
     if (gm_broker_price(broker) == 0 || deposit_nano == 0 ||
@@ -57,7 +58,7 @@ static uint64_t deposits(const struct gm_broker *broker, const struct gm_broker_
            deposit_nano;
 }
 
-static uint64_t scaled(uint64_t each, uint64_t times, uint64_t most)
+static uint64_t quota_scaled(uint64_t each, uint64_t times, uint64_t most)
 {
     if (times == 0)
         return gm_u64_min(each, most);
@@ -70,11 +71,11 @@ struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
     const struct gm_broker_config *config = &broker->config;
     const struct gm_broker_quotas *rules = &config->quotas;
     const struct gm_broker_member *member = gm_broker_member_find(broker, &buyer->key);
-    const uint64_t times = deposits(broker, buyer);
+    const uint64_t times = deposit_multiple(broker, buyer);
     struct gm_broker_quota quota = {
-        .jobs = scaled(rules->unfunded_jobs, times, rules->jobs),
-        .bytes = scaled(gm_u64_min(rules->unfunded_bytes, pool_bytes(config)), times,
-                        config->stage_bytes_max),
+        .jobs = quota_scaled(rules->unfunded_jobs, times, rules->jobs),
+        .bytes = quota_scaled(gm_u64_min(rules->unfunded_bytes, pool_bytes(config)), times,
+                              config->stage_bytes_max),
         .requests_per_s =
             times > 0 ? rules->requests_per_s
                       : (rules->requests_per_s + UNFUNDED_RATE_PART - 1) / UNFUNDED_RATE_PART,
@@ -130,7 +131,7 @@ enum gm_status gm_broker_buyers_tick(struct gm_broker *broker)
         struct gm_broker_buyer *buyer = all->at[i];
         if (status != GM_OK || buyer->has_jobs || buyer->staged_count > 0 ||
             buyer->refilled_mono_us > broker->event->now.mono_ms * 1000 ||
-            !gm_broker_usage_spent(broker, buyer)) {
+            !gm_broker_usage_has_decayed(broker, buyer)) {
             all->at[kept++] = buyer;
             continue;
         }
@@ -145,10 +146,10 @@ enum gm_status gm_broker_buyers_tick(struct gm_broker *broker)
 
 /* ---- refusals ---- */
 
-static bool exceed(struct gm_broker_excess *out, enum gm_status status, uint64_t retry_ms,
-                   const char *format, ...) GM_PRINTF(4, 5);
-static bool exceed(struct gm_broker_excess *out, enum gm_status status, uint64_t retry_ms,
-                   const char *format, ...)
+static bool excess_set(struct gm_broker_excess *out, enum gm_status status, uint64_t retry_ms,
+                       const char *format, ...) GM_PRINTF(4, 5);
+static bool excess_set(struct gm_broker_excess *out, enum gm_status status, uint64_t retry_ms,
+                       const char *format, ...)
 {
     va_list arguments;
     out->status = status;
@@ -159,44 +160,48 @@ static bool exceed(struct gm_broker_excess *out, enum gm_status status, uint64_t
     return true;
 }
 
-static bool key_exceeds(const struct gm_broker *broker, enum gm_status status, const char *limit,
-                        bool grows, struct gm_broker_excess *out)
+static bool key_excess_set(const struct gm_broker *broker, enum gm_status status, const char *limit,
+                           bool grows, struct gm_broker_excess *out)
 {
     const struct gm_broker_config *config = &broker->config;
     if (!grows || gm_broker_price(broker) == 0)
-        return exceed(out, status, 0,
-                      "this key's quota is %s: cancel a job, wait for one to end, or ask the "
-                      "operator for a larger quota",
-                      limit);
-    return exceed(out, status, 0,
-                  "this key's quota is %s, and grows with every %s in its account and budgets: "
-                  "cancel a job, or get credits (gradmill terms says how)",
-                  limit, GM_MONEY(config->quotas.deposit_nano, config->currency));
+        return excess_set(out, status, 0,
+                          "this key's quota is %s: cancel a job, wait for one to end, or ask the "
+                          "operator for a larger quota",
+                          limit);
+    return excess_set(out, status, 0,
+                      "this key's quota is %s, and grows with every %s in its account and budgets: "
+                      "cancel a job, or get credits (gradmill terms says how)",
+                      limit, GM_MONEY(config->quotas.deposit_nano, config->currency));
 }
 
-static bool pool_exceeds(const struct gm_broker *broker, enum gm_status status, const char *limit,
-                         struct gm_broker_excess *out)
+static bool pool_excess_set(const struct gm_broker *broker, enum gm_status status,
+                            const char *limit, struct gm_broker_excess *out)
 {
-    return exceed(out, status, 0,
-                  "keys with less than %s share %s, and there is no room left: get credits first "
-                  "(gradmill terms says how), or try again later",
-                  GM_MONEY(broker->config.quotas.deposit_nano, broker->config.currency), limit);
+    return excess_set(
+        out, status, 0,
+        "keys with less than %s share %s, and there is no room left: get credits first "
+        "(gradmill terms says how), or try again later",
+        GM_MONEY(broker->config.quotas.deposit_nano, broker->config.currency), limit);
 }
 
 /* Whether the buyer is limited to the half of the broker that anonymous keys share. Without a price
    or members, there are no other buyers to keep the rest for. */
-static bool shares_half(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
+static bool uses_anonymous_share(const struct gm_broker *broker,
+                                 const struct gm_broker_buyer *buyer)
 {
     return (gm_broker_price(broker) != 0 || broker->roster.member_count > 0) &&
            gm_broker_is_anonymous(broker, &buyer->key);
 }
 
-static bool share_exceeds(enum gm_status status, const char *what, struct gm_broker_excess *out)
+static bool anonymous_excess_set(enum gm_status status, const char *what,
+                                 struct gm_broker_excess *out)
 {
-    return exceed(out, status, FULL_RETRY_MS,
-                  "keys without membership or credits share half of this broker's %s, and there is "
-                  "no room left: try again later",
-                  what);
+    return excess_set(
+        out, status, FULL_RETRY_MS,
+        "keys without membership or credits share half of this broker's %s, and there is "
+        "no room left: try again later",
+        what);
 }
 
 bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broker_buyer *buyer,
@@ -205,7 +210,7 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
     const struct gm_broker_config *config = &broker->config;
     const struct gm_broker_quota quota = gm_broker_quota(broker, buyer);
     uint64_t own = 0, pooled = 0, anonymous = 0, all = 0;
-    const bool halved = shares_half(broker, buyer);
+    const bool halved = uses_anonymous_share(broker, buyer);
     char limit[64];
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
@@ -214,22 +219,22 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
         all++;
         own += job->buyer == buyer;
         pooled += job->buyer->unfunded;
-        anonymous += halved && shares_half(broker, job->buyer);
+        anonymous += halved && uses_anonymous_share(broker, job->buyer);
     }
     const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs(config);
     (void)snprintf(limit, sizeof limit, "%llu" GM_WIRE_JOB_QUOTA "%s", (unsigned long long)most,
                    gm_text_s(most));
     if (own >= quota.jobs)
-        return key_exceeds(broker, GM_REFUSED, limit, quota.jobs < config->quotas.jobs, out);
+        return key_excess_set(broker, GM_REFUSED, limit, quota.jobs < config->quotas.jobs, out);
     if (quota.unfunded && pooled >= most)
-        return pool_exceeds(broker, GM_REFUSED, limit, out);
+        return pool_excess_set(broker, GM_REFUSED, limit, out);
     if (halved && anonymous >= gm_broker_anonymous_share(config->jobs_max))
-        return share_exceeds(GM_BUSY, "places for jobs", out);
+        return anonymous_excess_set(GM_BUSY, "places for jobs", out);
     return all >= config->jobs_max &&
-           exceed(out, GM_BUSY, FULL_RETRY_MS,
-                  "this broker's limit of running jobs is reached: %u; try again when one has "
-                  "ended, or ask the operator to raise --max-jobs",
-                  config->jobs_max);
+           excess_set(out, GM_BUSY, FULL_RETRY_MS,
+                      "this broker's limit of running jobs is reached: %u; try again when one has "
+                      "ended, or ask the operator to raise --max-jobs",
+                      config->jobs_max);
 }
 
 static bool overflows(uint64_t used, uint64_t more, uint64_t most)
@@ -243,13 +248,13 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
     const struct gm_broker_config *config = &broker->config;
     const struct gm_broker_quota quota = gm_broker_quota(broker, buyer);
     uint64_t pooled_bytes = 0, pooled_count = 0, anonymous_bytes = 0, all_bytes = 0;
-    const bool halved = shares_half(broker, buyer);
+    const bool halved = uses_anonymous_share(broker, buyer);
     char size[GM_TEXT_SIZE_CHARS], limit[128];
     for (size_t i = 0; i < broker->buyers.count; i++) {
         const struct gm_broker_buyer *other = broker->buyers.at[i];
         const bool pooled = other == buyer || other->unfunded;
         all_bytes += other->staged_bytes;
-        anonymous_bytes += halved && shares_half(broker, other) ? other->staged_bytes : 0;
+        anonymous_bytes += halved && uses_anonymous_share(broker, other) ? other->staged_bytes : 0;
         pooled_bytes += pooled ? other->staged_bytes : 0;
         pooled_count += pooled ? other->staged_count : 0;
     }
@@ -257,18 +262,19 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
     (void)snprintf(limit, sizeof limit, "%s for the last hour's uploads and for jobs that wait",
                    gm_text_from_size(size, own ? quota.bytes : pool_bytes(config)));
     if (own)
-        return key_exceeds(broker, GM_NO_SPACE, limit, quota.bytes < config->stage_bytes_max, out);
+        return key_excess_set(broker, GM_NO_SPACE, limit, quota.bytes < config->stage_bytes_max,
+                              out);
     if (quota.unfunded &&
         (overflows(pooled_bytes, size_bytes, pool_bytes(config)) || pooled_count >= POOL_BLOBS))
-        return pool_exceeds(broker, GM_NO_SPACE, limit, out);
+        return pool_excess_set(broker, GM_NO_SPACE, limit, out);
     if (halved && overflows(anonymous_bytes, size_bytes,
                             gm_broker_anonymous_share(config->stage_bytes_total_max)))
-        return share_exceeds(GM_NO_SPACE, "space for submissions", out);
+        return anonymous_excess_set(GM_NO_SPACE, "space for submissions", out);
     return overflows(all_bytes, size_bytes, config->stage_bytes_total_max) &&
-           exceed(out, GM_NO_SPACE, FULL_RETRY_MS,
-                  "the broker's %s for submissions are in use: try again later, or ask the "
-                  "operator to raise --max-staged",
-                  gm_text_from_size(size, config->stage_bytes_total_max));
+           excess_set(out, GM_NO_SPACE, FULL_RETRY_MS,
+                      "the broker's %s for submissions are in use: try again later, or ask the "
+                      "operator to raise --max-staged",
+                      gm_text_from_size(size, config->stage_bytes_total_max));
 }
 
 enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
@@ -284,7 +290,7 @@ enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
 
 /* Whether the request is a worker's about its leases. These are not rate-limited, since a delay
    could cost it a lease, and small tasks take many requests a second. */
-static bool is_at_work(const struct gm_broker *broker)
+static bool is_working_request(const struct gm_broker *broker)
 {
     switch (broker->event->message->type) {
     case GM_MESSAGE_HELLO:
@@ -310,7 +316,7 @@ enum gm_status gm_broker_throttle(struct gm_broker *broker, bool *refused)
     const struct gm_broker_event *event = broker->event;
     struct gm_broker_buyer *buyer;
     *refused = false;
-    if (is_at_work(broker) || gm_broker_is_house(broker, &event->peer) ||
+    if (is_working_request(broker) || gm_broker_is_house(broker, &event->peer) ||
         gm_key_public_equal(&event->peer, &broker->config.key->public_key))
         return GM_OK;
     GM_TRY(gm_broker_buyer_get(broker, &event->peer, &buyer));

@@ -58,7 +58,7 @@ uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
 
 /* Describes a job for the decision. Its buyer's usage omits the fair-share factor, since a
    newcomer's bonus lasts for days and is not worth idle time. */
-static struct gm_reserve_side side_of(const struct gm_broker_job *job)
+static struct gm_reserve_side reserve_side_of(const struct gm_broker_job *job)
 {
     return (struct gm_reserve_side){.served = job->buyer->usage.recent,
                                     .flops = (double)job->sizes.flops[GM_TASK_GRADIENT],
@@ -91,7 +91,7 @@ static bool is_under_way(const struct gm_broker_job *job)
 static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request, struct gm_reserve_case c)
 {
-    c.job = side_of(job);
+    c.job = reserve_side_of(job);
     c.step_ms = job->timing.step_ms;
     c.elapsed_ms = broker->event->now.mono_ms - job->step_mono_ms;
     c.shards = job->recipe.shard_count;
@@ -120,7 +120,7 @@ bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parke
     const uint64_t rate =
         gm_broker_rate(broker, &request->key, request->slot, rival->recipe.profile);
     const struct gm_reserve_case c = {
-        .rival = side_of(rival),
+        .rival = reserve_side_of(rival),
         .busy_ms = rate == 0 ? rival->timing.usual_ms
                              : (uint64_t)((double)rival->sizes.flops[GM_TASK_GRADIENT] * 1000 /
                                           (double)rate),

@@ -83,7 +83,7 @@ static enum gm_status share_reply(struct gm_broker *broker, const struct gm_brok
 static const struct gm_broker_buyer *buyer_after(const struct gm_broker *broker,
                                                  const struct gm_key_public *key)
 {
-    for (size_t i = gm_broker_buyer_place(broker, key); i < broker->buyers.count; i++) {
+    for (size_t i = gm_broker_buyer_index(broker, key); i < broker->buyers.count; i++) {
         const struct gm_broker_buyer *buyer = broker->buyers.at[i];
         if (!gm_key_public_equal(&buyer->key, key) &&
             (buyer->has_jobs || buyer->staged_count > 0 || buyer->charged.unix_ms != 0))
@@ -117,8 +117,8 @@ static void line_append(struct gm_buf *out, const char *start, const char *rest)
     gm_buf_append(out, "\n", 1);
 }
 
-void gm_broker_share_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          struct gm_buf *out)
+void gm_broker_share_explain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             struct gm_buf *out)
 {
     const struct gm_broker_buyer *buyer = job->buyer;
     struct gm_broker_excess excess;

@@ -26,7 +26,7 @@ struct touching {
     enum touch how;
 };
 
-static void blob_touch(void *ctx, const struct gm_hash *root)
+static void staged_blob_mark(void *ctx, const struct gm_hash *root)
 {
     const struct touching *touching = ctx;
     struct gm_broker *broker = touching->broker;
@@ -39,13 +39,14 @@ static void blob_touch(void *ctx, const struct gm_hash *root)
         staged->spare = touching->how == SPARE;
 }
 
-static void job_touch(struct gm_broker *broker, const struct gm_broker_job *job, enum touch how)
+static void job_blobs_mark(struct gm_broker *broker, const struct gm_broker_job *job,
+                           enum touch how)
 {
     struct touching touching = {broker, job, how};
     if (how == SPARE && job->loaded)
-        gm_recipe_blobs(&job->recipe, blob_touch, &touching);
-    gm_broker_job_inputs(job, blob_touch, &touching);
-    gm_broker_job_checkpoints(job, blob_touch, &touching);
+        gm_recipe_blobs(&job->recipe, staged_blob_mark, &touching);
+    gm_broker_job_inputs(job, staged_blob_mark, &touching);
+    gm_broker_job_checkpoints(job, staged_blob_mark, &touching);
 }
 
 void gm_broker_stages_release(struct gm_broker *broker)
@@ -56,11 +57,11 @@ void gm_broker_stages_release(struct gm_broker *broker)
         if (job->state != GM_JOB_CANCELLED || job->released)
             continue;
         job->released = any = true;
-        job_touch(broker, job, SPARE);
+        job_blobs_mark(broker, job, SPARE);
     }
     for (size_t i = 0; any && i < broker->index.active_count; i++) {
         if (broker->index.active[i]->state == GM_JOB_RUNNING)
-            job_touch(broker, broker->index.active[i], NEEDED);
+            job_blobs_mark(broker, broker->index.active[i], NEEDED);
     }
     broker->buyers.spares |= any;
 }
@@ -68,8 +69,8 @@ void gm_broker_stages_release(struct gm_broker *broker)
 /* Removes cancelled jobs that have cost nothing, except for the newest `kept`. Without `anybody`,
    only the jobs of `needy` and of keys with less than the deposit go, since a stranger's upload
    must not cost a paying buyer a job. */
-static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept,
-                                    const struct gm_broker_buyer *needy, bool anybody)
+static enum gm_status unpaid_jobs_remove(struct gm_broker *broker, size_t kept,
+                                         const struct gm_broker_buyer *needy, bool anybody)
 {
     size_t count = 0;
     for (size_t i = broker->job_count; i-- > 0;) {
@@ -88,10 +89,11 @@ static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept,
 
 /* Frees the blobs of cancelled jobs, to make room for an upload by `needy` or, if that is NULL,
    because the disk is filling up. */
-static enum gm_status spares_drop(struct gm_broker *broker, const struct gm_broker_buyer *needy)
+static enum gm_status spare_blobs_drop(struct gm_broker *broker,
+                                       const struct gm_broker_buyer *needy)
 {
     broker->buyers.spares = false;
-    GM_TRY(unpaid_forget(broker, 0, needy, false));
+    GM_TRY(unpaid_jobs_remove(broker, 0, needy, false));
     for (size_t i = broker->staged_count; i-- > 0;) {
         if (broker->staged[i]->spare)
             GM_TRY(gm_broker_staged_remove(broker, i));
@@ -113,7 +115,7 @@ enum gm_status gm_broker_stage(struct gm_broker *broker)
     if (staged == NULL || event->size_bytes > known_bytes) {
         const uint64_t more_bytes = event->size_bytes - known_bytes;
         if (broker->buyers.spares && gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
-            GM_TRY(spares_drop(broker, buyer));
+            GM_TRY(spare_blobs_drop(broker, buyer));
         if (gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
             return gm_broker_excess_reply(broker, &excess);
         /* A size cannot shrink, or the bytes already uploaded would escape the quota. */
@@ -139,7 +141,7 @@ static bool is_expired(const struct gm_broker *broker, const struct gm_broker_st
     return now > staged->since_mono_ms && now - staged->since_mono_ms > broker->config.stage_ms;
 }
 
-static bool holds_idly(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool job_holds_blobs_idle(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->state != GM_JOB_RUNNING)
         return ended_unpaid(broker, job);
@@ -152,8 +154,8 @@ static enum gm_status expired_drop(struct gm_broker *broker)
     for (size_t i = 0; !any && i < broker->staged_count; i++)
         any = is_expired(broker, broker->staged[i]);
     for (size_t i = 0; any && i < broker->job_count; i++) {
-        if (holds_idly(broker, broker->jobs[i]))
-            job_touch(broker, broker->jobs[i], KEEP);
+        if (job_holds_blobs_idle(broker, broker->jobs[i]))
+            job_blobs_mark(broker, broker->jobs[i], KEEP);
     }
     for (size_t i = broker->staged_count; any && i-- > 0;) {
         if (is_expired(broker, broker->staged[i]))
@@ -175,8 +177,8 @@ enum gm_status gm_broker_stages_tick(struct gm_broker *broker)
     gm_broker_stages_release(broker);
     const bool is_short = disk_is_short(broker);
     if (broker->buyers.spares && is_short)
-        GM_TRY(spares_drop(broker, NULL));
-    GM_TRY(unpaid_forget(broker, is_short ? 0 : UNPAID_KEPT, NULL, is_short));
+        GM_TRY(spare_blobs_drop(broker, NULL));
+    GM_TRY(unpaid_jobs_remove(broker, is_short ? 0 : UNPAID_KEPT, NULL, is_short));
     GM_TRY(expired_drop(broker));
     return gm_broker_buyers_tick(broker);
 }

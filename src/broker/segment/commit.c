@@ -53,8 +53,8 @@ static enum gm_status head_check(const struct gm_broker *broker, const struct gm
 {
     const struct gm_broker_lease *lease = segment->lease;
     const struct gm_work work =
-        gm_segment_work(&segment->plan, gm_broker_segment_recipe(job), job->sizes.cost, head,
-                        &lease->task_name, lease->id.bytes);
+        gm_segment_attested_work(&segment->plan, gm_broker_segment_recipe(job), job->sizes.cost,
+                                 head, &lease->task_name, lease->id.bytes);
     struct gm_attestation said;
     GM_TRY(gm_broker_attestation_open(broker, lease, token, &said, err));
     *diverged = said.work.status == GM_WORK_DIVERGED;
@@ -71,7 +71,8 @@ static enum gm_status head_check(const struct gm_broker *broker, const struct gm
 
 /* ---- COMMIT ---- */
 
-static bool contradicts(const struct gm_broker_segment *run, const struct gm_segment_head *head)
+static bool head_contradicts_run(const struct gm_broker_segment *run,
+                                 const struct gm_segment_head *head)
 {
     if (head->count > gm_broker_segment_done(run))
         return false;
@@ -98,7 +99,7 @@ static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t ste
 
 /* Whether the segment's steps advance the job directly. A DiLoCo job advances only by its outer
    steps. */
-static bool leads(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+static bool advances_job(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN && gm_broker_unit(job)->chained;
 }
@@ -121,9 +122,9 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
         struct gm_step_commit commit;
         if (head.count == plan->count)
             return gm_error_set(err, GM_INVALID, "commit: more steps than the lease allows");
-        GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), plan->first + head.count, &steps,
-                                   &commit, err));
-        if (head.count == 0 && gm_broker_segment_done(segment) == 0 && leads(job, segment) &&
+        GM_TRY(gm_step_commit_decode_next(gm_broker_segment_recipe(job), plan->first + head.count,
+                                          &steps, &commit, err));
+        if (head.count == 0 && gm_broker_segment_done(segment) == 0 && advances_job(job, segment) &&
             !job->recipe.fed)
             GM_TRY(results_check(&job->recipe, plan->first, &commit, message->results, err));
         if (job->recipe.fed && head.count >= gm_broker_segment_done(segment) &&
@@ -132,7 +133,7 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
             return gm_error_set(err, GM_STALE, "commit: step %u has not read what it was given",
                                 plan->first + head.count);
         head = gm_segment_head_add(plan, &job->sizes.cost, &head, &commit);
-        if (contradicts(segment, &head))
+        if (head_contradicts_run(segment, &head))
             return gm_error_set(err, GM_UNTRUSTED,
                                 "commit: step %u is not what this key has signed before",
                                 plan->first + head.count - 1);
@@ -142,7 +143,7 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
 
 /* Changes the one NaN that means "no loss yet" into another, or the job would keep waiting for this
    evaluation. */
-static uint32_t validation_bits(uint32_t bits)
+static uint32_t validation_loss_bits(uint32_t bits)
 {
     return bits - (bits == GM_STEP_NO_LOSS);
 }
@@ -152,7 +153,7 @@ static enum gm_status evaluation_keep(struct gm_broker_segment *segment,
                                       const struct gm_step_commit *commit)
 {
     uint8_t bits[4];
-    gm_store_u32(bits, validation_bits(commit->validation[0]));
+    gm_store_u32(bits, validation_loss_bits(commit->validation[0]));
     return gm_broker_text_set(&segment->results, (struct gm_bytes){bits, sizeof bits});
 }
 
@@ -165,7 +166,7 @@ static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
     for (uint32_t after = 0; after <= 1; after++) {
         if ((after == 0 && step != 0) || !gm_graph_evaluates(&job->recipe, step + after))
             continue;
-        job->losses.validation = validation_bits(commit->validation[after]);
+        job->losses.validation = validation_loss_bits(commit->validation[after]);
         GM_TRY(gm_broker_loss_curve_note(job, step + after, true, job->losses.validation));
     }
     return gm_broker_loss_curve_note(job, step, false, commit->loss);
@@ -183,16 +184,17 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
         return GM_NO_MEMORY;
     for (uint32_t step = (uint32_t)message->first; steps.size_bytes > 0; step++) {
         struct gm_step_commit commit;
-        GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), step, &steps, &commit, NULL));
+        GM_TRY(
+            gm_step_commit_decode_next(gm_broker_segment_recipe(job), step, &steps, &commit, NULL));
         if (step < end)
             continue;
         GM_TRY(gm_broker_segment_append(job, segment, &commit));
-        if (leads(job, segment) && commit.fed.feed.rollout_count > 0)
+        if (advances_job(job, segment) && commit.fed.feed.rollout_count > 0)
             GM_TRY(gm_broker_answers_query(segment, &commit));
         GM_TRY(segment->plan.purpose == GM_SEGMENT_DISPUTE
                    ? gm_broker_rerun_step(broker, job, segment, &commit)
                    : gm_broker_step_audit(broker, job, segment, &commit, nonces[step - end].bytes));
-        if (leads(job, segment) && (!job->recipe.fed || commit.fed.feed.shard_count > 0))
+        if (advances_job(job, segment) && (!job->recipe.fed || commit.fed.feed.shard_count > 0))
             GM_TRY(losses_note(job, step, &commit));
         if (segment->lease->task.kind == GM_TASK_EVALUATE)
             GM_TRY(evaluation_keep(segment, &commit));
@@ -202,14 +204,14 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
 
 /* Measures the segment's speed from its first commit on, because downloads come before that. The
    recorded speed is that of one device. */
-static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
-                      struct gm_broker_segment *segment)
+static void speed_measure(struct gm_broker *broker, struct gm_broker_job *job,
+                          struct gm_broker_segment *segment)
 {
     const uint64_t now = broker->event->now.mono_ms, took_ms = now - segment->paced_mono_ms;
     const uint32_t count = gm_broker_segment_done(segment) - segment->paced_count;
     if (segment->plan.purpose == GM_SEGMENT_TRAIN)
         job->segments.progress_mono_ms = now;
-    if (leads(job, segment))
+    if (advances_job(job, segment))
         job->step_mono_ms = now;
     const double passed_ms = (double)(now - segment->stepped_mono_ms);
     segment->stepped_mono_ms = now;
@@ -220,7 +222,7 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         segment->paced_count = gm_broker_segment_done(segment);
         return;
     }
-    segment->saved_ms += passed_ms * (gm_broker_run_gain(broker, job, segment) - 1);
+    segment->saved_ms += passed_ms * (gm_broker_run_speedup(broker, job, segment) - 1);
     /* A fed job is not measured, since part of its time is spent waiting for its buyer. */
     if (took_ms < PACE_MS || job->recipe.fed)
         return;
@@ -232,14 +234,15 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
                             gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
                                              segment->plan.first + segment->paced_count, count),
                             (double)took_ms + segment->saved_ms);
-    if (leads(job, segment))
+    if (advances_job(job, segment))
         job->timing.tokens_per_s =
             (uint64_t)((double)job->recipe.samples_per_step * job->recipe.tokens_per_sample *
                        count * 1000 / (double)took_ms);
 }
 
-static enum gm_status input_tell(struct gm_broker *broker, const struct gm_broker_segment *segment,
-                                 struct gm_msg_committed *out)
+static enum gm_status next_feed_put(struct gm_broker *broker,
+                                    const struct gm_broker_segment *segment,
+                                    struct gm_msg_committed *out)
 {
     uint8_t feed[GM_FEED_ENCODED_BYTES];
     if (!gm_feed_exists(&segment->next.fed.feed))
@@ -261,7 +264,7 @@ static enum gm_status committed_reply(struct gm_broker *broker,
     said->devices_max = gm_broker_run_devices_max(broker, segment);
     said->more = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish;
     gm_broker_nonce(broker, segment, gm_broker_segment_done(segment), said->nonce);
-    GM_TRY(input_tell(broker, segment, said));
+    GM_TRY(next_feed_put(broker, segment, said));
     gm_buf_init(&queries, GM_WIRE_BYTES_MAX);
     for (size_t i = 0; i < segment->query_count; i++) {
         const struct gm_broker_query *query = &segment->queries[i];
@@ -288,10 +291,10 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(steps_take(broker, job, segment, commit));
     if (gm_broker_segment_done(segment) == before)
         return GM_OK;
-    if (before == 0 && leads(job, segment))
+    if (before == 0 && advances_job(job, segment))
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
     gm_broker_run_devices_note(broker, segment, (uint32_t)commit->devices);
-    pace_note(broker, job, segment);
+    speed_measure(broker, job, segment);
     /* A run that differs from another one is told to finish at once. */
     segment->contradicted |= gm_broker_run_contradicted(job, segment);
     segment->finish |= segment->contradicted;
@@ -322,7 +325,7 @@ enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_co
     }
     /* A side of a dispute that has answered keeps its lease while it waits for the other side. */
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish && segment->asked > 0 &&
-        gm_broker_segment_owed(segment) == 0 &&
+        gm_broker_segment_open_queries(segment) == 0 &&
         gm_broker_lease_left_ms(broker, segment->lease, broker->event->now.mono_ms) <
             broker->config.lease_ms_min / 2)
         gm_broker_segment_extend(broker, job, segment);
@@ -332,8 +335,8 @@ enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_co
 
 /* ---- EVIDENCE ---- */
 
-static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
-                         struct gm_broker_segment *segment, struct gm_broker_query *query)
+static void evidence_arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_segment *segment, struct gm_broker_query *query)
 {
     uint64_t *mean = &job->segments.evidence_bytes;
     if (query->state != GM_BROKER_QUERY_NAMED ||
@@ -374,7 +377,7 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
     }
     if (memcmp(query->evidence.bytes, evidence->root, GM_ROOT_BYTES) != 0)
         return gm_broker_refuse(broker, GM_REFUSED, "the query has other evidence already");
-    arrival_note(broker, job, segment, query);
+    evidence_arrival_note(broker, job, segment, query);
     return gm_broker_ok(broker);
 }
 
@@ -436,7 +439,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     }
     assert(lease->state == GM_BROKER_LEASE_LIVE);
     assert(gm_broker_segment_done(segment) <= segment->plan.count);
-    gm_broker_segment_unplan(broker, job, segment);
+    gm_broker_unused_steps_refund(broker, job, segment);
     GM_TRY(gm_broker_text_set(&lease->attestation, attest->token));
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     lease->state = GM_BROKER_LEASE_COMMITTED;
@@ -498,12 +501,12 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
     struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     bool missing;
     for (size_t i = 0; i < segment->query_count; i++)
-        arrival_note(broker, job, segment, &segment->queries[i]);
+        evidence_arrival_note(broker, job, segment, &segment->queries[i]);
     /* A dispute's query that was asked just as the worker left is dropped, and goes to that side's
        next rerun. */
-    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && gm_broker_segment_owed(segment) > 0)
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && gm_broker_segment_open_queries(segment) > 0)
         gm_broker_query_remove(segment, segment->queries);
-    if (gm_broker_segment_owed(segment) > 0)
+    if (gm_broker_segment_open_queries(segment) > 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,
                                 "the evidence of an audit is not stored here");
     GM_TRY(gm_broker_outputs_missing(broker, (const struct gm_hash *)segment->roots.data, lease, 0,

@@ -45,7 +45,7 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
                              UINT32_MAX);
     if (gm_broker_segment_done(segment) == 0)
         ms += gm_broker_transfer_ms(broker, job->sizes.frozen_bytes + job->sizes.state_bytes);
-    if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
+    if (gm_broker_segment_open_queries(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
         ms += config->upload_ms +
               gm_broker_capped_ms(broker, lease,
                                   all->evidence_bytes + job->sizes.upload_bytes[GM_TASK_GRADIENT]);
@@ -63,7 +63,8 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
 
 /* Whether an established worker that has the job's model is waiting. A new key that has not begun
    its segment must not keep the job from it. */
-static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool established_worker_waits(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < broker->parked_count; i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
@@ -77,11 +78,11 @@ static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_
 
 /* Returns the time that a new key gets for a segment. It follows from an established worker's
    speed, and not from anything that the key claims. */
-static double allowed_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         const struct gm_broker_segment *segment, double flops_per_s)
+static double new_key_allowed_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment, double flops_per_s)
 {
     const uint64_t known_bytes = job->segments.evidence_bytes;
-    return gm_length_late_ms(&(struct gm_late_facts){
+    return gm_length_takeover_after_ms(&(struct gm_late_facts){
         .lease_ms = broker->config.lease_ms_min,
         .flops = (double)gm_broker_segment_flops(job, segment),
         .flops_per_s = flops_per_s,
@@ -106,10 +107,10 @@ bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_brok
         supply->proven_rate < 0 || gm_broker_is_established(broker, job, &lease->key))
         return false;
     if (gm_broker_segment_done(segment) == 0 && took_ms >= (double)broker->config.lease_ms_min &&
-        is_squatting(broker, job))
+        established_worker_waits(broker, job))
         return true;
     if (supply->proven_idle_rate >= 0)
-        return took_ms > allowed_ms(broker, job, segment, supply->proven_idle_rate);
-    return took_ms > fmax(allowed_ms(broker, job, segment, supply->proven_rate),
+        return took_ms > new_key_allowed_ms(broker, job, segment, supply->proven_idle_rate);
+    return took_ms > fmax(new_key_allowed_ms(broker, job, segment, supply->proven_rate),
                           (double)gm_length_longest_ms(broker->config.segment_ms));
 }

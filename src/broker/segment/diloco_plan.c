@@ -55,8 +55,8 @@ static double step_ms(const struct gm_broker *broker, const struct gm_broker_job
     return rate == 0 ? 0 : (double)flops * 1000 / rate;
 }
 
-static double whole_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       struct gm_task_id task, const struct gm_broker_parked *request)
+static double task_total_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            struct gm_task_id task, const struct gm_broker_parked *request)
 {
     const uint64_t upload_bytes = task.kind == GM_TASK_EVALUATE ? 0 : job->sizes.delivery_bytes;
     return download_ms(broker, job, &request->key, request->slot) +
@@ -122,8 +122,8 @@ void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job
 /* Estimates the run's remaining time from its speed so far, or from its benchmark if that is lower.
    A few steps say little, unless another slot would have run half of the task meanwhile. Steps are
    committed in batches, so those since the last heartbeat may be unknown. */
-static double left_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_broker_segment *run, double other_ms)
+static double run_remaining_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_segment *run, double other_ms)
 {
     const struct gm_broker_lease *lease = run->lease;
     const uint32_t done = gm_broker_segment_done(run), paced = done - run->paced_count;
@@ -152,8 +152,8 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
     if (run->unreliable || gm_broker_listened_ms(broker, (int64_t)due_ms, now) > 0 ||
         !gm_broker_is_recent(broker, lease->heard_mono_ms, now))
         return true;
-    const double other_ms = whole_ms(broker, job, lease->task, request);
-    return left_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
+    const double other_ms = task_total_ms(broker, job, lease->task, request);
+    return run_remaining_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
 }
 
 /* The run may have lost by being slower than it claimed, so the wait also allows for its actual
@@ -183,8 +183,8 @@ static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_j
         const struct gm_broker_lease *lease = run->lease;
         if (lease->state == GM_BROKER_LEASE_LIVE && broker->event->now.mono_ms < run->due_mono_ms &&
             gm_broker_pace_known(broker, job, &lease->key, lease->slot) &&
-            !gm_fit_replica(rate, gm_broker_pace(broker, job, &lease->key, lease->slot),
-                            job->recipe.shard_count))
+            !gm_fit_is_worth_a_replica(rate, gm_broker_pace(broker, job, &lease->key, lease->slot),
+                                       job->recipe.shard_count))
             return true;
     }
     return false;
@@ -275,7 +275,7 @@ static struct rank rank_of(const struct gm_broker *broker, const struct gm_broke
                           : gm_broker_is_established(broker, job, &request->key) ? 0
                                                                                  : 1;
     return (struct rank){tier,
-                         whole_ms(broker, job, task, request) *
+                         task_total_ms(broker, job, task, request) *
                              (has_weights(broker, job, &request->key, request->slot) ? 1 : 2)};
 }
 
@@ -298,9 +298,9 @@ static bool is_too_early(const struct gm_broker *broker, const struct gm_broker_
 }
 
 /* Whether enough better slots are waiting to take all `open` tasks of this kind. */
-static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        struct gm_task_id task, uint32_t open,
-                        const struct gm_broker_parked *request)
+static bool yields_to_better_slots(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   struct gm_task_id task, uint32_t open,
+                                   const struct gm_broker_parked *request)
 {
     const struct rank own = rank_of(broker, job, task, request);
     uint32_t better = 0;
@@ -316,10 +316,10 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
 
 /* Picks a task of this kind for the slot. Tasks that nobody runs come before late ones, and among
    them those that suit the slot's tensor cores. */
-static const struct gm_broker_task *kind_pick(const struct gm_broker *broker,
-                                              const struct gm_broker_job *job,
-                                              enum gm_task_kind kind,
-                                              const struct gm_broker_parked *request)
+static const struct gm_broker_task *task_of_kind_pick(const struct gm_broker *broker,
+                                                      const struct gm_broker_job *job,
+                                                      enum gm_task_kind kind,
+                                                      const struct gm_broker_parked *request)
 {
     const struct gm_broker_task *best = NULL;
     uint32_t open = 0, best_cost = UINT32_MAX;
@@ -337,7 +337,8 @@ static const struct gm_broker_task *kind_pick(const struct gm_broker *broker,
     }
     if (best == NULL || (request->house && gm_broker_divergence_claimed(job)))
         return best;
-    return stands_back(broker, job, best->id, open > 0 ? open : 1, request) ? NULL : best;
+    return yields_to_better_slots(broker, job, best->id, open > 0 ? open : 1, request) ? NULL
+                                                                                       : best;
 }
 
 /* Whether the round's replicas are still given out. A job that has to go back for a recheck first
@@ -363,9 +364,9 @@ const struct gm_broker_task *gm_broker_diloco_pick(const struct gm_broker *broke
         return NULL;
     const struct gm_broker_task *replica =
         replicas && round_goes_on(job) && !is_too_early(broker, job, request)
-            ? kind_pick(broker, job, GM_TASK_GRADIENT, request)
+            ? task_of_kind_pick(broker, job, GM_TASK_GRADIENT, request)
             : NULL;
-    return replica != NULL ? replica : kind_pick(broker, job, GM_TASK_EVALUATE, request);
+    return replica != NULL ? replica : task_of_kind_pick(broker, job, GM_TASK_EVALUATE, request);
 }
 
 struct gm_segment gm_broker_diloco_plan(const struct gm_broker_job *job, struct gm_task_id task)
@@ -383,8 +384,9 @@ struct gm_segment gm_broker_diloco_plan(const struct gm_broker_job *job, struct 
         .updates = state + job->recipe.state_count - GM_DILOCO_UPDATES_KEPT};
 }
 
-bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_parked *request)
+bool gm_broker_diloco_round_needs_slot(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job,
+                                       const struct gm_broker_parked *request)
 {
     return job->segments.supply.capacity.segment_devices >= job->recipe.shard_count &&
            !gm_broker_job_at_end(job) && gm_broker_job_wanted_step(job) == job->step &&

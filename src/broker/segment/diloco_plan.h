@@ -28,7 +28,8 @@ void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_b
 bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
                                    const struct gm_broker_segment *segment);
 /* Whether the next round would take twice as long if this slot were busy with a replay. */
-bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_parked *request);
+bool gm_broker_diloco_round_needs_slot(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job,
+                                       const struct gm_broker_parked *request);
 
 #endif

@@ -10,8 +10,9 @@
 
 /* Turns a run that lost the race into a replay of the winner. Its steps were real work, and the
    winner's hash chain shows whether they were right. */
-static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
-                       struct gm_broker_segment *loser, const struct gm_broker_segment *winner)
+static void loser_demote_to_replay(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *loser,
+                                   const struct gm_broker_segment *winner)
 {
     loser->demoted = true;
     loser->plan.purpose = GM_SEGMENT_REPLAY;
@@ -36,7 +37,7 @@ enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker
         struct gm_broker_segment *other = job->segments.at[i];
         if (other != segment && other->plan.purpose == GM_SEGMENT_TRAIN && !other->adopted &&
             gm_task_id_equal(other->lease->task, lease->task))
-            loser_turn(broker, job, other, segment);
+            loser_demote_to_replay(broker, job, other, segment);
     }
     if (lease->task.kind == GM_TASK_EVALUATE)
         return GM_OK;
@@ -55,7 +56,7 @@ enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_b
                                            struct gm_broker_segment *segment)
 {
     if (segment->diverged && segment->lease->task.kind == GM_TASK_GRADIENT) {
-        GM_TRY(gm_broker_claim_note(broker, job, segment));
+        GM_TRY(gm_broker_nan_claim_note(broker, job, segment));
         return gm_broker_segment_void(broker, job, segment, "its next step gives NaN or infinity");
     }
     if (segment->finish && !job->recheck.closing &&
@@ -64,6 +65,6 @@ enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_b
         return gm_broker_segment_void(broker, job, segment, "another job needs the trusted worker");
     }
     return segment->finish && !segment->diverged
-               ? gm_broker_second_close(broker, job, segment)
-               : gm_broker_segment_lose(broker, segment, "its worker has ended it early");
+               ? gm_broker_second_run_close(broker, job, segment)
+               : gm_broker_segment_void_blamed(broker, segment, "its worker has ended it early");
 }

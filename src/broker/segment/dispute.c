@@ -18,8 +18,9 @@
 #include "broker/state/trust.h"
 #include "rules/length.h"
 
-static uint32_t step_of(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
-                        const struct gm_broker_segment *second)
+static uint32_t differing_step(const struct gm_broker_job *job,
+                               const struct gm_broker_segment *segment,
+                               const struct gm_broker_segment *second)
 {
     return gm_diloco_job_step(gm_broker_segment_recipe(job),
                               gm_broker_overlap(segment, second).end);
@@ -35,13 +36,14 @@ static bool claims_nan(const struct gm_broker_segment *segment,
 
 /* Whether the second run's differing result is credible enough to recompute the steps before the
    dispute has ended. */
-static bool is_credible(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_segment *segment,
-                        const struct gm_broker_segment *second)
+static bool challenge_is_credible(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment,
+                                  const struct gm_broker_segment *second)
 {
     if (gm_broker_is_house(broker, &segment->lease->key))
         return false;
-    if (gm_broker_disputes(second) && !gm_broker_id_equal(&second->checks, &segment->lease->id))
+    if (gm_broker_is_challenger(second) &&
+        !gm_broker_id_equal(&second->checks, &segment->lease->id))
         return false; /* A second run can cast doubt on only one segment at a time. */
     /* A claim of NaN needs evidence first, or merely making one would undo every finite result. */
     if (second->is_claim)
@@ -60,9 +62,10 @@ static bool is_credible(const struct gm_broker *broker, const struct gm_broker_j
            gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
 }
 
-static enum gm_status both_ask(struct gm_broker *broker, struct gm_broker_job *job,
-                               struct gm_broker_segment *dispute,
-                               enum gm_broker_dispute_phase phase, struct gm_query_place place)
+static enum gm_status dispute_stage_begin(struct gm_broker *broker, struct gm_broker_job *job,
+                                          struct gm_broker_segment *dispute,
+                                          enum gm_broker_dispute_phase phase,
+                                          struct gm_query_place place)
 {
     struct gm_broker_segment *rerun;
     gm_broker_dispute_enter(dispute, phase);
@@ -84,8 +87,9 @@ static enum gm_status both_ask(struct gm_broker *broker, struct gm_broker_job *j
 
 /* Whether a claim of NaN should not dispute this recheck, because it is queued to dispute the
    original run. Otherwise each waiting claim would cast doubt on one recheck. */
-static bool spares_recheck(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
-                           const struct gm_broker_segment *second)
+static bool claim_skips_recheck(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment,
+                                const struct gm_broker_segment *second)
 {
     for (size_t i = 0; second->is_claim && segment->rechecks && i < job->segments.count; i++) {
         const struct gm_broker_segment *first = job->segments.at[i];
@@ -95,14 +99,14 @@ static bool spares_recheck(const struct gm_broker_job *job, const struct gm_brok
     return false;
 }
 
-enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                         struct gm_broker_segment *segment,
-                                         struct gm_broker_segment *second, bool *changed)
+enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm_broker_job *job,
+                                             struct gm_broker_segment *segment,
+                                             struct gm_broker_segment *second, bool *changed)
 {
     if (second->dispute.phase == GM_BROKER_DISPUTE_UNSTAGED)
         GM_TRY(gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER));
-    if (!gm_broker_disputes(second) && gm_broker_dispute_of(job, segment) == NULL &&
-        !spares_recheck(job, segment, second)) {
+    if (!gm_broker_is_challenger(second) && gm_broker_dispute_of(job, segment) == NULL &&
+        !claim_skips_recheck(job, segment, second)) {
         *changed = true;
         second->checks = segment->lease->id;
         if (segment->second == GM_BROKER_SECOND_DRAWN && !segment->owed)
@@ -113,15 +117,16 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
         gm_broker_segment_touch(job, segment);
         job->segments.disputes++;
         GM_TRY(gm_broker_dispute_record_open(broker, job, second));
-        GM_TRY(both_ask(broker, job, second, GM_BROKER_DISPUTE_TRACE, (struct gm_query_place){0}));
+        GM_TRY(dispute_stage_begin(broker, job, second, GM_BROKER_DISPUTE_TRACE,
+                                   (struct gm_query_place){0}));
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "job %s: a replay differs in step %u; both workers run it again",
-                                  job->recipe.name, step_of(job, segment, second));
+                                  job->recipe.name, differing_step(job, segment, second));
     }
-    if (segment->doubted || !is_credible(broker, job, segment, second))
+    if (segment->doubted || !challenge_is_credible(broker, job, segment, second))
         return GM_OK;
     *changed = true;
-    return gm_broker_segment_doubt(broker, job, segment);
+    return gm_broker_segment_mark_doubtful(broker, job, segment);
 }
 
 /* ---- ending a dispute ---- */
@@ -138,19 +143,19 @@ static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job
     if (run->is_claim)
         gm_broker_trust_reset(gm_broker_worker_find(broker, &run->lease->key));
     if (run->adopted)
-        GM_TRY(gm_broker_segment_doubt(broker, job, run));
+        GM_TRY(gm_broker_segment_mark_doubtful(broker, job, run));
     return gm_broker_segment_void(broker, job, run, why);
 }
 
-enum gm_status gm_broker_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *claim)
+enum gm_status gm_broker_nan_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                         struct gm_broker_segment *claim)
 {
     const uint32_t step = claim->plan.first;
     const bool same_input =
         step == 0 || gm_broker_provenance_gave(job, step - 1, &claim->lease->inputs_root);
     if (gm_broker_may_use_shards(job) && same_input && gm_broker_step_is_trusted(broker, job, step))
         return run_forfeit(broker, job, claim, "a trusted worker has refuted its claim of NaN");
-    return gm_broker_second_close(broker, job, claim);
+    return gm_broker_second_run_close(broker, job, claim);
 }
 
 static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job *job,
@@ -161,15 +166,15 @@ static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job 
 }
 
 /* Ends a dispute that no tile can decide. Nobody loses, and the steps are computed again. */
-static enum gm_status undecided(struct gm_broker *broker, struct gm_broker_job *job,
-                                struct gm_broker_segment *dispute)
+static enum gm_status dispute_end_undecided(struct gm_broker *broker, struct gm_broker_job *job,
+                                            struct gm_broker_segment *dispute)
 {
     struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: no tile can decide the dispute about step %u",
-                              job->recipe.name, step_of(job, segment, dispute)));
+                              job->recipe.name, differing_step(job, segment, dispute)));
     GM_TRY(gm_broker_dispute_end(broker, job, dispute, GM_BROKER_NEITHER));
-    GM_TRY(gm_broker_segment_doubt(broker, job, segment));
+    GM_TRY(gm_broker_segment_mark_doubtful(broker, job, segment));
     return gm_broker_segment_close(broker, job, segment);
 }
 
@@ -191,13 +196,13 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
         answers[side] = gm_broker_dispute_answer(job, dispute, side);
         absent[side] = answers[side] == NULL && gm_broker_dispute_expired(broker, dispute) &&
                        gm_broker_dispute_rerun(job, dispute, side) == NULL &&
-                       gm_broker_dispute_calls_for(broker, job, dispute, side);
+                       gm_broker_dispute_side_must_answer(broker, job, dispute, side);
     }
     const bool passed =
         has_passed(answers[GM_BROKER_DEFENDER]) && has_passed(answers[GM_BROKER_CHALLENGER]);
     *changed = passed || absent[GM_BROKER_DEFENDER] || absent[GM_BROKER_CHALLENGER];
     if (passed)
-        return undecided(broker, job, dispute);
+        return dispute_end_undecided(broker, job, dispute);
     /* The defender goes first, so that it is not recorded as the winner if both sides are
        absent. */
     if (absent[GM_BROKER_DEFENDER])
@@ -210,8 +215,9 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
 /* Whether a rerun is consistent with its side's original run: it must repeat that run's steps, and
    give the disputed step the same trace every time. A side that claimed NaN has signed no result
    for that step, which only has to differ from the other side's. */
-static bool stands_by(const struct gm_broker *broker, struct gm_broker_segment *dispute,
-                      const struct gm_broker_segment *rerun, const struct gm_step_commit *commit)
+static bool rerun_is_consistent(const struct gm_broker *broker, struct gm_broker_segment *dispute,
+                                const struct gm_broker_segment *rerun,
+                                const struct gm_step_commit *commit)
 {
     static const struct gm_hash unknown;
     const struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
@@ -221,7 +227,7 @@ static bool stands_by(const struct gm_broker *broker, struct gm_broker_segment *
             : gm_broker_step_agrees(gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER),
                                     rerun, step))
         return false;
-    return !gm_segment_disputes(&rerun->plan, step) ||
+    return !gm_segment_step_is_disputed(&rerun->plan, step) ||
            gm_hash_equal(&run->disputed_trace, &unknown) ||
            gm_hash_equal(&run->disputed_trace, &commit->trace);
 }
@@ -233,9 +239,9 @@ enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_j
     struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
     if (dispute == NULL)
         return GM_OK;
-    if (!stands_by(broker, dispute, rerun, commit))
+    if (!rerun_is_consistent(broker, dispute, rerun, commit))
         return side_loses(broker, job, rerun, "its worker contradicted it in a dispute");
-    if (!gm_segment_disputes(&rerun->plan, gm_broker_segment_end(rerun) - 1))
+    if (!gm_segment_step_is_disputed(&rerun->plan, gm_broker_segment_end(rerun) - 1))
         return GM_OK;
     struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
     run->disputed_trace = commit->trace;
@@ -263,8 +269,8 @@ void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *jo
 
 /* A side that has answered keeps running, and so keeps its state for the next stage, unless the
    other side is absent. */
-bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_segment *rerun)
+bool gm_broker_rerun_should_end(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_segment *rerun)
 {
     struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
     if (dispute == NULL || gm_broker_dispute_answer(job, dispute, rerun->side) != rerun)
@@ -283,9 +289,9 @@ bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_brok
 
 /* Handles a rerun that stopped at a NaN instead of tracing it. Its side loses, unless it is an
    established challenger on an earlier release, which cannot trace a NaN. */
-static enum gm_status nan_untraced(struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_broker_segment *dispute,
-                                   const struct gm_broker_segment *rerun)
+static enum gm_status untraced_nan_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                          struct gm_broker_segment *dispute,
+                                          const struct gm_broker_segment *rerun)
 {
     const struct gm_broker_lease *lease = rerun->lease;
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
@@ -293,14 +299,14 @@ static enum gm_status nan_untraced(struct gm_broker *broker, struct gm_broker_jo
     if (older && rerun->side == GM_BROKER_CHALLENGER && dispute->diverged &&
         gm_broker_segment_end(rerun) == gm_broker_segment_end(dispute) &&
         gm_broker_is_established(broker, job, &lease->key))
-        return undecided(broker, job, dispute);
+        return dispute_end_undecided(broker, job, dispute);
     return side_loses(broker, job, rerun, "its worker did not trace the step in a dispute");
 }
 
 /* Whether an ended rerun is kept. A side's first complete rerun is, because it is paid if the side
    wins. */
-static bool is_kept(const struct gm_broker_job *job, const struct gm_broker_segment *dispute,
-                    const struct gm_broker_segment *rerun)
+static bool rerun_is_kept(const struct gm_broker_job *job, const struct gm_broker_segment *dispute,
+                          const struct gm_broker_segment *rerun)
 {
     const struct gm_broker_segment *other;
     for (size_t at = 0; (other = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
@@ -315,16 +321,16 @@ enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker
                                       struct gm_broker_segment *rerun, bool *changed)
 {
     struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
-    *changed = dispute == NULL || !is_kept(job, dispute, rerun);
+    *changed = dispute == NULL || !rerun_is_kept(job, dispute, rerun);
     if (!*changed)
         return GM_OK;
     if (dispute == NULL && rerun->lease->price != 0 && gm_broker_segment_done(rerun) > 0 &&
         gm_broker_budget_covers_all(broker, job))
         return gm_broker_segment_pay(broker, job, rerun);
     if (dispute != NULL && rerun->diverged)
-        return nan_untraced(broker, job, dispute, rerun);
+        return untraced_nan_settle(broker, job, dispute, rerun);
     return dispute != NULL && rerun->asked == 0
-               ? gm_broker_segment_lose(broker, rerun, "it ended before the disputed step")
+               ? gm_broker_segment_void_blamed(broker, rerun, "it ended before the disputed step")
                : gm_broker_segment_void(broker, job, rerun, "its part in the dispute is over");
 }
 
@@ -356,9 +362,10 @@ enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_bro
         return side_loses(broker, job, difference->valid[GM_BROKER_CHALLENGER] ? rerun : other,
                           unfit);
     if (!compared || !difference->found)
-        return undecided(broker, job, dispute);
-    return both_ask(broker, job, dispute,
-                    dispute->dispute.phase == GM_BROKER_DISPUTE_TRACE ? GM_BROKER_DISPUTE_CHUNKS
-                                                                      : GM_BROKER_DISPUTE_TILE,
-                    difference->place);
+        return dispute_end_undecided(broker, job, dispute);
+    return dispute_stage_begin(broker, job, dispute,
+                               dispute->dispute.phase == GM_BROKER_DISPUTE_TRACE
+                                   ? GM_BROKER_DISPUTE_CHUNKS
+                                   : GM_BROKER_DISPUTE_TILE,
+                               difference->place);
 }

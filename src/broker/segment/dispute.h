@@ -10,18 +10,18 @@
 /* Handles a difference between an adopted segment and a delivered second run. In this function and
    the next two, *changed is set if a decision was taken; any run of the job may then have been
    freed. */
-enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                         struct gm_broker_segment *segment,
-                                         struct gm_broker_segment *second,
-                                         bool *changed) GM_MUST_USE;
+enum gm_status gm_broker_run_mismatch_handle(struct gm_broker *broker, struct gm_broker_job *job,
+                                             struct gm_broker_segment *segment,
+                                             struct gm_broker_segment *second,
+                                             bool *changed) GM_MUST_USE;
 enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_segment *dispute,
                                         bool *changed) GM_MUST_USE;
 /* Ends a worker's claim of NaN that no segment contradicts. If trusted workers have computed that
    step in shards, there is no tile to dispute, and the key is penalized as if it had not answered a
    dispute. */
-enum gm_status gm_broker_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *claim) GM_MUST_USE;
+enum gm_status gm_broker_nan_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                         struct gm_broker_segment *claim) GM_MUST_USE;
 /* Pays, voids or keeps a dispute's rerun whose lease is no longer open. */
 enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *rerun, bool *changed) GM_MUST_USE;
@@ -33,8 +33,8 @@ enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_j
                                     const struct gm_step_commit *commit) GM_MUST_USE;
 /* Whether a dispute's rerun should end, because it has answered and has waited long enough for the
    other side. */
-bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_segment *rerun);
+bool gm_broker_rerun_should_end(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_segment *rerun);
 /* Handles the outcome of checking a rerun's answer, if that outcome is not a fraud proof. */
 enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_broker_job *job,
                                          struct gm_broker_segment *rerun,

@@ -16,8 +16,8 @@
 /* Stores a claim of NaN as a run with an unpaid lease of its own, since the segment's lease ends
    with the verdict on its steps. The job has no state from inside a DiLoCo replica, so there the
    claim also keeps the steps before it. */
-static enum gm_status claim_keep(struct gm_broker *broker, struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment)
+static enum gm_status nan_claim_store(struct gm_broker *broker, struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *own = segment->lease;
     const struct gm_hash hash = gm_blake3(own->id.bytes, GM_ID_BYTES);
@@ -55,8 +55,8 @@ static enum gm_status claim_keep(struct gm_broker *broker, struct gm_broker_job 
 /* Under DiLoCo, the claim about the lowest replica prevails, since that replica is given out first.
    A new key's claim is not kept for a dispute: it has nothing to lose, and could only hold up the
    pay of others. */
-enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                    const struct gm_broker_segment *segment)
+enum gm_status gm_broker_nan_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
+                                        const struct gm_broker_segment *segment)
 {
     struct gm_broker_segmenting *all = &job->segments;
     const struct gm_key_public *key = &segment->lease->key;
@@ -81,12 +81,12 @@ enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_j
     all->supply.mono_ms = 0;
     job->step_mono_ms = broker->event->now.mono_ms;
     job->dirty = true;
-    return established && !confirms ? claim_keep(broker, job, segment) : GM_OK;
+    return established && !confirms ? nan_claim_store(broker, job, segment) : GM_OK;
 }
 
 /* Whether the job must wait for other runs before it ends. A delivered twin does not count, since
    one that is ahead of the claim would wait for steps that never come. */
-static bool others_awaited(const struct gm_broker_job *job)
+static bool other_runs_awaited(const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
@@ -97,7 +97,7 @@ static bool others_awaited(const struct gm_broker_job *job)
     return false;
 }
 
-static bool ends_job(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool nan_claim_ends_job(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     if (!gm_broker_divergence_claimed(job) || !job->segments.chosen)
@@ -105,7 +105,7 @@ static bool ends_job(const struct gm_broker *broker, const struct gm_broker_job 
     if (gm_broker_job_wanted_step(job) != job->step)
         return false; /* a recheck may replace the state that gives NaN */
     if (job->segments.claim == GM_BROKER_CLAIM_CONFIRMED)
-        return !others_awaited(job);
+        return !other_runs_awaited(job);
     return now_ms - job->step_mono_ms >= broker->config.dispute_ms &&
            gm_broker_claim_pauses(broker, job, now_ms);
 }
@@ -115,7 +115,7 @@ enum gm_status gm_broker_divergence_settle(struct gm_broker *broker, struct gm_b
     const struct gm_broker_segmenting *all = &job->segments;
     const bool confirmed = all->claim == GM_BROKER_CLAIM_CONFIRMED;
     char text[GM_WIRE_TEXT_MAX];
-    if (!ends_job(broker, job))
+    if (!nan_claim_ends_job(broker, job))
         return GM_OK;
     (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
                    gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,

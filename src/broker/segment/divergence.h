@@ -9,8 +9,8 @@
 #include "broker/state/state.h"
 
 /* Records a delivered segment's claim that the step after its last one diverges. */
-enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                    const struct gm_broker_segment *segment) GM_MUST_USE;
+enum gm_status gm_broker_nan_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
+                                        const struct gm_broker_segment *segment) GM_MUST_USE;
 /* Ends the job if the claim of NaN is confirmed, or if nobody has tested it for as long as a stage
    of a dispute may take. */
 enum gm_status gm_broker_divergence_settle(struct gm_broker *broker,

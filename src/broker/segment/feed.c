@@ -120,8 +120,8 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
 
 /* Makes `last` the job's last step. The job then finishes as it does after the recipe's last step,
    once all checks have ended. */
-static enum gm_status end_set(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_feed *last)
+static enum gm_status job_end_mark(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_feed *last)
 {
     last->ends_job = job->touched = broker->out->sweep = true;
     gm_broker_feed_touch(job, last);
@@ -158,7 +158,7 @@ enum gm_status gm_broker_feed_halt(struct gm_broker *broker, const struct gm_msg
     if (!halt->ends_job)
         segment_halt(broker, job);
     else if (wants_feed(job))
-        GM_TRY(end_set(broker, job, last));
+        GM_TRY(job_end_mark(broker, job, last));
     else if (halt->step != gm_broker_feeds_end(job))
         return gm_broker_refuse(broker, GM_STALE, "the job cannot be ended now");
     return feeds_reply(broker, job, UINT64_MAX);
@@ -168,10 +168,10 @@ enum gm_status gm_broker_feed_halt(struct gm_broker *broker, const struct gm_msg
 
 /* Whether the segment's last step generated other answers than the recorded ones, from which later
    feeds may have been made. */
-static bool departs(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+static bool answers_differ(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return gm_broker_segment_done(segment) > 0 &&
-           !gm_broker_fed_on_record(job, segment, gm_broker_segment_end(segment) - 1);
+           !gm_broker_feed_matches_job(job, segment, gm_broker_segment_end(segment) - 1);
 }
 
 bool gm_broker_feed_is_ready(const struct gm_broker_job *job, const struct gm_broker_segment *tip)
@@ -179,14 +179,14 @@ bool gm_broker_feed_is_ready(const struct gm_broker_job *job, const struct gm_br
     if (!job->recipe.fed)
         return true;
     return tip == NULL ? job->step < job->feed_count
-                       : gm_broker_segment_end(tip) < job->feed_count && !departs(job, tip);
+                       : gm_broker_segment_end(tip) < job->feed_count && !answers_differ(job, tip);
 }
 
 /* Returns the training segment whose feeds and answers a second run or a rerun takes, or NULL if it
    is gone. */
-static const struct gm_broker_segment *origin_of(const struct gm_broker *broker,
-                                                 const struct gm_broker_job *job,
-                                                 const struct gm_broker_segment *run)
+static const struct gm_broker_segment *source_segment_of(const struct gm_broker *broker,
+                                                         const struct gm_broker_job *job,
+                                                         const struct gm_broker_segment *run)
 {
     if (run->plan.purpose == GM_SEGMENT_REPLAY)
         return gm_broker_segment_find(broker, &run->checks);
@@ -203,12 +203,12 @@ void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
         gm_broker_segment_done(segment) == segment->plan.count)
         return;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN) {
-        const struct gm_broker_segment *origin = origin_of(broker, job, segment);
+        const struct gm_broker_segment *origin = source_segment_of(broker, job, segment);
         segment->finish =
             origin == NULL || step < origin->plan.first || step >= gm_broker_segment_end(origin);
         if (!segment->finish)
             segment->next = gm_broker_segment_fed(origin, step);
-    } else if (departs(job, segment) || step >= gm_broker_feeds_end(job)) {
+    } else if (answers_differ(job, segment) || step >= gm_broker_feeds_end(job)) {
         segment->finish = true;
     } else if (step < job->feed_count) {
         segment->next.fed.feed = job->feeds[step]->at.fed.feed;
@@ -222,7 +222,7 @@ void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
 
 bool gm_broker_feed_was_read(const struct gm_broker_segment *segment, const struct gm_step_fed *fed)
 {
-    const struct gm_step_fed *given = &segment->next.fed, kept = gm_step_fed_kept(fed);
+    const struct gm_step_fed *given = &segment->next.fed, kept = gm_step_fed_stored_form(fed);
     return gm_feed_equal(&given->feed, &fed->feed) &&
            (segment->plan.purpose == GM_SEGMENT_TRAIN ||
             gm_hash_equal(&given->answers, &kept.answers));
@@ -256,7 +256,7 @@ void gm_broker_answers_note(struct gm_broker_job *job, struct gm_broker_segment 
                             uint32_t step, const struct gm_hash *blob)
 {
     gm_broker_segment_answers_set(segment, step, blob);
-    if (gm_broker_fed_on_record(job, segment, step))
+    if (gm_broker_feed_matches_job(job, segment, step))
         step_record(job, segment, step);
 }
 
@@ -265,7 +265,7 @@ bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
 {
     for (uint32_t step = segment->plan.first;
          job->recipe.fed && step < gm_broker_segment_end(segment); step++) {
-        if (!gm_broker_fed_on_record(job, segment, step) || !job->feeds[step]->adopted)
+        if (!gm_broker_feed_matches_job(job, segment, step) || !job->feeds[step]->adopted)
             return false;
     }
     return true;
@@ -298,7 +298,7 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
     const uint32_t end = gm_broker_segment_end(segment);
     if (!job->recipe.fed)
         return GM_OK;
-    const bool replaced = departs(job, segment);
+    const bool replaced = answers_differ(job, segment);
     assert(end <= job->feed_count);
     for (uint32_t step = segment->plan.first; step < end; step++) {
         step_record(job, segment, step);

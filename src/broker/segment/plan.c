@@ -70,16 +70,16 @@ static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
 /* Returns the step at which a segment from `first` must end at the latest. Besides the job's own
    limits, it ends where a twin that can check it does, and in a recheck where its state can be
    compared. */
-static uint32_t end_max(const struct gm_broker_job *job, const struct gm_broker_parked *request,
-                        uint32_t first)
+static uint32_t segment_end_max(const struct gm_broker_job *job,
+                                const struct gm_broker_parked *request, uint32_t first)
 {
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, first);
     const bool checked = !request->house && job->recipe.replicate_ppm != GM_PPM &&
                          job->segments.supply.capacity.segment_devices > 1;
     uint32_t end =
         gm_length_end_max(&job->recipe, first, gm_broker_loss_curve_last_step(job, first), checked);
-    if (twin != NULL && gm_broker_run_reach(twin) < end)
-        end = gm_broker_run_reach(twin);
+    if (twin != NULL && gm_broker_run_possible_end_step(twin) < end)
+        end = gm_broker_run_possible_end_step(twin);
     if (!gm_broker_job_repeats(job))
         return end;
     for (size_t i = job->kept_count; i-- > 0 && job->kept[i]->step > first;)
@@ -93,15 +93,15 @@ static uint32_t end_max(const struct gm_broker_job *job, const struct gm_broker_
 static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request, uint32_t first, uint64_t most)
 {
-    return gm_length_steps(
+    return gm_length_segment_steps(
         &(struct gm_length_facts){.recipe = &job->recipe,
                                   .segment_ms = broker->config.segment_ms,
                                   .step_ms = step_ms(broker, job, &request->key, request->slot) /
-                                             gm_broker_group_gain(broker, job, request),
+                                             gm_broker_group_speedup(broker, job, request),
                                   .upload_ms = gm_broker_segment_upload_ms(
                                       broker, &request->key, request->slot, job->sizes.state_bytes),
                                   .first = first,
-                                  .end_max = end_max(job, request, first),
+                                  .end_max = segment_end_max(job, request, first),
                                   .steps_max = most});
 }
 
@@ -120,7 +120,7 @@ static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm
 
 /* Returns how many unpaid segments the job may have. Each keeps a state on disk, and if these
    filled it, not even the replays that free them could be leased. */
-static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t unpaid_segments_max(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
     uint64_t used_bytes, quota_bytes;
@@ -133,7 +133,7 @@ static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broke
 
 /* The replicas of a running DiLoCo round share one state, and so do not count. Nor does a disputed
    segment, or absent keys could stop the job for a week. */
-bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_job *job)
+bool gm_broker_has_room_for_segment(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t unpaid = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -144,14 +144,14 @@ bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_j
     }
     /* The limit doubles during a recheck, or the segments that wait for it would leave it no
        room. */
-    return unpaid < unpaid_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
+    return unpaid < unpaid_segments_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
 }
 
 /* Whether the job may begin a segment, if a worker has the state for it. */
-static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool job_may_begin_segment(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    return all->chosen && gm_broker_has_room(broker, job) && !job->recheck.closing &&
+    return all->chosen && gm_broker_has_room_for_segment(broker, job) && !job->recheck.closing &&
            gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
            gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
            !gm_broker_shards_begun(job) &&
@@ -183,8 +183,8 @@ static bool is_left_to_trusted(const struct gm_broker *broker, const struct gm_b
 
 /* Whether the slot may take the job's next segment, regardless of any better slots that are
    waiting. */
-static bool may_take(const struct gm_broker *broker, const struct gm_broker_job *job,
-                     const struct gm_broker_parked *request)
+static bool slot_may_take_segment(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_parked *request)
 {
     const struct gm_broker_segmenting *all = &job->segments;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
@@ -220,8 +220,8 @@ static double download_loss_ms(const struct gm_broker *broker, const struct gm_b
 /* Returns the job's total time if this slot finishes it, or infinity unless its key is established
    and it has the base model. Elapsed time is included, so that a wrong speed is not believed for
    long. */
-static double holder_total_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_key_public *key, uint32_t slot, uint32_t next)
+static double cached_slot_total_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_key_public *key, uint32_t slot, uint32_t next)
 {
     if (!gm_broker_is_established(broker, job, key) ||
         !gm_broker_has_model(gm_broker_peer_find(broker, key), job))
@@ -243,9 +243,9 @@ static bool keeps_stalling(const struct gm_broker_job *job, const struct gm_key_
    before the job would end. One that has not run this model is compared by both slots' benchmarks,
    as few jobs reach those. `gain` is this slot's speedup from its device group; the other slot's
    group does not count. */
-static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_key_public *key, uint32_t slot, double gain,
-                      bool by_established)
+static bool faster_slot_waits(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key, uint32_t slot, double gain,
+                              bool by_established)
 {
     const double rate = gain * gm_broker_pace(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
@@ -259,9 +259,10 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
         if (gm_broker_pace(broker, job, &other->key, other->slot) >
                 2 * (measured || rate > nominal ? rate : nominal) &&
             rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
-            may_take(broker, job, other) && !keeps_stalling(job, &other->key) &&
+            slot_may_take_segment(broker, job, other) && !keeps_stalling(job, &other->key) &&
             !gm_broker_has_twin_at(job, other, next) &&
-            download_loss_ms(broker, job, other) <= holder_total_ms(broker, job, key, slot, next))
+            download_loss_ms(broker, job, other) <=
+                cached_slot_total_ms(broker, job, key, slot, next))
             return true;
     }
     return false;
@@ -272,9 +273,9 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
 static bool is_displaced(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_segment *segment, uint32_t slot)
 {
-    return is_outrun(broker, job, &segment->lease->key, slot,
-                     gm_broker_run_gain(broker, job, segment),
-                     !broker->roster.closed || job->segments.stalls > 0);
+    return faster_slot_waits(broker, job, &segment->lease->key, slot,
+                             gm_broker_run_speedup(broker, job, segment),
+                             !broker->roster.closed || job->segments.stalls > 0);
 }
 
 static bool is_wanted_by_provider(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -287,8 +288,8 @@ static bool is_wanted_by_provider(const struct gm_broker *broker, const struct g
 
 /* Whether an idle slot that has the base model would finish the job before this one. A trusted one
    counts only if it would finish before this slot's download, since it leaves work to providers. */
-static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_parked *request)
+static bool cached_slot_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_parked *request)
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     const double steps = gm_broker_loss_curve_last_step(job, job->step) - job->step;
@@ -302,7 +303,7 @@ static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_bro
 
 /* Returns how long to wait for a preferred slot, which may first have to finish a task and report
    it. */
-static uint64_t long_wait_ms(const struct gm_broker *broker)
+static uint64_t preferred_slot_wait_ms(const struct gm_broker *broker)
 {
     return 2 * gm_broker_silence_ms(&broker->config);
 }
@@ -318,7 +319,7 @@ static bool yields_after_stall(const struct gm_broker *broker, const struct gm_b
                                   : all->supply.established_count > 0;
     /* New keys cost nothing, so an attacker could stall the job with one after another. */
     if (!gm_broker_is_established(broker, job, key) && proven_there &&
-        waited_ms < gm_broker_second_wait_ms(broker))
+        waited_ms < gm_broker_checker_start_wait_ms(broker))
         return true;
     if (all->supply.capacity.segment_devices <= 1)
         return false;
@@ -327,7 +328,7 @@ static bool yields_after_stall(const struct gm_broker *broker, const struct gm_b
         waited_ms < gm_broker_silence_ms(&broker->config))
         return true;
     /* Keys that fail in turns wait longer than one that has failed once. */
-    return keeps_stalling(job, key) && waited_ms < long_wait_ms(broker);
+    return keeps_stalling(job, key) && waited_ms < preferred_slot_wait_ms(broker);
 }
 
 /* Whether new keys must briefly wait for the job's next segment, since the last worker may not have
@@ -341,8 +342,8 @@ static bool shuns_new_keys(const struct gm_broker *broker, const struct gm_broke
 
 /* Whether the slot leaves the job's next segment to a better one. That one may never ask, so each
    rule times out, unless it rests on a request that is waiting. */
-static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_parked *request)
+static bool yields_to_better_slot(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_parked *request)
 {
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
     const bool fresh = waited_ms < broker->config.heartbeat_ms;
@@ -359,7 +360,7 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     if (fresh && gm_broker_draw_skips(broker, job, &request->key))
         return true;
     /* Downloading a large base can take longer than the job. */
-    if (waited_ms < long_wait_ms(broker) && holder_is_sooner(broker, job, request))
+    if (waited_ms < preferred_slot_wait_ms(broker) && cached_slot_is_sooner(broker, job, request))
         return true;
     if (stalled && yields_after_stall(broker, job, &request->key, waited_ms))
         return true;
@@ -367,20 +368,21 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     const bool wary = fresh && shuns_new_keys(broker, job);
     if (wary && !established)
         return true;
-    const double gain = established ? gm_broker_group_gain(broker, job, request) : 1;
+    const double gain = established ? gm_broker_group_speedup(broker, job, request) : 1;
     /* A group of devices never takes a job over later, so a faster one has to get it now. */
     if (fresh && !stalled &&
         job->segments.supply.group_rate >
             GROUP_TIMES * gain * gm_broker_pace(broker, job, &request->key, request->slot))
         return true;
     /* The job runs on one slot at a time, and so only as fast as that slot. */
-    return is_outrun(broker, job, &request->key, request->slot, gain, stalled || wary);
+    return faster_slot_waits(broker, job, &request->key, request->slot, gain, stalled || wary);
 }
 
 /* Returns the key's trust, including the audits of segments that are still being delivered. These
    may count because the new segment is void if they fail. */
-static uint64_t trust_ahead(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_key_public *key)
+static uint64_t trust_with_pending_audits(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job,
+                                          const struct gm_key_public *key)
 {
     uint64_t trust = gm_broker_segment_trust(broker, job, key);
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -411,18 +413,19 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t first = tip == NULL ? job->step : gm_broker_segment_end(tip);
-    if (!goes_on(broker, job) || !gm_broker_feed_is_ready(job, tip) ||
-        !may_take(broker, job, request) || leaves_last_step(broker, job, request, first) ||
+    if (!job_may_begin_segment(broker, job) || !gm_broker_feed_is_ready(job, tip) ||
+        !slot_may_take_segment(broker, job, request) ||
+        leaves_last_step(broker, job, request, first) ||
         gm_broker_has_twin_at(job, request, first) ||
-        (tip == NULL ? stands_back(broker, job, request)
+        (tip == NULL ? yields_to_better_slot(broker, job, request)
                      : !may_continue(broker, job, tip, request)))
         return false;
-    const uint64_t trust = trust_ahead(broker, job, &request->key);
+    const uint64_t trust = trust_with_pending_audits(broker, job, &request->key);
     const uint32_t ppm = audit_ppm(broker, job, request);
     const bool probation = ppm != 0 && trust < GM_AUDIT_PROBATION;
     const uint64_t most = tip == NULL && gm_broker_divergence_claimed(job) ? 1
                           : ppm == 0                                       ? UINT64_MAX
-                                     : gm_audit_steps_max(trust);
+                                     : gm_audit_segment_steps_max(trust);
     const uint64_t price = gm_broker_segment_price(broker, job);
     const uint32_t count = steps_wanted(broker, job, request, first, most);
     *out = (struct gm_broker_segment_offer){
@@ -440,9 +443,9 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
     return out->plan.count > 0;
 }
 
-static bool run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                      const struct gm_broker_parked *request, bool replicas,
-                      struct gm_broker_segment_offer *out)
+static bool diloco_task_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                              const struct gm_broker_parked *request, bool replicas,
+                              struct gm_broker_segment_offer *out)
 {
     const struct gm_broker_task *task = gm_broker_diloco_pick(broker, job, request, replicas);
     if (task == NULL || gm_broker_disk_is_taken(broker, job, request))
@@ -460,18 +463,21 @@ static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *j
                          const struct gm_broker_parked *request,
                          struct gm_broker_segment_offer *out)
 {
-    return (gm_broker_has_room(broker, job) && run_offer(broker, job, request, true, out)) ||
-           run_offer(broker, job, request, false, out);
+    return (gm_broker_has_room_for_segment(broker, job) &&
+            diloco_task_offer(broker, job, request, true, out)) ||
+           diloco_task_offer(broker, job, request, false, out);
 }
 
 /* ---- the pick ---- */
 
-static bool other_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                        struct gm_broker_segment *run, const struct gm_broker_parked *request,
-                        enum gm_segment_purpose purpose, struct gm_broker_segment_offer *out)
+static bool checking_run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                               struct gm_broker_segment *run,
+                               const struct gm_broker_parked *request,
+                               enum gm_segment_purpose purpose, struct gm_broker_segment_offer *out)
 {
-    if (!(purpose == GM_SEGMENT_DISPUTE ? gm_broker_rerun_offer(broker, job, run, request, out)
-                                        : gm_broker_second_offer(broker, job, run, request, out)))
+    if (!(purpose == GM_SEGMENT_DISPUTE
+              ? gm_broker_rerun_offer(broker, job, run, request, out)
+              : gm_broker_second_run_offer(broker, job, run, request, out)))
         return false;
     out->plan.audit_ppm =
         purpose == GM_SEGMENT_DISPUTE || out->plan.untraced ? 0 : audit_ppm(broker, job, request);
@@ -486,14 +492,14 @@ static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
         (job->recheck.closing && purpose != GM_SEGMENT_DISPUTE))
         return false;
     for (size_t i = 0; purpose != GM_SEGMENT_TRAIN && i < job->segments.count; i++) {
-        if (other_offer(broker, job, job->segments.at[i], request, purpose, out))
+        if (checking_run_offer(broker, job, job->segments.at[i], request, purpose, out))
             return true;
     }
     if (purpose != GM_SEGMENT_TRAIN ||
         !(gm_broker_unit(job)->chained ? train_offer : diloco_offer)(broker, job, request, out))
         return false;
     /* Nobody audits a trusted worker. */
-    out->plan.untraced = request->house && gm_broker_knows_twins(broker, request);
+    out->plan.untraced = request->house && gm_broker_slot_can_run_untraced(broker, request);
     return true;
 }
 
@@ -564,15 +570,15 @@ static bool trusted_is_needed(const struct gm_broker *broker)
     return false;
 }
 
-bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment)
+bool gm_broker_segment_should_end(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
     const uint64_t longest_ms = gm_length_longest_ms(broker->config.segment_ms);
     const uint64_t ran_ms =
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
-        return gm_broker_rerun_yields(broker, job, segment);
+        return gm_broker_rerun_should_end(broker, job, segment);
     if (gm_broker_run_contradicted(job, segment) ||
         (gm_broker_is_house(broker, &lease->key) && trusted_is_needed(broker)))
         return true;

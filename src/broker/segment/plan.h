@@ -23,9 +23,10 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
                                        const struct gm_broker_parked *request) GM_MUST_USE;
 
 /* Whether the job or the market is better off if this segment ends now. */
-bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment);
+bool gm_broker_segment_should_end(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment);
 /* Whether the job may begin another segment, given how many already wait for their verdict. */
-bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_job *job);
+bool gm_broker_has_room_for_segment(const struct gm_broker *broker,
+                                    const struct gm_broker_job *job);
 
 #endif

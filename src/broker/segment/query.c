@@ -62,7 +62,7 @@ static enum gm_status challenge_add(struct gm_broker *broker, const struct gm_br
     return status;
 }
 
-static enum gm_status buffer_keep(struct gm_buf *bytes, struct gm_broker_text *out)
+static enum gm_status buffer_move_to_text(struct gm_buf *bytes, struct gm_broker_text *out)
 {
     const enum gm_status status =
         bytes->status != GM_OK ? bytes->status : gm_broker_text_set(out, gm_buf_view(bytes));
@@ -81,7 +81,7 @@ static enum gm_status query_set(struct gm_broker_segment *segment, struct gm_que
     query->step = gm_broker_segment_end(segment) - 1;
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
     gm_query_encode(query, &bytes);
-    return buffer_keep(&bytes, &out->query);
+    return buffer_move_to_text(&bytes, &out->query);
 }
 
 static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broker_job *job,
@@ -117,7 +117,7 @@ enum gm_status gm_broker_step_query_add(struct gm_broker_segment *segment,
     asked->before = *gm_broker_segment_state(segment, gm_broker_segment_end(segment) - 1);
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
     gm_step_commit_encode(commit, &bytes);
-    return buffer_keep(&bytes, &asked->commit);
+    return buffer_move_to_text(&bytes, &asked->commit);
 }
 
 enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_broker_job *job,
@@ -157,8 +157,8 @@ enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broke
         .chunk = place.chunk};
     struct gm_bytes bytes = gm_broker_text_view(&side->queries->commit);
     struct gm_step_commit commit;
-    GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), gm_broker_segment_end(side) - 1,
-                               &bytes, &commit, NULL));
+    GM_TRY(gm_step_commit_decode_next(gm_broker_segment_recipe(job),
+                                      gm_broker_segment_end(side) - 1, &bytes, &commit, NULL));
     gm_broker_nonce(broker, side, side->plan.count, token.nonce);
     if (kind == GM_QUERY_TILE)
         GM_TRY(challenge_add(broker, side->lease, &commit, place.task, token, &query));
@@ -170,8 +170,9 @@ enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broke
 
 /* ---- checking ---- */
 
-static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_segment *segment,
-                               struct gm_broker_query *query, struct gm_broker_check *check)
+static enum gm_status check_side_add(struct gm_broker *broker,
+                                     const struct gm_broker_segment *segment,
+                                     struct gm_broker_query *query, struct gm_broker_check *check)
 {
     struct gm_broker_side *side = &check->sides[check->side_count++];
     *side = (struct gm_broker_side){
@@ -197,9 +198,9 @@ static enum gm_status check_issue(struct gm_broker *broker, const struct gm_brok
             return GM_OK;
     }
     memcpy(check.lease, segment->lease->id.bytes, GM_ID_BYTES);
-    GM_TRY(side_add(broker, segment, query, &check));
+    GM_TRY(check_side_add(broker, segment, query, &check));
     if (second != NULL)
-        GM_TRY(side_add(broker, second, second->queries, &check));
+        GM_TRY(check_side_add(broker, second, second->queries, &check));
     return gm_broker_out_check(broker->out, &check);
 }
 
@@ -233,9 +234,9 @@ enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker, uint32_
 
 /* Bans the lease's key for a fraud proof, which is valid even if the segment has ended
    meanwhile. */
-static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_lease *lease,
-                              const struct gm_broker_checked *checked)
+static enum gm_status fraud_proof_ban(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_lease *lease,
+                                      const struct gm_broker_checked *checked)
 {
     char why[GM_WIRE_TEXT_MAX], name[GM_BROKER_SEGMENT_NAME_SIZE];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
@@ -302,7 +303,7 @@ enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_br
     struct gm_broker_segment *segment = lease->segment;
     if (job != NULL && checked->outcome == GM_BROKER_OUTCOME_WRONG &&
         checked->proof.size_bytes != 0)
-        return convict(broker, job, lease, checked);
+        return fraud_proof_ban(broker, job, lease, checked);
     struct gm_broker_query *query =
         segment == NULL ? NULL : gm_broker_query_find(segment, checked->query);
     if (query == NULL || query->state != GM_BROKER_QUERY_ARRIVED)

@@ -23,8 +23,9 @@
 
 /* Has the unverified steps before a segment full of zeros rechecked, each of them once. Its replay
    agrees even if the zeros come from a state that an earlier segment has forged. */
-static enum gm_status zeros_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                  const struct gm_broker_segment *segment)
+static enum gm_status steps_before_zeros_recheck(struct gm_broker *broker,
+                                                 struct gm_broker_job *job,
+                                                 const struct gm_broker_segment *segment)
 {
     const uint32_t first = segment->plan.first, end = gm_broker_segment_end(segment);
     if (job->segments.zeros_step >= end)
@@ -48,8 +49,8 @@ static enum gm_status zeros_doubt(struct gm_broker *broker, struct gm_broker_job
 
 /* Pays or voids a segment full of zeros once the earlier steps are rechecked. A buyer who keeps the
    weights without that recheck pays for it. */
-static enum gm_status zeros_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_broker_segment *segment, bool *changed)
+static enum gm_status zero_segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                          struct gm_broker_segment *segment, bool *changed)
 {
     const uint32_t first = segment->plan.first;
     *changed = !gm_broker_state_doubtful(job, first) || !gm_broker_job_rechecking(job);
@@ -72,7 +73,7 @@ static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_j
     const struct gm_key_public *key = &second->lease->key;
     for (uint32_t step = first; step < end; step++) {
         /* A key cannot confirm its own step, which this may have become in a recheck. */
-        if (gm_broker_provenance_by(job, step, key))
+        if (gm_broker_step_computed_by(job, step, key))
             continue;
         if (gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)) {
             job->segments.replayed++;
@@ -80,7 +81,7 @@ static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_j
         }
         GM_TRY(gm_broker_provenance_confirm(broker, job, step, key, true));
         if (gm_broker_buyer_trusts(broker, job, key))
-            GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, true));
+            GM_TRY(gm_broker_provenance_author_add(broker, job, step, &segment->lease->key, true));
     }
     return GM_OK;
 }
@@ -115,7 +116,7 @@ static enum gm_status replica_confirm(struct gm_broker *broker, struct gm_broker
         gm_broker_mark_set(&task->mark);
         return GM_OK;
     }
-    if (!gm_broker_provenance_by(job, lease->task.step, &lease->key))
+    if (!gm_broker_step_computed_by(job, lease->task.step, &lease->key))
         return GM_OK;
     GM_TRY(gm_broker_provenance_confirm(broker, job, lease->task.step, key, false));
     /* If the buyer has named a second key, the confirmation comes from that key or a trusted
@@ -123,12 +124,12 @@ static enum gm_status replica_confirm(struct gm_broker *broker, struct gm_broker
     if (job->segments.second.choice != GM_SECOND_NAMED ||
         gm_broker_is_named_second(job, &lease->key) || has_other_unconfirmed(job, replica))
         return GM_OK;
-    return gm_broker_provenance_author(broker, job, lease->task.step, &lease->key, true);
+    return gm_broker_provenance_author_add(broker, job, lease->task.step, &lease->key, true);
 }
 
-static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_segment *segment,
-                              const struct gm_broker_segment *second)
+static enum gm_status segment_confirm(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *segment,
+                                      const struct gm_broker_segment *second)
 {
     /* Zeros need no recheck under DiLoCo, where a round's weights come from a trusted worker and
        cannot be forged. */
@@ -139,18 +140,19 @@ static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *jo
     gm_broker_segment_touch(job, segment);
     gm_broker_strike(job, &second->lease->key, 0);
     GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
-    if (!gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, segment) &&
+    if (!gm_broker_unit(job)->chained && gm_broker_segment_is_in_weights(job, segment) &&
         segment->lease->task.kind == GM_TASK_GRADIENT)
         GM_TRY(replica_confirm(broker, job, segment, &second->lease->key));
-    return zeros ? zeros_doubt(broker, job, segment) : GM_OK;
+    return zeros ? steps_before_zeros_recheck(broker, job, segment) : GM_OK;
 }
 
-static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_segment *segment, struct gm_broker_segment *second,
-                              struct gm_broker_overlap overlap, bool *changed)
+static enum gm_status runs_compare(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *segment,
+                                   struct gm_broker_segment *second,
+                                   struct gm_broker_overlap overlap, bool *changed)
 {
     if (overlap.differs)
-        return gm_broker_difference_note(broker, job, segment, second, changed);
+        return gm_broker_run_mismatch_handle(broker, job, segment, second, changed);
     const uint32_t unmatched = second->plan.first + second->matched;
     if (segment->plan.first <= unmatched && unmatched < overlap.end) {
         second->matched = overlap.end - second->plan.first;
@@ -158,14 +160,14 @@ static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *jo
         *changed = true;
     }
     if (segment->second == GM_BROKER_SECOND_NONE || segment->second == GM_BROKER_SECOND_ZEROS ||
-        !gm_broker_second_counts(broker, job, segment, second))
+        !gm_broker_second_run_is_eligible(broker, job, segment, second))
         return GM_OK;
-    if (gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, segment))
+    if (gm_broker_unit(job)->chained && gm_broker_segment_is_in_weights(job, segment))
         GM_TRY(steps_confirm(broker, job, segment, second, overlap.end));
     if (!gm_broker_may_confirm(broker, job, segment, second))
         return GM_OK;
     *changed = true;
-    return confirm(broker, job, segment, second);
+    return segment_confirm(broker, job, segment, second);
 }
 
 /* Whether a twin has steps that no segment has matched yet, and that the job may still compute. */
@@ -179,10 +181,12 @@ static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker
             !(job->recheck.outcome != 0 && gm_broker_job_at_end(job)));
 }
 
-static bool claim_matters(const struct gm_broker_job *job, const struct gm_broker_segment *claim)
+static bool nan_claim_is_open(const struct gm_broker_job *job,
+                              const struct gm_broker_segment *claim)
 {
-    return gm_broker_claim_queues(job, claim) ||
-           (gm_broker_backs_claim(job, claim) && gm_broker_job_wanted_step(job) == job->step);
+    return gm_broker_nan_claim_is_queued(job, claim) ||
+           (gm_broker_run_backs_nan_claim(job, claim) &&
+            gm_broker_job_wanted_step(job) == job->step);
 }
 
 /* Whether the next second run can begin where this twin stopped: it has confirmed the segment up to
@@ -193,7 +197,7 @@ static bool can_be_continued(const struct gm_broker *broker, const struct gm_bro
 {
     const uint32_t next = segment->plan.first + segment->handed_count;
     return twin->hands_over && twin->plan.first <= next && next < gm_broker_segment_end(twin) &&
-           gm_broker_second_counts(broker, job, segment, twin);
+           gm_broker_second_run_is_eligible(broker, job, segment, twin);
 }
 
 /* Settles a second run that ended early. A drawn key that is paid for part of a segment is not
@@ -219,11 +223,11 @@ static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker
         return gm_broker_segment_pay(broker, job, second);
     }
     return unpaid ? gm_broker_segment_void(broker, job, second, "it ended before the segment's end")
-                  : gm_broker_second_close(broker, job, second);
+                  : gm_broker_second_run_close(broker, job, second);
 }
 
-enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *second, bool *changed)
+enum gm_status gm_broker_second_run_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                           struct gm_broker_segment *second, bool *changed)
 {
     struct gm_broker_segment *unconfirmed = NULL;
     bool awaited = false;
@@ -233,25 +237,25 @@ enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broke
         awaited |= overlap.exists && !segment->adopted;
         if (!overlap.exists || !segment->adopted)
             continue;
-        GM_TRY(compare(broker, job, segment, second, overlap, changed));
+        GM_TRY(runs_compare(broker, job, segment, second, overlap, changed));
         if (!overlap.differs && segment->second != GM_BROKER_SECOND_NONE &&
             overlap.end < gm_broker_segment_end(segment))
             unconfirmed = segment;
     }
     if (*changed)
         return GM_OK;
-    if (gm_broker_disputes(second))
+    if (gm_broker_is_challenger(second))
         return gm_broker_dispute_settle(broker, job, second, changed);
     *changed =
-        second->is_claim ? !claim_matters(job, second) : !awaited && !awaits_match(job, second);
+        second->is_claim ? !nan_claim_is_open(job, second) : !awaited && !awaits_match(job, second);
     if (!*changed)
         return GM_OK;
     if (second->is_claim)
-        return gm_broker_claim_close(broker, job, second);
+        return gm_broker_nan_claim_close(broker, job, second);
     const bool cut = gm_broker_segment_done(second) < second->plan.count;
     return cut && unconfirmed != NULL && !second->demoted && !job->recheck.closing
                ? short_run_close(broker, job, second, unconfirmed)
-               : gm_broker_second_close(broker, job, second);
+               : gm_broker_second_run_close(broker, job, second);
 }
 
 /* ---- a segment that the job has continued from ---- */
@@ -268,20 +272,20 @@ static bool may_be_contradicted(const struct gm_broker_job *job,
 }
 
 /* Whether a second run is still worth waiting for. */
-static bool has_hope(const struct gm_broker *broker, const struct gm_broker_job *job,
-                     const struct gm_broker_segment *segment)
+static bool second_run_may_come(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment)
 {
     const struct gm_broker_config *config = &broker->config;
     const uint64_t now = broker->event->now.mono_ms;
-    if (job->recheck.closing || !gm_broker_segment_on_record(job, segment))
+    if (job->recheck.closing || !gm_broker_segment_is_in_weights(job, segment))
         return false;
     if (gm_broker_second_due(segment) || job->segments.supply.mono_ms == 0 ||
-        !gm_broker_second_wanted(broker, job, segment))
+        !gm_broker_second_run_wanted(broker, job, segment))
         return true;
     if (!gm_broker_is_nobody(&segment->checker) ||
         gm_broker_replay_fits(broker, job, segment, job->segments.supply.trusted_rate))
-        return now - segment->waits_mono_ms < gm_broker_second_wait_ms(broker) &&
-               gm_broker_second_affordable(broker, job, segment);
+        return now - segment->waits_mono_ms < gm_broker_checker_start_wait_ms(broker) &&
+               gm_broker_second_run_affordable(broker, job, segment);
     /* A broker that has just started does not know yet which workers are there. */
     return now - broker->loaded_mono_ms < config->lease_ms_min &&
            segment->waits_mono_ms == broker->loaded_mono_ms;
@@ -307,7 +311,8 @@ enum gm_status gm_broker_adopted_settle(struct gm_broker *broker, struct gm_brok
     if (may_be_contradicted(job, segment))
         return GM_OK;
     if (segment->second == GM_BROKER_SECOND_ZEROS)
-        return zeros_settle(broker, job, segment, changed);
-    *changed = segment->second == GM_BROKER_SECOND_NONE || !has_hope(broker, job, segment);
+        return zero_segment_settle(broker, job, segment, changed);
+    *changed =
+        segment->second == GM_BROKER_SECOND_NONE || !second_run_may_come(broker, job, segment);
     return *changed ? gm_broker_segment_close(broker, job, segment) : GM_OK;
 }

@@ -16,7 +16,8 @@
 #include "rules/group.h"
 #include "rules/length.h"
 
-bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broker_parked *request)
+bool gm_broker_slot_can_run_untraced(const struct gm_broker *broker,
+                                     const struct gm_broker_parked *request)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     return peer != NULL && (peer->slots[request->slot].features & GM_FEATURE_TWINS) != 0;
@@ -68,9 +69,9 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
 
 /* Whether the slot leaves this second run to an idle trusted worker, whose result is stronger
    evidence, or is needed for a DiLoCo round instead. */
-static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_segment *segment,
-                        const struct gm_broker_parked *request)
+static bool leaves_check_to_others(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *segment,
+                                   const struct gm_broker_parked *request)
 {
     for (size_t i = 0; !request->house && i < broker->parked_count; i++) {
         if (broker->parked[i].house && may_check(broker, job, segment, &broker->parked[i]))
@@ -78,7 +79,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     }
     return gm_broker_is_diloco(job) && segment->lease->task.kind == GM_TASK_GRADIENT &&
            broker->event->now.mono_ms - segment->waits_mono_ms < broker->config.segment_ms &&
-           gm_broker_has_room(broker, job) && gm_broker_diloco_needs(broker, job, request);
+           gm_broker_has_room_for_segment(broker, job) &&
+           gm_broker_diloco_round_needs_slot(broker, job, request);
 }
 
 static bool is_confirmed_soon(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -97,8 +99,8 @@ static bool is_confirmed_soon(const struct gm_broker *broker, const struct gm_br
 /* Whether all earlier segments are about to be confirmed, so that this one may get a twin. A twin
    is paid only for steps that the job keeps, so it must not begin from a forged state. Nor may it
    learn the final root of a segment that it is still running. */
-static bool follows_in_order(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment)
+static bool earlier_segments_agree(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *earlier = job->segments.at[i];
@@ -118,17 +120,18 @@ static bool is_superseded(const struct gm_broker_job *job, const struct gm_broke
            !gm_broker_provenance_gave(job, first - 1, gm_broker_segment_state(segment, first));
 }
 
-bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                            const struct gm_broker_segment *segment,
-                            const struct gm_broker_parked *request,
-                            struct gm_broker_segment_offer *out)
+bool gm_broker_second_run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment,
+                                const struct gm_broker_parked *request,
+                                struct gm_broker_segment_offer *out)
 {
-    if (!gm_broker_second_wanted(broker, job, segment) ||
-        !may_check(broker, job, segment, request) || stands_back(broker, job, segment, request) ||
-        !gm_broker_second_affordable(broker, job, segment))
+    if (!gm_broker_second_run_wanted(broker, job, segment) ||
+        !may_check(broker, job, segment, request) ||
+        leaves_check_to_others(broker, job, segment, request) ||
+        !gm_broker_second_run_affordable(broker, job, segment))
         return false;
     const bool twin = segment->second == GM_BROKER_SECOND_REQUIRED &&
-                      gm_broker_unit(job)->chained && follows_in_order(broker, job, segment);
+                      gm_broker_unit(job)->chained && earlier_segments_agree(broker, job, segment);
     /* A segment from store version 10 or older has no stored losses, so only a traced run's hash
        chain can compare them. */
     const bool older = segment->losses.size_bytes == 0 && gm_broker_segment_done(segment) > 0;
@@ -141,11 +144,11 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
                                          .price = paid ? 0 : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_REPLAY;
     out->plan.first += segment->handed_count;
-    out->plan.count = gm_broker_run_reach(segment) - out->plan.first;
+    out->plan.count = gm_broker_run_possible_end_step(segment) - out->plan.first;
     if (segment->handed_count > 0)
         out->plan.state = (const struct gm_hash *)segment->handed_roots.data;
     out->plan.untraced = (twin || request->house) && !older && !is_superseded(job, segment) &&
-                         gm_broker_knows_twins(broker, request);
+                         gm_broker_slot_can_run_untraced(broker, request);
     return segment->adopted || out->plan.untraced;
 }
 
@@ -161,9 +164,9 @@ uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm
     const double alone_ms =
         rate > 0 ? (double)gm_broker_segment_flops(job, second) * 1000 / rate : 0;
     const uint32_t devices =
-        gm_group_trim(gm_broker_segment_recipe(job)->shard_count, GM_SLOTS_MAX);
-    const double times =
-        fmin(fmax(gm_broker_run_gain(broker, job, first), alone_ms / (double)longest_ms), devices);
+        gm_group_devices_needed(gm_broker_segment_recipe(job)->shard_count, GM_SLOTS_MAX);
+    const double times = fmin(
+        fmax(gm_broker_run_speedup(broker, job, first), alone_ms / (double)longest_ms), devices);
     return (uint64_t)(2 * times * (double)gm_fit_replay_ms(broker->config.segment_ms)) +
            broker->config.lease_ms_min;
 }
@@ -198,6 +201,6 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
     out->plan.count = gm_broker_overlap(segment, run).end + 1 - out->plan.first;
     /* A rerun is traced if its side's run was, since the runs may differ only in a trace, and it
        has to give the same hash chain again. */
-    out->plan.untraced = own->plan.untraced && gm_broker_knows_twins(broker, request);
+    out->plan.untraced = own->plan.untraced && gm_broker_slot_can_run_untraced(broker, request);
     return request->house || out->price >= request->price_min;
 }

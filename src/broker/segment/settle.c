@@ -66,9 +66,9 @@ static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_
         const uint32_t step = segment->plan.first + count - 1;
         const struct gm_segment_head head = gm_broker_segment_head(segment, count);
         GM_TRY(gm_broker_provenance_record(job, step, &head.state));
-        GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, false));
+        GM_TRY(gm_broker_provenance_author_add(broker, job, step, &segment->lease->key, false));
         if (!gm_broker_is_house(broker, &segment->lease->key))
-            GM_TRY(gm_broker_provenance_single(job, step));
+            GM_TRY(gm_broker_provenance_unconfirmed_mark(job, step));
     }
     return GM_OK;
 }
@@ -79,7 +79,7 @@ static bool is_contradicted(const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
-        if (gm_broker_disputes(job->segments.at[i]) &&
+        if (gm_broker_is_challenger(job->segments.at[i]) &&
             gm_broker_overlap(segment, job->segments.at[i]).differs)
             return true;
     }
@@ -101,8 +101,8 @@ static bool repeats_disputed(const struct gm_broker_job *job,
     return false;
 }
 
-static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
-                        struct gm_broker_segment *segment, bool changed, bool replayed)
+static void verification_record(struct gm_broker *broker, struct gm_broker_job *job,
+                                struct gm_broker_segment *segment, bool changed, bool replayed)
 {
     struct gm_broker_segmenting *all = &job->segments;
     const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
@@ -119,7 +119,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                                   ? gm_segment_audit_ppm(&segment->plan, recipe, job->sizes.cost,
                                                          gm_broker_segment_end(segment) - 2)
                                   : ppm;
-    const uint64_t whole_ppm = last_ppm / gm_segment_sums_every(recipe);
+    const uint64_t whole_ppm = last_ppm / gm_segment_update_audit_interval(recipe);
     all->audit_ppm = all->steps == 0 || whole_ppm < all->audit_ppm ? whole_ppm : all->audit_ppm;
     all->steps += changed ? gm_broker_segment_done(segment) : 0;
     all->audits += changed ? segment->audits : 0;
@@ -162,8 +162,8 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
     GM_TRY(gm_broker_feeds_adopt(broker, job, segment));
     GM_TRY(provenance_note(broker, job, segment));
-    checks_note(broker, job, segment, changed,
-                contradicts || refutes || gm_length_evaluation_decides(&job->recipe, end));
+    verification_record(broker, job, segment, changed,
+                        contradicts || refutes || gm_length_evaluation_decides(&job->recipe, end));
     /* Tasks are added again, since the job's last doubtful steps may have been cleared only now. */
     return gm_broker_job_fill(job);
 }
@@ -184,8 +184,8 @@ static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
     gm_broker_segment_touch(job, segment);
 }
 
-static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *job,
-                                struct gm_broker_segment *segment)
+static enum gm_status diloco_run_adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *segment)
 {
     if (gm_broker_segment_done(segment) < segment->plan.count)
         return gm_broker_diloco_unfinished(broker, job, segment);
@@ -199,22 +199,22 @@ static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *
         gm_broker_divergence_claimed(job) && job->segments.claimed_step == segment->plan.first;
     if (refutes)
         gm_broker_claim_forget(job);
-    checks_note(broker, job, segment, counts,
-                decides || refutes ||
-                    gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
+    verification_record(broker, job, segment, counts,
+                        decides || refutes ||
+                            gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
     adopted_note(broker, job, segment);
     return gm_broker_diloco_adopt(broker, job, segment);
 }
 
-static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
-                            struct gm_broker_segment *segment)
+static enum gm_status segment_adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                                    struct gm_broker_segment *segment)
 {
     if (gm_broker_segment_done(segment) > 0)
         GM_TRY(steps_adopt(broker, job, segment));
     else
         segment->second = GM_BROKER_SECOND_NONE;
     if (segment->diverged)
-        GM_TRY(gm_broker_claim_note(broker, job, segment));
+        GM_TRY(gm_broker_nan_claim_note(broker, job, segment));
     adopted_note(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);
@@ -233,7 +233,7 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
     if (!gm_broker_segment_delivered(segment))
         return GM_OK;
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
-        return gm_broker_second_settle(broker, job, segment, changed);
+        return gm_broker_second_run_settle(broker, job, segment, changed);
     if (segment->adopted)
         return GM_OK;
     *changed = !gm_broker_unit(job)->chained || segment->plan.first == job->step;
@@ -242,7 +242,7 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
     if (gm_broker_is_house(broker, &segment->lease->key))
         GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
     segment->rechecks = gm_broker_job_repeats(job);
-    return (gm_broker_unit(job)->chained ? adopt : run_adopt)(broker, job, segment);
+    return (gm_broker_unit(job)->chained ? segment_adopt : diloco_run_adopt)(broker, job, segment);
 }
 
 enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_broker_job *job)
@@ -262,7 +262,7 @@ enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_bro
     return job->recheck.closing ? GM_OK : gm_broker_divergence_settle(broker, job);
 }
 
-static enum gm_status choice_log(struct gm_broker *broker, struct gm_broker_job *job)
+static enum gm_status mode_change_log(struct gm_broker *broker, struct gm_broker_job *job)
 {
     char text[GM_WIRE_TEXT_MAX];
     if (job->segments.supply.mono_ms == 0 || job->segments.logged == job->segments.chosen)
@@ -275,21 +275,22 @@ static enum gm_status choice_log(struct gm_broker *broker, struct gm_broker_job 
 static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
-    GM_TRY(choice_log(broker, job));
+    GM_TRY(mode_change_log(broker, job));
     GM_TRY(gm_broker_takeover_tick(broker, job));
     job->touched |= all->count > 0 || gm_broker_divergence_claimed(job);
     for (size_t i = 0; i < all->count; i++) {
         struct gm_broker_segment *segment = all->at[i];
         if (gm_broker_diloco_loser_stalls(broker, segment))
-            return gm_broker_segment_lose(broker, segment, "it came second, and stands still");
+            return gm_broker_segment_void_blamed(broker, segment,
+                                                 "it came second, and stands still");
         if (gm_broker_segment_late(broker, job, segment))
-            return gm_broker_segment_lose(broker, segment,
-                                          gm_broker_segment_done(segment) == 0
-                                              ? "its worker has not begun"
-                                              : "its worker is new, and late");
+            return gm_broker_segment_void_blamed(broker, segment,
+                                                 gm_broker_segment_done(segment) == 0
+                                                     ? "its worker has not begun"
+                                                     : "its worker is new, and late");
         if (segment->lease->state != GM_BROKER_LEASE_LIVE || segment->finish ||
             !(gm_broker_feed_is_overdue(broker, job, segment) ||
-              gm_broker_segment_yields(broker, job, segment)))
+              gm_broker_segment_should_end(broker, job, segment)))
             continue;
         segment->finish = true;
         segment->contradicted |= gm_broker_run_contradicted(job, segment);

@@ -70,8 +70,8 @@ static enum gm_status side_load(struct gm_broker_check_thread *thread,
     struct gm_bytes query = side->query, commit = side->commit;
     out->worker = side->key;
     out->before = side->before;
-    GM_TRY(gm_query_take(&query, &out->query, err));
-    GM_TRY(gm_step_commit_take(out->recipe, out->query.step, &commit, &out->commit, err));
+    GM_TRY(gm_query_decode_next(&query, &out->query, err));
+    GM_TRY(gm_step_commit_decode_next(out->recipe, out->query.step, &commit, &out->commit, err));
     *step = gm_feed_recipe(out->recipe, &out->commit.fed.feed);
     out->recipe = step;
     const enum gm_status status = gm_broker_checker_load(thread->pool->blobs, &side->evidence,
@@ -80,9 +80,9 @@ static enum gm_status side_load(struct gm_broker_check_thread *thread,
                                         : status; /* Oversized evidence stays empty, and fails. */
 }
 
-static enum gm_status one_check(struct gm_broker_check_thread *thread,
-                                const struct gm_evidence_case *evidence, struct gm_bytes bytes,
-                                struct gm_broker_finding *out, struct gm_error *err)
+static enum gm_status evidence_check(struct gm_broker_check_thread *thread,
+                                     const struct gm_evidence_case *evidence, struct gm_bytes bytes,
+                                     struct gm_broker_finding *out, struct gm_error *err)
 {
     const struct gm_audit_known known = {thread->pool->blobs, gm_blob_store_reader};
     struct gm_evidence_result result;
@@ -112,7 +112,7 @@ static enum gm_status sides_check(struct gm_broker_check_thread *thread,
         GM_TRY(side_load(thread, &check->sides[i], &cases[i], &steps[i], &evidence[i], err));
     const struct gm_bytes bytes[2] = {gm_buf_view(&evidence[0]), gm_buf_view(&evidence[1])};
     if (check->side_count == 1)
-        return one_check(thread, &cases[0], bytes[0], out, err);
+        return evidence_check(thread, &cases[0], bytes[0], out, err);
     out->checked.outcome = GM_BROKER_OUTCOME_RIGHT;
     return gm_evidence_compare(cases, bytes, &out->checked.difference, err);
 }
@@ -124,7 +124,7 @@ enum gm_status gm_broker_checker_segment(struct gm_broker_check_thread *thread,
     struct gm_buf evidence[2] = {{0}};
     struct gm_bytes bytes = check->sides[0].query;
     struct gm_query query;
-    GM_TRY(gm_query_take(&bytes, &query, err));
+    GM_TRY(gm_query_decode_next(&bytes, &query, err));
     out->checked.query = query.number;
     GM_TRY(job_find(thread, &check->recipe, err));
     const enum gm_status status = sides_check(thread, check, evidence, out, err);

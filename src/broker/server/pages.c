@@ -115,7 +115,7 @@ static enum gm_status job_write(const struct gm_broker *broker, const char *hex,
 }
 
 /* Serves one JSON resource of the status page. `name` is the path after "/v1/". */
-static void part_serve(struct gm_broker_runner *runner, const char *name,
+static void json_serve(struct gm_broker_runner *runner, const char *name,
                        struct gm_http_answer *answer)
 {
     static const char job[] = "jobs/", curves[] = "curves/";
@@ -124,7 +124,7 @@ static void part_serve(struct gm_broker_runner *runner, const char *name,
     struct gm_error err;
     (void)pthread_mutex_lock(&runner->core);
     if (events)
-        gm_broker_events(runner->broker, &answer->body);
+        gm_broker_anomalies_write(runner->broker, &answer->body);
     else if (strcmp(name, "summary") == 0)
         gm_broker_summary(runner->broker, gm_broker_time_now(), &answer->body);
     else if (strncmp(name, job, sizeof job - 1) == 0)
@@ -169,15 +169,16 @@ static void metrics_serve(struct gm_broker_runner *runner, struct gm_http_answer
 }
 
 /* Serves the explanation of the job, lease or worker whose id is `name`, in hex. */
-static void story_serve(struct gm_broker_runner *runner, const char *name,
-                        struct gm_http_answer *answer)
+static void explanation_serve(struct gm_broker_runner *runner, const char *name,
+                              struct gm_http_answer *answer)
 {
     uint8_t bytes[GM_KEY_SIZE];
     struct gm_bytes what = {bytes, strlen(name) / 2};
     if (what.size_bytes > sizeof bytes || !gm_hex_decode(bytes, what.size_bytes, name))
         what.size_bytes = 0;
     (void)pthread_mutex_lock(&runner->core);
-    const bool known = gm_broker_story(runner->broker, gm_broker_time_now(), what, &answer->body);
+    const bool known =
+        gm_broker_explanation_write(runner->broker, gm_broker_time_now(), what, &answer->body);
     (void)pthread_mutex_unlock(&runner->core);
     if (!known)
         text_answer(answer, 404, "no job, lease or worker of that name\n");
@@ -222,9 +223,9 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
     else if (strcmp(path, "/healthz") == 0)
         health_serve(runner, answer);
     else if (strncmp(path, story, sizeof story - 1) == 0)
-        story_serve(runner, path + sizeof story - 1, answer);
+        explanation_serve(runner, path + sizeof story - 1, answer);
     else if (strncmp(path, part, sizeof part - 1) == 0)
-        part_serve(runner, path + sizeof part - 1, answer);
+        json_serve(runner, path + sizeof part - 1, answer);
     else if (strncmp(path, log, sizeof log - 1) == 0)
         log_serve(runner, path + sizeof log - 1, answer);
     else

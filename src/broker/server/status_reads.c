@@ -6,7 +6,8 @@
 /* Whether the answer must be left to the main thread. A job's end is not reported before it is
    stored, since clients act on it. Only the store, which this thread may not read, knows whether a
    missing job was lost in a restore. */
-static bool too_early(const struct gm_broker_runner *runner, const struct gm_message *answer)
+static bool needs_main_thread(const struct gm_broker_runner *runner,
+                              const struct gm_message *answer)
 {
     if (answer->type == GM_MESSAGE_ERROR)
         return answer->error.status == GM_NOT_FOUND;
@@ -15,8 +16,8 @@ static bool too_early(const struct gm_broker_runner *runner, const struct gm_mes
 }
 
 /* Answers a status request from memory. Returns false if the main thread has to answer it. */
-static bool look(struct gm_broker_runner *runner, const struct gm_broker_call *call,
-                 struct gm_broker_out *out)
+static bool status_answer_try(struct gm_broker_runner *runner, const struct gm_broker_call *call,
+                              struct gm_broker_out *out)
 {
     const struct gm_broker_event event = {
         .kind = GM_BROKER_REQUEST,
@@ -30,7 +31,8 @@ static bool look(struct gm_broker_runner *runner, const struct gm_broker_call *c
     (void)pthread_mutex_lock(&runner->core);
     gm_broker_request_rank(runner, call->request);
     const bool answered = gm_broker_look(runner->broker, &event, out) == GM_OK &&
-                          out->reply_count > 0 && !too_early(runner, &out->replies[0].message);
+                          out->reply_count > 0 &&
+                          !needs_main_thread(runner, &out->replies[0].message);
     (void)pthread_mutex_unlock(&runner->core);
     return answered;
 }
@@ -46,7 +48,7 @@ void *gm_broker_status_thread(void *context)
             break;
         if (call == NULL)
             continue;
-        if (!look(runner, call, &out)) {
+        if (!status_answer_try(runner, call, &out)) {
             gm_broker_call_put(&runner->control, call);
             continue;
         }

@@ -34,11 +34,11 @@ static void absence_excuse(struct gm_broker *broker, uint64_t span_ms)
 
 /* Shifts a lease's wall-clock times by the suspension. Deadlines that must survive a restart use
    the wall clock, which kept running. */
-static void dates_move(struct gm_broker_lease *lease, uint64_t suspended_ms)
+static void wall_deadlines_shift(struct gm_broker_lease *lease, uint64_t suspended_ms)
 {
     if (gm_broker_lease_open(lease))
         lease->granted_unix_ms += suspended_ms;
-    else if (lease->segment != NULL && gm_broker_disputes(lease->segment))
+    else if (lease->segment != NULL && gm_broker_is_challenger(lease->segment))
         lease->segment->dispute.asked_unix_ms += suspended_ms;
     else
         return;
@@ -56,7 +56,7 @@ enum gm_status gm_broker_absence_note(struct gm_broker *broker)
     broker->absence.suspended_ms += suspended_ms;
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];
-        dates_move(lease, suspended_ms);
+        wall_deadlines_shift(lease, suspended_ms);
         /* A timed proof of capacity would make its device seem faster than it is. */
         if (lease->role == GM_BROKER_PROOF) {
             lease->granted_here = false;

@@ -15,7 +15,7 @@ static int compare_key(const void *key, const void *element)
     return memcmp(key, ((const struct gm_broker_buyer *)element)->key.bytes, GM_KEY_SIZE);
 }
 
-size_t gm_broker_buyer_place(const struct gm_broker *broker, const struct gm_key_public *key)
+size_t gm_broker_buyer_index(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     int found;
     return gm_list_find((void *const *)broker->buyers.at, broker->buyers.count, key->bytes,
@@ -26,7 +26,7 @@ enum gm_status gm_broker_buyer_get(struct gm_broker *broker, const struct gm_key
                                    struct gm_broker_buyer **out)
 {
     struct gm_broker_buyers *all = &broker->buyers;
-    const size_t at = gm_broker_buyer_place(broker, key);
+    const size_t at = gm_broker_buyer_index(broker, key);
     if (at < all->count && gm_key_public_equal(&all->at[at]->key, key)) {
         *out = all->at[at];
         return GM_OK;

@@ -55,7 +55,7 @@ struct gm_broker_buyers {
 };
 
 /* Returns the key's index in the sorted list of buyers, or the index at which to insert it. */
-size_t gm_broker_buyer_place(const struct gm_broker *broker, const struct gm_key_public *key);
+size_t gm_broker_buyer_index(const struct gm_broker *broker, const struct gm_key_public *key);
 /* Finds the buyer with this key, or adds one. */
 enum gm_status gm_broker_buyer_get(struct gm_broker *broker, const struct gm_key_public *key,
                                    struct gm_broker_buyer **out) GM_MUST_USE;

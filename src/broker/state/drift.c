@@ -6,7 +6,7 @@
    deviations, so that a single outlier changes little. */
 static const double weight = 1.0 / 16, pull = 3;
 
-static void learn(struct gm_drift *drift, double off, double spread)
+static void averages_update(struct gm_drift *drift, double off, double spread)
 {
     const double first = drift->seen < 16 ? 1.0 / (drift->seen + 1) : weight;
     const double most = pull * spread;
@@ -16,8 +16,8 @@ static void learn(struct gm_drift *drift, double off, double spread)
     drift->seen += drift->seen < UINT32_MAX;
 }
 
-bool gm_drift_take(struct gm_drift *drift, const struct gm_drift_rule *rule, double value,
-                   double *usual)
+bool gm_drift_sample_add(struct gm_drift *drift, const struct gm_drift_rule *rule, double value,
+                         double *usual)
 {
     const double spread = fmax(drift->spread, rule->least);
     const double off = value - drift->middle;
@@ -27,13 +27,13 @@ bool gm_drift_take(struct gm_drift *drift, const struct gm_drift_rule *rule, dou
         return false;
     *usual = drift->middle;
     if (rule->others) {
-        learn(drift, off, spread);
+        averages_update(drift, off, spread);
         return odd;
     }
     drift->odd = odd ? drift->odd + 1 : 0;
     if (!odd || drift->odd < rule->in_row) {
         if (!odd)
-            learn(drift, off, spread);
+            averages_update(drift, off, spread);
         return false;
     }
     *drift = (struct gm_drift){.middle = value, .spread = drift->spread, .seen = 1};

@@ -24,7 +24,7 @@ struct gm_drift {
 
 /* Adds a sample, and returns true once for each change. *usual receives the mean before this
    sample. */
-bool gm_drift_take(struct gm_drift *drift, const struct gm_drift_rule *rule, double value,
-                   double *usual);
+bool gm_drift_sample_add(struct gm_drift *drift, const struct gm_drift_rule *rule, double value,
+                         double *usual);
 
 #endif

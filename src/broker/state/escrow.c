@@ -5,17 +5,17 @@
 
 #include "base/os/clock.h"
 
-static uint64_t add(uint64_t a, uint64_t b)
+static uint64_t saturating_add(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
 /* Releases up to `flops` of the amount that is held for one day. */
-static void day_free(struct gm_broker_escrow *escrow, uint32_t day, uint64_t flops)
+static void day_release(struct gm_broker_escrow *escrow, uint32_t day, uint64_t flops)
 {
     uint64_t freed = flops < escrow->held[day] ? flops : escrow->held[day];
     escrow->held[day] -= freed;
-    escrow->released = add(escrow->released, freed);
+    escrow->released = saturating_add(escrow->released, freed);
 }
 
 /* Advances the daily buckets to the current day, and releases those that have aged out. A clock
@@ -27,7 +27,7 @@ static void day_begin(struct gm_broker_escrow *escrow, uint64_t unix_ms)
     escrow->day = day;
     for (uint64_t i = 0; i < passed && i < GM_BROKER_HELD_DAYS; i++) {
         const uint32_t last = GM_BROKER_HELD_DAYS - 1;
-        day_free(escrow, last, UINT64_MAX);
+        day_release(escrow, last, UINT64_MAX);
         memmove(escrow->held + 1, escrow->held, last * sizeof(uint64_t));
         memmove(escrow->largest + 1, escrow->largest, last * sizeof(uint64_t));
         escrow->held[0] = 0;
@@ -38,10 +38,11 @@ static void day_begin(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 /* Returns all that was ever put in escrow, which only gm_broker_escrow_hold changes. */
 static uint64_t total(const struct gm_broker_escrow *escrow)
 {
-    return add(gm_broker_escrow_held(escrow), add(escrow->released, escrow->voided));
+    return saturating_add(gm_broker_escrow_held(escrow),
+                          saturating_add(escrow->released, escrow->voided));
 }
 
-void gm_broker_escrow_wait(struct gm_broker_escrow *escrow, uint64_t unix_ms)
+void gm_broker_escrow_postpone(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 {
     const uint32_t last = GM_BROKER_HELD_DAYS - 1;
     const uint64_t day = unix_ms / GM_DAY_MS;
@@ -52,7 +53,7 @@ void gm_broker_escrow_wait(struct gm_broker_escrow *escrow, uint64_t unix_ms)
         const uint64_t oldest = escrow->held[last];
         memmove(escrow->held + 1, escrow->held, last * sizeof(uint64_t));
         memmove(escrow->largest + 1, escrow->largest, last * sizeof(uint64_t));
-        escrow->held[last] = add(escrow->held[last], oldest);
+        escrow->held[last] = saturating_add(escrow->held[last], oldest);
         escrow->held[0] = 0;
         escrow->largest[0] = 0;
     }
@@ -63,7 +64,7 @@ uint64_t gm_broker_escrow_held(const struct gm_broker_escrow *escrow)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < GM_BROKER_HELD_DAYS; i++)
-        sum = add(sum, escrow->held[i]);
+        sum = saturating_add(sum, escrow->held[i]);
     return sum;
 }
 
@@ -71,8 +72,8 @@ void gm_broker_escrow_hold(struct gm_broker_escrow *escrow, uint64_t flops, uint
 {
     const uint64_t before = total(escrow);
     day_begin(escrow, unix_ms);
-    escrow->held[0] = add(escrow->held[0], flops);
-    assert(total(escrow) == add(before, flops));
+    escrow->held[0] = saturating_add(escrow->held[0], flops);
+    assert(total(escrow) == saturating_add(before, flops));
     if (flops > escrow->largest[0])
         escrow->largest[0] = flops;
 }
@@ -94,7 +95,7 @@ void gm_broker_escrow_release(struct gm_broker_escrow *escrow, uint64_t unix_ms)
         held / GM_BROKER_HELD_TASKS < largest ? 0 : held - largest * GM_BROKER_HELD_TASKS;
     for (uint32_t i = GM_BROKER_HELD_DAYS; i-- > 0 && spare > 0;) {
         uint64_t there = escrow->held[i];
-        day_free(escrow, i, spare);
+        day_release(escrow, i, spare);
         spare -= there - escrow->held[i];
     }
     assert(total(escrow) == before);
@@ -103,7 +104,7 @@ void gm_broker_escrow_release(struct gm_broker_escrow *escrow, uint64_t unix_ms)
 void gm_broker_escrow_void(struct gm_broker_escrow *escrow)
 {
     const uint64_t before = total(escrow);
-    escrow->voided = add(escrow->voided, gm_broker_escrow_held(escrow));
+    escrow->voided = saturating_add(escrow->voided, gm_broker_escrow_held(escrow));
     memset(escrow->held, 0, sizeof escrow->held);
     assert(total(escrow) == before);
 }

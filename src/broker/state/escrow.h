@@ -10,7 +10,7 @@
 uint64_t gm_broker_escrow_held(const struct gm_broker_escrow *escrow);
 /* Advances the escrow to the current day without releasing anything. Pay that was due waits another
    day. */
-void gm_broker_escrow_wait(struct gm_broker_escrow *escrow, uint64_t unix_ms);
+void gm_broker_escrow_postpone(struct gm_broker_escrow *escrow, uint64_t unix_ms);
 void gm_broker_escrow_hold(struct gm_broker_escrow *escrow, uint64_t flops, uint64_t unix_ms);
 /* Returns whether a new day has begun while pay is held, so that some may be due for release. */
 bool gm_broker_escrow_due(const struct gm_broker_escrow *escrow, uint64_t unix_ms);

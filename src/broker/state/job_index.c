@@ -11,8 +11,8 @@ static int compare_id(const void *key, const void *element)
     return memcmp(key, ((const struct gm_broker_job *)element)->id.bytes, GM_ID_BYTES);
 }
 
-static size_t id_place(const struct gm_broker_job_index *index, const struct gm_broker_id *id,
-                       int *found)
+static size_t id_index_find(const struct gm_broker_job_index *index, const struct gm_broker_id *id,
+                            int *found)
 {
     return gm_list_find((void *const *)index->by_id, index->count, id->bytes, compare_id, found);
 }
@@ -29,7 +29,7 @@ static void active_insert(struct gm_broker_job_index *index, struct gm_broker_jo
 enum gm_status gm_broker_index_add(struct gm_broker_job_index *index, struct gm_broker_job *job)
 {
     int found;
-    const size_t at = id_place(index, &job->id, &found);
+    const size_t at = id_index_find(index, &job->id, &found);
     GM_TRY(gm_list_room((void **)&index->active, index->count, &index->active_capacity,
                         sizeof(struct gm_broker_job *)));
     GM_TRY(gm_list_room((void **)&index->by_id, index->count, &index->by_id_capacity,
@@ -43,7 +43,7 @@ enum gm_status gm_broker_index_add(struct gm_broker_job_index *index, struct gm_
 void gm_broker_index_remove(struct gm_broker_job_index *index, struct gm_broker_job *job)
 {
     int found;
-    const size_t at = id_place(index, &job->id, &found);
+    const size_t at = id_index_find(index, &job->id, &found);
     gm_list_remove((void **)index->by_id, &index->count, at);
     for (size_t i = index->active_count; i-- > 0;) {
         if (index->active[i] == job)
@@ -76,14 +76,14 @@ struct gm_broker_job *gm_broker_job_find(const struct gm_broker *broker,
                                          const struct gm_broker_id *id)
 {
     int found;
-    const size_t at = id_place(&broker->index, id, &found);
+    const size_t at = id_index_find(&broker->index, id, &found);
     if (!found)
         return NULL;
     gm_broker_job_visit(broker->index.by_id[at]);
     return broker->index.by_id[at];
 }
 
-static void job_settle(struct gm_broker_job_index *index, struct gm_broker_job *job)
+static void job_activate_or_archive(struct gm_broker_job_index *index, struct gm_broker_job *job)
 {
     if (job->state == GM_JOB_RUNNING) {
         index->archive_serial += job->listing.archive_serial != 0;
@@ -101,7 +101,7 @@ void gm_broker_index_settle(struct gm_broker_job_index *index)
     const size_t count = index->active_count;
     index->active_count = 0;
     for (size_t i = 0; i < count; i++)
-        job_settle(index, index->active[i]);
+        job_activate_or_archive(index, index->active[i]);
     for (; index->visited != NULL; index->visited = index->visited->listing.visited_next)
-        job_settle(index, index->visited);
+        job_activate_or_archive(index, index->visited);
 }

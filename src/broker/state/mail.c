@@ -57,7 +57,7 @@ bool gm_broker_mail_has_id(const struct gm_broker_mail *mail)
 
 /* Messages about bans and members are safe to send twice. A request for credits is not resent,
    since its sender has asked again by now. */
-bool gm_broker_mail_repeat(struct gm_broker_mail *mail)
+bool gm_broker_mail_resend_prepare(struct gm_broker_mail *mail)
 {
     if (mail->kind != GM_MAIL_GIVE)
         return mail->kind != GM_MAIL_WANT;
@@ -76,8 +76,8 @@ enum gm_status gm_broker_mail_read(struct gm_bytes bytes, struct gm_broker_mail 
     return out->why.size_bytes < GM_WIRE_TEXT_MAX ? GM_OK : GM_INVALID;
 }
 
-struct gm_broker_gathering *gm_broker_gathering_find(struct gm_broker *broker,
-                                                     const struct gm_key_public *key)
+struct gm_broker_gathering *gm_broker_credit_request_find(struct gm_broker *broker,
+                                                          const struct gm_key_public *key)
 {
     for (size_t i = 0; i < GM_BROKER_GATHERINGS; i++) {
         if (broker->partitions.gatherings[i].until_mono_ms != 0 &&
@@ -89,8 +89,9 @@ struct gm_broker_gathering *gm_broker_gathering_find(struct gm_broker *broker,
 
 /* Asks every running partition for the key's credits, and tracks the request in place of the oldest
    one. */
-static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_key_public *key,
-                                      uint64_t nano, bool *begun)
+static enum gm_status credit_request_begin(struct gm_broker *broker,
+                                           const struct gm_key_public *key, uint64_t nano,
+                                           bool *begun)
 {
     struct gm_broker_gathering *oldest = broker->partitions.gatherings;
     const struct gm_broker_mail mail = {.kind = GM_MAIL_WANT, .key = *key, .nano = nano};
@@ -118,7 +119,7 @@ static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_
 enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
                                         uint64_t nano, bool *coming)
 {
-    struct gm_broker_gathering *gathering = gm_broker_gathering_find(broker, key);
+    struct gm_broker_gathering *gathering = gm_broker_credit_request_find(broker, key);
     const bool current = gathering != NULL && broker->event->now.mono_ms < gathering->until_mono_ms;
     *coming = current && gathering->open > 0;
     if (*coming)
@@ -126,7 +127,7 @@ enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct g
     const bool ended = gathering != NULL && (current || gathering->open > 0);
     if (gathering != NULL)
         gathering->until_mono_ms = 0;
-    return ended ? GM_OK : gathering_begin(broker, key, nano, coming);
+    return ended ? GM_OK : credit_request_begin(broker, key, nano, coming);
 }
 
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
@@ -141,7 +142,7 @@ enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_
     return gm_broker_ledger_revise(broker);
 }
 
-enum gm_status gm_broker_members_tell(struct gm_broker *broker, const struct gm_entry *entry)
+enum gm_status gm_broker_members_broadcast(struct gm_broker *broker, const struct gm_entry *entry)
 {
     struct gm_broker_mail mail = {
         .kind = GM_MAIL_MEMBER, .nano = entry->key.kind, .why = entry->value};
@@ -154,7 +155,7 @@ enum gm_status gm_broker_members_tell(struct gm_broker *broker, const struct gm_
     return GM_OK;
 }
 
-bool gm_broker_members_told(const struct gm_broker *broker)
+bool gm_broker_members_delivered(const struct gm_broker *broker)
 {
     for (uint32_t partition = 2; partition <= broker->config.partition_count; partition++) {
         const struct gm_broker_partition *to = &broker->partitions.at[partition - 1];

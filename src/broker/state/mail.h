@@ -38,11 +38,11 @@ enum gm_status gm_broker_mail_put(struct gm_broker_out *out, uint32_t partition,
 bool gm_broker_mail_has_id(const struct gm_broker_mail *mail);
 /* Rewrites a message that may already have arrived, so that it is safe to send again. Returns false
    if it should not be resent. */
-bool gm_broker_mail_repeat(struct gm_broker_mail *mail);
+bool gm_broker_mail_resend_prepare(struct gm_broker_mail *mail);
 /* Decodes a message, and ignores fields that a newer release may have added. */
 enum gm_status gm_broker_mail_read(struct gm_bytes bytes, struct gm_broker_mail *out) GM_MUST_USE;
-struct gm_broker_gathering *gm_broker_gathering_find(struct gm_broker *broker,
-                                                     const struct gm_key_public *key);
+struct gm_broker_gathering *gm_broker_credit_request_find(struct gm_broker *broker,
+                                                          const struct gm_key_public *key);
 /* Asks the other partitions to transfer a key's credits here. *coming is set if some may arrive
    soon, and is false if there are none or nobody answers. */
 enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
@@ -52,10 +52,10 @@ enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_
                                   const char *why) GM_MUST_USE;
 /* Sends a member's record, or whether the market is closed to non-members, from the first partition
    to the others. */
-enum gm_status gm_broker_members_tell(struct gm_broker *broker,
-                                      const struct gm_entry *entry) GM_MUST_USE;
+enum gm_status gm_broker_members_broadcast(struct gm_broker *broker,
+                                           const struct gm_entry *entry) GM_MUST_USE;
 /* Returns whether all running partitions have received every message about members. */
-bool gm_broker_members_told(const struct gm_broker *broker);
+bool gm_broker_members_delivered(const struct gm_broker *broker);
 /* Returns the partition with the fewest running jobs, for a new job, or 0 if that is this one. */
 uint32_t gm_broker_partition_with_room(const struct gm_broker *broker);
 

@@ -13,7 +13,7 @@ static int compare_member(const void *key, const void *element)
     return memcmp(key, member->key.bytes, GM_KEY_SIZE);
 }
 
-size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
+size_t gm_broker_member_index(const struct gm_broker *broker, const struct gm_key_public *key,
                               int *found)
 {
     return gm_list_find((void *const *)broker->roster.members, broker->roster.member_count,
@@ -24,7 +24,7 @@ struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
                                                  const struct gm_key_public *key)
 {
     int found;
-    const size_t at = gm_broker_member_place(broker, key, &found);
+    const size_t at = gm_broker_member_index(broker, key, &found);
     return found ? broker->roster.members[at] : NULL;
 }
 

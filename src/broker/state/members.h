@@ -48,7 +48,7 @@ struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
                                                  const struct gm_key_public *key);
 
 /* Returns the key's index in broker->roster.members, or the index at which to insert it. */
-size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
+size_t gm_broker_member_index(const struct gm_broker *broker, const struct gm_key_public *key,
                               int *found);
 
 /* Takes the first item off a comma-separated list. Returns false if the list is empty. */

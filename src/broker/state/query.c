@@ -63,7 +63,7 @@ bool gm_broker_job_idle(const struct gm_broker_job *job)
             return false;
     }
     for (size_t i = 0; i < job->segments.count; i++) {
-        if (!gm_broker_survives_move(job, job->segments.at[i]))
+        if (!gm_broker_run_survives_rewind(job, job->segments.at[i]))
             return false;
     }
     return true;

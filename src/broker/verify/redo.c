@@ -7,8 +7,8 @@
 #include "broker/state/table.h"
 #include "broker/verify/compare.h"
 
-static enum gm_status settle(struct gm_broker *broker, struct gm_broker_job *job,
-                             struct gm_broker_lease *lease, bool right)
+static enum gm_status unanswered_audit_resolve(struct gm_broker *broker, struct gm_broker_job *job,
+                                               struct gm_broker_lease *lease, bool right)
 {
     struct gm_broker_worker *worker;
     char hex[GM_KEY_HEX_SIZE];
@@ -29,8 +29,9 @@ static enum gm_status settle(struct gm_broker *broker, struct gm_broker_job *job
 /* Decides whether an unaudited result was right. As in replays, one trusted device's differing
    result convicts nobody, since the device may be faulty. A trusted worker's CPU must repeat the
    task, and agree with one of the two. */
-static enum gm_status judge(struct gm_broker *broker, struct gm_broker_job *job,
-                            struct gm_broker_lease *lease, const struct gm_broker_lease *trusted)
+static enum gm_status unanswered_result_judge(struct gm_broker *broker, struct gm_broker_job *job,
+                                              struct gm_broker_lease *lease,
+                                              const struct gm_broker_lease *trusted)
 {
     const struct gm_broker_lease *before =
         lease->doubted ? gm_broker_lease_find(broker, &lease->doubt) : NULL;
@@ -41,7 +42,7 @@ static enum gm_status judge(struct gm_broker *broker, struct gm_broker_job *job,
     if (trusted->by_processor && before != NULL && !repeated)
         GM_TRY(gm_broker_sick_note(broker, job, before));
     if (agrees || (trusted->by_processor && repeated))
-        return settle(broker, job, lease, agrees);
+        return unanswered_audit_resolve(broker, job, lease, agrees);
     lease->doubted = true;
     lease->doubt = trusted->id;
     gm_broker_mark_set(&lease->mark);
@@ -60,7 +61,7 @@ enum gm_status gm_broker_unanswered_compare(struct gm_broker *broker,
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if (gm_broker_unanswered(lease) && gm_hash_equal(&lease->task_name, &trusted->task_name))
-            GM_TRY(judge(broker, job, lease, trusted));
+            GM_TRY(unanswered_result_judge(broker, job, lease, trusted));
     }
     return GM_OK;
 }

@@ -91,7 +91,7 @@ static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_jo
 }
 
 /* Returns the lease's pay in nano-credits, rounded up. */
-static uint64_t pay_of(const struct gm_broker_job *job, const struct gm_broker_lease *lease)
+static uint64_t lease_pay_nano(const struct gm_broker_job *job, const struct gm_broker_lease *lease)
 {
     uint64_t rest = 0;
     return lease->price == 0
@@ -101,10 +101,10 @@ static uint64_t pay_of(const struct gm_broker_job *job, const struct gm_broker_l
 
 /* Returns whether the job can afford to pay for this task twice. All double payments must stay
    within --redo, so that a backup never halts the job. */
-static bool redo_covers(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        const struct gm_broker_lease *lease)
+static bool can_pay_twice(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_lease *lease)
 {
-    uint64_t twice = pay_of(job, lease);
+    uint64_t twice = lease_pay_nano(job, lease);
     if (twice == 0) /* The slow lease is unpaid, but the backup itself is still charged. */
         return gm_broker_need_nano(broker, job, lease->task.kind) <=
                gm_broker_spare_nano(broker, job);
@@ -112,7 +112,7 @@ static bool redo_covers(const struct gm_broker *broker, const struct gm_broker_j
         const struct gm_broker_lease *other = broker->leases[i];
         if (other != lease && (other->slow || other->role == GM_BROKER_OVERTAKEN) &&
             gm_broker_lease_open(other) && gm_broker_id_equal(&other->job, &job->id))
-            twice += pay_of(job, other);
+            twice += lease_pay_nano(job, other);
     }
     return twice <= gm_broker_spare_nano(broker, job) && twice <= gm_broker_redo_left_nano(job);
 }
@@ -130,8 +130,8 @@ static bool has_backup(const struct gm_broker *broker, const struct gm_broker_le
 }
 
 /* The open lease of an untrusted worker that the task waits for, or NULL. */
-static struct gm_broker_lease *holder_of(const struct gm_broker *broker,
-                                         const struct gm_broker_task *task)
+static struct gm_broker_lease *untrusted_lease_of(const struct gm_broker *broker,
+                                                  const struct gm_broker_task *task)
 {
     if (task->state != GM_BROKER_LEASED && task->state != GM_BROKER_COMMITTED)
         return NULL;
@@ -144,12 +144,12 @@ static struct gm_broker_lease *holder_of(const struct gm_broker *broker,
 bool gm_broker_backup_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_task *task, const struct gm_broker_parked *request)
 {
-    const struct gm_broker_lease *lease = holder_of(broker, task);
+    const struct gm_broker_lease *lease = untrusted_lease_of(broker, task);
     if (lease == NULL || task->id.kind != GM_TASK_GRADIENT ||
         (lease->price != 0 && !gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind))))
         return false;
     return is_overdue(broker, job, lease, request) && !has_backup(broker, lease) &&
-           redo_covers(broker, job, lease);
+           can_pay_twice(broker, job, lease);
 }
 
 enum gm_status gm_broker_backup_begin(struct gm_broker *broker, const struct gm_broker_job *job,
@@ -157,7 +157,7 @@ enum gm_status gm_broker_backup_begin(struct gm_broker *broker, const struct gm_
                                       struct gm_broker_lease *backup)
 {
     char hex[GM_KEY_HEX_SIZE];
-    struct gm_broker_lease *slow = holder_of(broker, task);
+    struct gm_broker_lease *slow = untrusted_lease_of(broker, task);
     slow->slow = true;
     gm_broker_job_find(broker, &job->id)->timing.held_up = true;
     backup->backup = true;
@@ -168,8 +168,8 @@ enum gm_status gm_broker_backup_begin(struct gm_broker *broker, const struct gm_
         job->recipe.name, task->id.step, task->id.index, gm_key_public_hex(hex, &slow->key));
 }
 
-static enum gm_status twice_pay(struct gm_broker *broker, struct gm_broker_job *job,
-                                struct gm_broker_lease *lease)
+static enum gm_status duplicate_result_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                           struct gm_broker_lease *lease)
 {
     const uint64_t before_nano = job->budget.spent_nano;
     GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED));
@@ -198,7 +198,7 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
     if (agree) {
         slow->state = GM_BROKER_LEASE_DONE;
         GM_TRY(is_newcomer(broker, slow) ? gm_broker_lease_settle(broker, slow, GM_SETTLE_VOID)
-                                         : twice_pay(broker, job, slow));
+                                         : duplicate_result_pay(broker, job, slow));
     }
     return gm_broker_job_reset(broker, job, task);
 }
@@ -215,17 +215,19 @@ static enum gm_status live_overtake(struct gm_broker_lease *slow,
 }
 
 /* Finds the backup's task, if it still lacks a result and a recheck has not changed its inputs. */
-static enum gm_status wanted_find(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                  const struct gm_broker_lease *backup, struct gm_broker_task **out)
+static enum gm_status backup_task_find(const struct gm_broker *broker,
+                                       const struct gm_broker_job *job,
+                                       const struct gm_broker_lease *backup,
+                                       struct gm_broker_task **out)
 {
     struct gm_broker_text inputs;
     struct gm_broker_task *task = gm_broker_task_find(job, backup->task);
     *out = NULL;
-    const struct gm_broker_lease *holder = task == NULL ? NULL : holder_of(broker, task);
+    const struct gm_broker_lease *holder = task == NULL ? NULL : untrusted_lease_of(broker, task);
     if (task == NULL || (task->state != GM_BROKER_READY && holder == NULL))
         return GM_OK;
     /* Another worker took the task over meanwhile, and nothing was set aside to pay it twice. */
-    if (holder != NULL && !holder->slow && !redo_covers(broker, job, holder))
+    if (holder != NULL && !holder->slow && !can_pay_twice(broker, job, holder))
         return GM_OK;
     GM_TRY(gm_broker_task_inputs(job, task->id, &inputs));
     if (gm_bytes_equal(gm_broker_text_view(&inputs), gm_broker_text_view(&backup->inputs)))
@@ -238,14 +240,14 @@ enum gm_status gm_broker_backup_attested(struct gm_broker *broker, struct gm_bro
                                          struct gm_broker_lease *backup)
 {
     struct gm_broker_task *task;
-    GM_TRY(wanted_find(broker, job, backup, &task));
+    GM_TRY(backup_task_find(broker, job, backup, &task));
     backup->backup = false;
     if (task == NULL)
         return GM_OK;
     if (task->state == GM_BROKER_LEASED)
-        GM_TRY(live_overtake(holder_of(broker, task), backup));
+        GM_TRY(live_overtake(untrusted_lease_of(broker, task), backup));
     else if (task->state == GM_BROKER_COMMITTED)
-        GM_TRY(attested_overtake(broker, job, task, holder_of(broker, task), backup));
+        GM_TRY(attested_overtake(broker, job, task, untrusted_lease_of(broker, task), backup));
     backup->role = GM_BROKER_RESULT;
     gm_broker_unanswered_end(broker, backup);
     return GM_OK;
@@ -258,7 +260,7 @@ static bool budget_covers(const struct gm_broker *broker, const struct gm_broker
 {
     return job->state == GM_JOB_RUNNING &&
            (lease->price == 0 || (gm_broker_price(broker) != 0 &&
-                                  pay_of(job, lease) <= gm_broker_spare_nano(broker, job)));
+                                  lease_pay_nano(job, lease) <= gm_broker_spare_nano(broker, job)));
 }
 
 enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_broker_job *job,
@@ -276,7 +278,7 @@ enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_
     if (worker != NULL && worker->banned && budget_covers(broker, job, lease))
         return gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED);
     return agree && budget_covers(broker, job, lease)
-               ? twice_pay(broker, job, lease)
+               ? duplicate_result_pay(broker, job, lease)
                : gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID);
 }
 

@@ -32,7 +32,7 @@ static void line_print(const struct statement *statement, const char *time, cons
                    job[0] != '\0' && note[0] != '\0' ? "  " : "", note);
 }
 
-static void run_print(struct statement *statement)
+static void day_sums_print(struct statement *statement)
 {
     char tasks[48];
     const unsigned long long count = statement->run.task_count;
@@ -45,7 +45,7 @@ static void run_print(struct statement *statement)
     memset(&statement->run, 0, sizeof statement->run);
 }
 
-static int64_t change_of(const gradmill_record *entry)
+static int64_t entry_change_nano(const gradmill_record *entry)
 {
     const char *credits = gradmill_record_text(entry, "credits");
     uint64_t nano;
@@ -62,9 +62,9 @@ static void entry_print(struct statement *statement, const gradmill_record *entr
                *kind = gradmill_record_text(entry, "kind");
     const bool fee = strcmp(kind, "release") == 0, trusted = strcmp(kind, "house") == 0;
     const bool pay = trusted || strcmp(kind, "pay") == 0, summed = !each && (fee || pay);
-    const int64_t change = change_of(entry);
+    const int64_t change = entry_change_nano(entry);
     if (!summed || strncmp(time, statement->run.time, strcspn(time, "T")) != 0)
-        run_print(statement);
+        day_sums_print(statement);
     if (summed) {
         (void)snprintf(statement->run.time, sizeof statement->run.time, "%s", time);
         if (pay)
@@ -124,7 +124,7 @@ static enum gm_status statement_show(struct gm_broker_call *buyer)
     const gradmill_status status =
         gradmill_broker_ledger(call->context, buyer->broker, buyer->operand, call->options);
     call->ctx = NULL;
-    run_print(&statement);
+    day_sums_print(&statement);
     GM_TRY(gm_stdout_flush(call->err));
     return gm_cli_status(call, status);
 }
@@ -142,7 +142,7 @@ static bool balance_show(struct gm_cli_call *call, const gradmill_record *event)
     return true;
 }
 
-static enum gm_status open_show(struct gm_broker_call *buyer)
+static enum gm_status balance_only_show(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
     call->show = balance_show;
@@ -159,7 +159,7 @@ enum gm_status gm_account_open_print(const struct gm_args *args, const char *fol
     completed.program = args->program;
     GM_TRY(gm_args_default(&completed, "--dir", folder, err));
     GM_TRY(gm_worker_folder_use(&completed, &texts, err));
-    return gm_broker_call_run(&completed, NULL, open_show, err);
+    return gm_broker_call_run(&completed, NULL, balance_only_show, err);
 }
 
 static enum gm_status account_run(const struct gm_args *args, struct gm_error *err)

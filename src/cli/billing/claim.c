@@ -14,7 +14,7 @@ static enum gm_status claim_print(const struct gm_args *args,
                                   struct gm_error *err)
 {
     const uint64_t decimals = file->contract.decimals;
-    const struct gm_payout_amount due = gm_payout_amount_less(file->amount, paid);
+    const struct gm_payout_amount due = gm_payout_amount_subtract(file->amount, paid);
     char address[GM_CHAIN_ADDRESS_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], chain[GM_CHAIN_CHARS];
     char all[GM_PAYOUT_AMOUNT_CHARS], claimed[GM_PAYOUT_AMOUNT_CHARS], left[GM_PAYOUT_AMOUNT_CHARS];
     (void)gm_chain_text(chain, file->contract.chain);
@@ -50,7 +50,7 @@ static enum gm_status claim_run(const struct gm_args *args, struct gm_error *err
                             "has sent. If they fund a distributor instead, claim it with Jito's "
                             "merkle-distributor program and the tree.json beside it",
                             args->operands[0]);
-    GM_TRY(gm_contract_claim_ask(url, &file, &claimed, &data, err));
+    GM_TRY(gm_contract_claim_query(url, &file, &claimed, &data, err));
     const enum gm_status status = claim_print(args, &file, claimed, data, err);
     gm_mem_free(data);
     return status;

@@ -9,7 +9,7 @@
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
 
-static double per_cent(const gradmill_record *record, const char *ppm)
+static double ppm_field_percent(const gradmill_record *record, const char *ppm)
 {
     return gradmill_record_number(record, ppm) / 10000;
 }
@@ -27,24 +27,24 @@ static void rules_print(const gradmill_record *rules)
                  "checks   jobs pay for recomputing a new provider's first %llu results, and then "
                  "at least %g %%\n",
                  gm_field_count(rules, "escrow_days"), gm_field_count(rules, "replay_first"),
-                 per_cent(rules, "second_run_ppm"));
+                 ppm_field_percent(rules, "second_run_ppm"));
     if (gm_field_count(rules, "rebate_ppm") > 0)
         (void)printf("stake    brings back up to %g %% of the fee, and a proven lie slashes it "
                      "(gradmill bond)\n",
-                     per_cent(rules, "rebate_ppm"));
+                     ppm_field_percent(rules, "rebate_ppm"));
     payouts_print("payouts ", json_object_get(rules->object, "pays_on"));
     if (gm_field_count(rules, "operators_needed") > 0)
         (void)printf("changes  need the signatures of %llu of %llu operators\n",
                      gm_field_count(rules, "operators_needed"), gm_field_count(rules, "operators"));
 }
 
-static void next_print(const gradmill_record *next, const gradmill_record *rules)
+static void next_terms_print(const gradmill_record *next, const gradmill_record *rules)
 {
     const json_t *contracts = json_object_get(next->object, "pays_on");
     char when[GM_TEXT_TIME_CHARS];
     (void)printf("next     new terms apply from %s: %s per TFLOPS-hour, and a fee of %g %%\n",
                  gm_text_from_time(when, gm_field_count(next, "from_unix_s")),
-                 GM_FIELD_MONEY(next, "price"), per_cent(next, "fee_ppm"));
+                 GM_FIELD_MONEY(next, "price"), ppm_field_percent(next, "fee_ppm"));
     if (json_equal(contracts, json_object_get(rules->object, "pays_on")))
         return;
     if (json_array_size(contracts) == 0)
@@ -69,13 +69,13 @@ static void terms_print(const gradmill_record *terms)
                      EXAMPLE_TFLOPS,
                      GM_MONEY_ROUNDED((double)price * EXAMPLE_TFLOPS,
                                       gradmill_record_text(terms, "currency")),
-                     per_cent(terms, "fee_ppm"));
+                     ppm_field_percent(terms, "fee_ppm"));
         if (rules.object != NULL)
             rules_print(&rules);
         gm_plain_print(stdout, "credits  %s\n", gradmill_record_text(terms, "credits_help"));
     }
     if (next.object != NULL)
-        next_print(&next, &rules);
+        next_terms_print(&next, &rules);
 }
 
 static enum gm_status terms_show(struct gm_broker_call *buyer)

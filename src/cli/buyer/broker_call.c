@@ -74,13 +74,13 @@ enum gm_status gm_broker_call_folders_print(const struct gm_broker_call *buyer, 
     return GM_OK;
 }
 
-static enum gm_status folder_use(struct gm_cli_call *call)
+static enum gm_status work_run_without_broker(struct gm_cli_call *call)
 {
     struct gm_broker_call *buyer = (struct gm_broker_call *)call;
     return buyer->work(buyer);
 }
 
-static enum gm_status broker_use(struct gm_cli_call *call)
+static enum gm_status work_run_with_broker(struct gm_cli_call *call)
 {
     struct gm_broker_call *buyer = (struct gm_broker_call *)call;
     struct gm_option_list options;
@@ -107,9 +107,9 @@ enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_op
                                    .json = gm_args_has(args, "--json"),
                                    .work = work};
     if (gm_text_word_find("status fetch cancel verify", args->text->name) != NULL &&
-        gm_args_given(args, "--broker") == NULL && gm_pool_folder_is(buyer.operand))
-        return gm_cli_call_run(&buyer.call, table, folder_use, err);
+        gm_args_given(args, "--broker") == NULL && gm_pool_folder_has_run(buyer.operand))
+        return gm_cli_call_run(&buyer.call, table, work_run_without_broker, err);
     /* This is checked here so that the error message refers to this subcommand's help. */
     GM_TRY(gm_market_settings_check(args, err));
-    return gm_cli_call_run(&buyer.call, table, broker_use, err);
+    return gm_cli_call_run(&buyer.call, table, work_run_with_broker, err);
 }

@@ -46,7 +46,7 @@ static void job_print(const gradmill_record *event, bool json)
                        gradmill_record_text(event, "state"), gradmill_record_text(event, "name"));
 }
 
-bool gm_sweep_view_take(struct gm_sweep_view *view, const gradmill_record *event)
+bool gm_sweep_view_event_show(struct gm_sweep_view *view, const gradmill_record *event)
 {
     const bool json = view->progress.json;
     if (gm_event_is(event, "sweep_progress")) {
@@ -75,7 +75,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         return gm_broker_call_show(call, event);
     }
     gm_broker_call_transfer_end(buyer);
-    return gm_sweep_view_take(call->ctx, event);
+    return gm_sweep_view_event_show(call->ctx, event);
 }
 
 enum gm_status gm_cli_sweep_run(struct gm_broker_call *buyer)

@@ -12,7 +12,7 @@ struct gm_sweep_view {
 };
 
 /* Shows the event and returns true if it belongs to a sweep. */
-bool gm_sweep_view_take(struct gm_sweep_view *view, const gradmill_record *event);
+bool gm_sweep_view_event_show(struct gm_sweep_view *view, const gradmill_record *event);
 /* Prints a cost estimate or a sweep's table of results. */
 void gm_sweep_text_print(const gradmill_record *record, bool json);
 

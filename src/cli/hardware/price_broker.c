@@ -11,7 +11,7 @@
 
 /* Returns the prefix "up to " if the broker has not measured which share of their benchmark speed
    devices reach, since the pay is then only an upper bound. */
-static const char *bound_of(const gradmill_record *estimate)
+static const char *upper_bound_prefix(const gradmill_record *estimate)
 {
     return isnan(gradmill_record_number(estimate, "market.yield")) ? "up to " : "";
 }
@@ -34,7 +34,7 @@ static void cost_print(const gradmill_record *estimate, const gradmill_record *p
     }
     (void)printf("    %.0f W cost %s per hour, which %s%s%s per hour, %s per day\n", watts,
                  PAY(estimate, gradmill_record_number(pay, "cost_per_hour")),
-                 net < 0 ? "is a loss of " : "leaves ", net < 0 ? "" : bound_of(estimate),
+                 net < 0 ? "is a loss of " : "leaves ", net < 0 ? "" : upper_bound_prefix(estimate),
                  PAY(estimate, fabs(net)),
                  PAY(estimate, fabs(gradmill_record_number(pay, "net_per_day"))));
 }
@@ -45,7 +45,7 @@ static void pay_print(const gradmill_record *estimate, const char *name, const g
     (void)printf(
         "  %s, %s: %s%s per hour, %s per day\n", name,
         gm_figure_text(speed, GM_FIGURE_MATMUL, gradmill_record_number(pay, "flops_per_s")),
-        bound_of(estimate), PAY(estimate, gradmill_record_number(pay, "per_hour")),
+        upper_bound_prefix(estimate), PAY(estimate, gradmill_record_number(pay, "per_hour")),
         PAY(estimate, gradmill_record_number(pay, "per_day")));
     cost_print(estimate, pay);
 }
@@ -66,7 +66,7 @@ static void load_print(const gradmill_record *estimate)
         return;
     (void)printf("Lately they had work %.0f%% of the time", share * 100);
     if (gm_field_nano(estimate, "price") != 0)
-        (void)printf(", which would make %s%s per day", bound_of(estimate),
+        (void)printf(", which would make %s%s per day", upper_bound_prefix(estimate),
                      PAY(estimate, gradmill_record_number(estimate, "per_day") * share));
     (void)printf(".\n");
 }

@@ -22,7 +22,7 @@ static const char *number_text(char out[NUMBER_SIZE], const gradmill_record *row
     return isnan(value) ? "-" : out;
 }
 
-static const char *answer_text(const gradmill_record *row, const char *field)
+static const char *yes_no_text(const gradmill_record *row, const char *field)
 {
     const json_t *answer = json_object_get(row->object, field);
     return json_is_null(answer) ? "unknown" : json_is_true(answer) ? "yes" : "no";
@@ -36,7 +36,7 @@ static void row_print(const gradmill_record *row)
                    number_text(texts[2], row, "per_tflops_hour", 1, 6),
                    number_text(texts[3], row, "proven_flops_per_s", 1e-12, 4),
                    number_text(texts[4], row, "claimed_flops_per_s", 1e-12, 4),
-                   answer_text(row, "throttled"), answer_text(row, "disturbed"),
+                   yes_no_text(row, "throttled"), yes_no_text(row, "disturbed"),
                    gradmill_record_text(row, "report"));
 }
 

@@ -14,7 +14,7 @@ static bool stop_is_asked(void *ctx, const struct gm_load_subject *subject)
 
 /* Prints one device's result. A device has not passed if another device's fault or Ctrl-C cut its
    test short. */
-static void subject_print(const struct gm_load_subject *subject, uint64_t for_ms, bool json)
+static void device_result_print(const struct gm_load_subject *subject, uint64_t for_ms, bool json)
 {
     const bool failed = subject->fault.status != GM_OK;
     char text[GM_ERROR_TEXT_SIZE];
@@ -58,7 +58,7 @@ enum gm_status gm_selftest_load_run(const struct gm_selftest_load *load, struct 
                               (struct gm_load_calls){stop_is_asked, load->stop}, err);
     for (uint32_t i = 0; i < count; i++) {
         if (opened)
-            subject_print(&subjects[i], for_ms, gm_args_has(load->args, "--json"));
+            device_result_print(&subjects[i], for_ms, gm_args_has(load->args, "--json"));
         subjects[i].device->ops->close(subjects[i].device);
     }
     return status;

@@ -15,7 +15,7 @@
 enum { SPANS_SHOWN = 12, HEAD_CHARS = 240, TAIL_CHARS = 120, BAR_CHARS = 30 };
 enum { INDENT = 11, ESCAPE_CHARS = 16 };
 
-static uint64_t whole(const json_t *object, const char *key)
+static uint64_t u64_field(const json_t *object, const char *key)
 {
     return (uint64_t)json_integer_value(json_object_get(object, key));
 }
@@ -28,7 +28,7 @@ static bool is_set(const json_t *object, const char *key)
 /* ---- samples ---- */
 
 /* Returns the exact bytes of a span of a sample's text. They may be stored in `room`. */
-static struct gm_bytes text_of(const json_t *span, struct gm_buf *room)
+static struct gm_bytes span_bytes(const json_t *span, struct gm_buf *room)
 {
     const json_t *hex = json_object_get(span, "bytes");
     const size_t size_bytes = json_string_length(hex) / 2;
@@ -41,7 +41,7 @@ static struct gm_bytes text_of(const json_t *span, struct gm_buf *room)
 
 /* Removes one character from the text and writes it as in a JSON string, with all terminal control
    characters escaped. Returns its approximate width in columns. */
-static size_t char_take(struct gm_bytes *text, bool json, char out[ESCAPE_CHARS])
+static size_t char_escape_next(struct gm_bytes *text, bool json, char out[ESCAPE_CHARS])
 {
     static const char plain[] = "\n\t\r\"\\", named[] = "ntr\"\\";
     enum { WIDE_FIRST = 0x2e80 };
@@ -81,12 +81,12 @@ static void span_print(bool learned, struct gm_bytes text)
     char piece[ESCAPE_CHARS], gap[64];
     size_t count = 0, column = INDENT + 1;
     for (struct gm_bytes rest = text; rest.size_bytes > 0; count++)
-        (void)char_take(&rest, false, piece);
+        (void)char_escape_next(&rest, false, piece);
     const size_t left_out = count > 2 * HEAD_CHARS ? count - HEAD_CHARS - TAIL_CHARS : 0;
     (void)snprintf(gap, sizeof gap, "\" (%zu more characters) \"", left_out);
     (void)printf("  %-*s\"", INDENT - 2, learned ? "LEARNED" : "context");
     for (size_t i = 0; i < count; i++) {
-        const size_t width = char_take(&text, false, piece);
+        const size_t width = char_escape_next(&text, false, piece);
         if (i < HEAD_CHARS || i >= HEAD_CHARS + left_out)
             piece_print(piece, width, columns, &column);
         else if (i == HEAD_CHARS)
@@ -105,19 +105,20 @@ static void sample_print(const json_t *sample)
     size_t i;
     json_array_foreach(spans, i, span)
     {
-        tokens += whole(span, "tokens");
-        targets += is_set(span, "learned") ? whole(span, "tokens") : 0;
+        tokens += u64_field(span, "tokens");
+        targets += is_set(span, "learned") ? u64_field(span, "tokens") : 0;
     }
     if (json_object_get(sample, "index") != NULL)
-        (void)printf("prompt %" PRIu64 ": %" PRIu64 " tokens\n", whole(sample, "index"), tokens);
+        (void)printf("prompt %" PRIu64 ": %" PRIu64 " tokens\n", u64_field(sample, "index"),
+                     tokens);
     else
         (void)printf("sample %" PRIu64 "%s%s: %" PRIu64 " tokens, %" PRIu64 " of them learned\n",
-                     whole(sample, "sample"), side != NULL ? ", " : "", side != NULL ? side : "",
-                     tokens, targets);
+                     u64_field(sample, "sample"), side != NULL ? ", " : "",
+                     side != NULL ? side : "", tokens, targets);
     json_array_foreach(spans, i, span)
     {
         struct gm_buf room;
-        const struct gm_bytes text = text_of(span, &room);
+        const struct gm_bytes text = span_bytes(span, &room);
         if (i < SPANS_SHOWN / 2 || i >= SPANS_SHOWN / 2 + left_out)
             span_print(is_set(span, "learned"), text);
         else if (i == SPANS_SHOWN / 2)
@@ -138,15 +139,15 @@ static void lengths_print(const json_t *bins, const char *unit)
     memset(bar, '#', sizeof bar);
     json_array_foreach(bins, i, bin)
     {
-        fullest = whole(bin, "documents") > fullest ? whole(bin, "documents") : fullest;
+        fullest = u64_field(bin, "documents") > fullest ? u64_field(bin, "documents") : fullest;
     }
     (void)printf("%20s  %9s\n", "length in tokens", unit);
     json_array_foreach(bins, i, bin)
     {
-        const uint64_t count = whole(bin, "documents");
+        const uint64_t count = u64_field(bin, "documents");
         const int size = (int)((count * BAR_CHARS + fullest - 1) / fullest);
-        (void)snprintf(range, sizeof range, "%" PRIu64 " to %" PRIu64, whole(bin, "min"),
-                       whole(bin, "max"));
+        (void)snprintf(range, sizeof range, "%" PRIu64 " to %" PRIu64, u64_field(bin, "min"),
+                       u64_field(bin, "max"));
         (void)printf("%20s  %9" PRIu64 "%s%.*s\n", range, count, size > 0 ? "  " : "", size, bar);
     }
     (void)putchar('\n');
@@ -155,7 +156,7 @@ static void lengths_print(const json_t *bins, const char *unit)
 static void data_print(const json_t *data, bool prompts)
 {
     const json_t *samples = json_object_get(data, "samples");
-    const uint64_t documents = whole(data, "documents");
+    const uint64_t documents = u64_field(data, "documents");
     (void)putchar('\n');
     for (size_t i = 0; i < json_array_size(samples); i++)
         sample_print(json_array_get(samples, i));
@@ -163,16 +164,17 @@ static void data_print(const json_t *data, bool prompts)
     if (prompts) {
         (void)printf("prompts      %" PRIu64 " for training, %" PRIu64 " for validation, %" PRIu64
                      " skipped as too long\n",
-                     whole(data, "training_samples"), whole(data, "validation_samples"),
-                     whole(data, "dropped"));
+                     u64_field(data, "training_samples"), u64_field(data, "validation_samples"),
+                     u64_field(data, "dropped"));
         return;
     }
-    (void)printf(
-        "truncated    %" PRIu64 " of %" PRIu64 " document%s, %" PRIu64 " without the end mark\n",
-        whole(data, "truncated"), documents, gm_text_s(documents), whole(data, "end_mark_cut"));
+    (void)printf("truncated    %" PRIu64 " of %" PRIu64 " document%s, %" PRIu64
+                 " without the end mark\n",
+                 u64_field(data, "truncated"), documents, gm_text_s(documents),
+                 u64_field(data, "end_mark_cut"));
     (void)printf("dropped      %" PRIu64 " with too long a prompt, %" PRIu64
                  " with nothing to learn\n",
-                 whole(data, "dropped"), whole(data, "empty"));
+                 u64_field(data, "dropped"), u64_field(data, "empty"));
 }
 
 static void report_print(const json_t *report)
@@ -180,37 +182,37 @@ static void report_print(const json_t *report)
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_SIZE_OPTION_CHARS];
     const json_t *mean = json_object_get(json_object_get(report, "packed"), "batch");
     const uint64_t batch =
-        mean != NULL ? (uint64_t)llround(json_number_value(mean)) : whole(report, "batch");
-    const uint64_t shards = whole(report, "shards");
+        mean != NULL ? (uint64_t)llround(json_number_value(mean)) : u64_field(report, "batch");
+    const uint64_t shards = u64_field(report, "shards");
     const double flops = json_number_value(json_object_get(report, "flops"));
     if (json_object_get(report, "data") != NULL)
         data_print(json_object_get(report, "data"), json_object_get(report, "columns") != NULL);
-    (void)gm_size_option(least, whole(report, "least_bytes"));
-    if (whole(report, "replicas") > 0)
+    (void)gm_size_option_format(least, u64_field(report, "least_bytes"));
+    if (u64_field(report, "replicas") > 0)
         (void)printf("rounds       %" PRIu64 ", on %" PRIu64
                      " replicas\nsteps        up to %" PRIu64 " in a round",
-                     whole(report, "steps"), whole(report, "replicas"),
-                     whole(report, "inner_steps"));
+                     u64_field(report, "steps"), u64_field(report, "replicas"),
+                     u64_field(report, "inner_steps"));
     else
-        (void)printf("steps        %" PRIu64, whole(report, "steps"));
+        (void)printf("steps        %" PRIu64, u64_field(report, "steps"));
     (void)printf(", each of %" PRIu64 " %s%s in %" PRIu64 " shard%s\n", batch,
                  is_set(report, "packing") ? "row" : "sample", gm_text_s(batch), shards,
                  gm_text_s(shards));
     if (mean != NULL)
         (void)printf("tokens       %" PRIu64 " without padding, at most %" PRIu64 " in a sample\n",
-                     whole(report, "real_tokens"), whole(report, "seq"));
-    else if (whole(report, "seq") > 0)
-        (void)printf("tokens       %" PRIu64 ", %" PRIu64 " in a sample\n", whole(report, "tokens"),
-                     whole(report, "seq"));
+                     u64_field(report, "real_tokens"), u64_field(report, "seq"));
+    else if (u64_field(report, "seq") > 0)
+        (void)printf("tokens       %" PRIu64 ", %" PRIu64 " in a sample\n",
+                     u64_field(report, "tokens"), u64_field(report, "seq"));
     const bool large = flops >= 1e15;
     (void)printf("operations   %.4g %s, and %.1f %% more for recomputation\n",
                  flops / (large ? 1e15 : 1e12), large ? "PFLOP" : "TFLOP",
                  100 * json_number_value(json_object_get(report, "recompute_share")));
     (void)printf("peak memory  %s of %s; the least that the job runs in is %s\n",
-                 gm_text_from_size(peak, whole(report, "peak_bytes")),
-                 gm_text_from_size(limit, whole(report, "limit_bytes")), least);
-    if (whole(report, "host_bytes") > 0)
-        (void)printf("host memory  %s\n", gm_text_from_size(peak, whole(report, "host_bytes")));
+                 gm_text_from_size(peak, u64_field(report, "peak_bytes")),
+                 gm_text_from_size(limit, u64_field(report, "limit_bytes")), least);
+    if (u64_field(report, "host_bytes") > 0)
+        (void)printf("host memory  %s\n", gm_text_from_size(peak, u64_field(report, "host_bytes")));
 }
 
 /* ---- the report as JSON ---- */
@@ -220,8 +222,8 @@ static void text_print_json(const json_t *span)
     char piece[ESCAPE_CHARS];
     struct gm_buf room;
     (void)putchar('"');
-    for (struct gm_bytes rest = text_of(span, &room); rest.size_bytes > 0;) {
-        (void)char_take(&rest, true, piece);
+    for (struct gm_bytes rest = span_bytes(span, &room); rest.size_bytes > 0;) {
+        (void)char_escape_next(&rest, true, piece);
         (void)fputs(piece, stdout);
     }
     (void)putchar('"');
@@ -258,22 +260,23 @@ static void data_print_json(json_t *value) /* NOLINT(misc-no-recursion): five le
 
 static void report_print_json(const json_t *report)
 {
-    (void)printf(
-        "{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%" PRIu64 ",\"tokens\":%" PRIu64
-        ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64 ",\"limit_bytes\":%" PRIu64
-        ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64 ",\"recompute_share\":%.6g",
-        json_string_value(json_object_get(report, "profile")), whole(report, "steps"),
-        whole(report, "tokens"), json_number_value(json_object_get(report, "flops")),
-        is_set(report, "fits") ? "true" : "false", whole(report, "peak_bytes"),
-        whole(report, "limit_bytes"), whole(report, "least_bytes"), whole(report, "host_bytes"),
-        json_number_value(json_object_get(report, "recompute_share")));
-    if (whole(report, "replicas") > 0)
+    (void)printf("{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%" PRIu64
+                 ",\"tokens\":%" PRIu64 ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64
+                 ",\"limit_bytes\":%" PRIu64 ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64
+                 ",\"recompute_share\":%.6g",
+                 json_string_value(json_object_get(report, "profile")), u64_field(report, "steps"),
+                 u64_field(report, "tokens"), json_number_value(json_object_get(report, "flops")),
+                 is_set(report, "fits") ? "true" : "false", u64_field(report, "peak_bytes"),
+                 u64_field(report, "limit_bytes"), u64_field(report, "least_bytes"),
+                 u64_field(report, "host_bytes"),
+                 json_number_value(json_object_get(report, "recompute_share")));
+    if (u64_field(report, "replicas") > 0)
         (void)printf(",\"replicas\":%" PRIu64 ",\"inner_steps\":%" PRIu64,
-                     whole(report, "replicas"), whole(report, "inner_steps"));
-    if (whole(report, "sampling_bytes") > 0)
-        (void)printf(",\"sampling_bytes\":%" PRIu64, whole(report, "sampling_bytes"));
+                     u64_field(report, "replicas"), u64_field(report, "inner_steps"));
+    if (u64_field(report, "sampling_bytes") > 0)
+        (void)printf(",\"sampling_bytes\":%" PRIu64, u64_field(report, "sampling_bytes"));
     if (json_object_get(report, "packed") != NULL) {
-        (void)printf(",\"real_tokens\":%" PRIu64 ",\"packed\":", whole(report, "real_tokens"));
+        (void)printf(",\"real_tokens\":%" PRIu64 ",\"packed\":", u64_field(report, "real_tokens"));
         data_print_json(json_object_get(report, "packed"));
     }
     if (json_object_get(report, "data") != NULL) {

@@ -100,7 +100,7 @@ static void excerpt_print(const char *label, const json_t *value)
     (void)printf("    %-9s %s%s\n", label, shown, text.size_bytes >= sizeof shown ? "..." : "");
 }
 
-static void extremes_print(const gradmill_record *result, const char *list)
+static void largest_changes_print(const gradmill_record *result, const char *list)
 {
     const char *metric = gradmill_record_text(result, "metric");
     for (size_t i = 0; i < gradmill_record_count(result, list); i++) {
@@ -146,8 +146,8 @@ static void result_print(const gradmill_record *result)
     else
         (void)printf("data    %llu record%s, with %llu tokens to predict\n", records,
                      gm_text_s(records), gm_field_count(result, "tokens"));
-    extremes_print(result, "gained");
-    extremes_print(result, "lost");
+    largest_changes_print(result, "gained");
+    largest_changes_print(result, "lost");
     confusions_print(result);
     (void)putchar('\n');
     metrics_print(result, compares);

@@ -50,7 +50,8 @@ static void result_print(const gradmill_record *result)
                                    : "submit");
 }
 
-static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker, const char *data)
+static enum gm_status job_file_try_write(struct gm_cli_call *call, gradmill_broker *broker,
+                                         const char *data)
 {
     struct gm_stop stop;
     GM_TRY(gm_cli_stop_start(call, &stop));
@@ -68,7 +69,7 @@ static enum gm_status base_pull(const struct gm_cli_call *call)
     return gm_cli_base_pull(&args, call->err);
 }
 
-static bool asks_for(const struct gm_cli_call *call, const char *field)
+static bool result_has_flag(const struct gm_cli_call *call, const char *field)
 {
     return gm_field_is_true(gradmill_context_result(call->context), field);
 }
@@ -77,17 +78,17 @@ static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broke
 {
     char converted[GM_PATH_MAX];
     const char *data = call->args->operands[1];
-    enum gm_status status = job_try(call, broker, data);
-    if (status != GM_OK && asks_for(call, "needs_conversion")) {
+    enum gm_status status = job_file_try_write(call, broker, data);
+    if (status != GM_OK && result_has_flag(call, "needs_conversion")) {
         const struct gm_split_choice choice = gm_args_split(call->args, GM_USE_TRAINING);
         GM_TRY(gm_cli_convert(&choice, data, gm_args_value(call->args, "--out"), converted,
                               call->err));
         data = converted;
-        status = job_try(call, broker, data);
+        status = job_file_try_write(call, broker, data);
     }
-    if (status != GM_OK && asks_for(call, "not_pulled")) {
+    if (status != GM_OK && result_has_flag(call, "not_pulled")) {
         GM_TRY(base_pull(call));
-        status = job_try(call, broker, data);
+        status = job_file_try_write(call, broker, data);
     }
     GM_TRY(status);
     const gradmill_record *result = gradmill_context_result(call->context);
@@ -98,7 +99,7 @@ static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broke
     return GM_OK;
 }
 
-static enum gm_status machine_work(struct gm_cli_call *call)
+static enum gm_status local_init_work(struct gm_cli_call *call)
 {
     return job_write(call, NULL);
 }
@@ -125,7 +126,7 @@ static enum gm_status init_run(const struct gm_args *args, struct gm_error *err)
     if (is_for_broker(args))
         return gm_broker_call_run(args, gm_init_options, broker_work, err);
     struct gm_cli_call call = {.args = args, .show = line_show};
-    return gm_cli_call_run(&call, gm_init_options, machine_work, err);
+    return gm_cli_call_run(&call, gm_init_options, local_init_work, err);
 }
 
 static const struct gm_option init_options[] = {

@@ -15,7 +15,7 @@
 
 /* Returns the folder for a suggested command, or a placeholder if the shell would split or expand
    it. */
-static const char *as_word(const char *folder)
+static const char *shell_safe_folder(const char *folder)
 {
     return strpbrk(folder, " \t\n\"'`$\\;&|<>()[]{}*?!#~") == NULL ? folder : "FOLDER";
 }
@@ -33,13 +33,13 @@ static enum gm_status gguf_write(const char *folder, const char *name, const cha
         gm_text_append(why.text, sizeof why.text,
                        ": run `pip install 'gradmill[gguf]'`, "
                        "and then `gradmill merge %s --gguf --gguf-type %s`",
-                       as_word(folder), type);
+                       shell_safe_folder(folder), type);
     const enum gm_status status = gm_companion_run(words, folder, written, &why);
     gm_mem_free(path);
     if (status == GM_CANCELLED)
         return gm_error_set(err, status,
                             "stopped; `gradmill merge %s --gguf --gguf-type %s` adds the GGUF file",
-                            as_word(folder), type);
+                            shell_safe_folder(folder), type);
     if (status != GM_OK)
         return gm_error_set(err, status, "%s", why.text);
     gm_plain_print(stdout, "gguf    %s\n", written);

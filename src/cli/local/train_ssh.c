@@ -56,7 +56,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         (void)fflush(stdout);
         return true;
     }
-    return gm_watch_take(&view->watch, event) || gm_sweep_view_take(&view->sweep, event);
+    return gm_watch_take(&view->watch, event) || gm_sweep_view_event_show(&view->sweep, event);
 }
 
 static void result_print(const struct gm_cli_call *call, bool json)

@@ -9,8 +9,8 @@
 #include "broker/server/backup/backup.h"
 #include "cli/json_print.h"
 
-static enum gm_status copied_print(const struct gm_backup *keep, bool back, bool json,
-                                   struct gm_error *err)
+static enum gm_status copy_summary_print(const struct gm_backup *keep, bool back, bool json,
+                                         struct gm_error *err)
 {
     char size[GM_TEXT_SIZE_CHARS];
     if (json)
@@ -34,7 +34,7 @@ static enum gm_status copy_run(const struct gm_args *args, bool back, const atom
         .stop = stop,
     };
     GM_TRY(back ? gm_broker_restore(&keep, err) : gm_broker_backup(&keep, err));
-    return copied_print(&keep, back, gm_args_has(args, "--json"), err);
+    return copy_summary_print(&keep, back, gm_args_has(args, "--json"), err);
 }
 
 static void damage_print(void *ctx, const char *text)

@@ -114,7 +114,7 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
                                      .programs = &composed->programs,
                                      .blobs = composed->blobs,
                                      .blob_count = composed->blob_count,
-                                     .files = gm_simulate_files_of(composed->store)};
+                                     .files = gm_simulate_files_from_store(composed->store)};
     }
     return GM_OK;
 }

@@ -58,9 +58,9 @@ static enum gm_status address_choose(struct up *up, struct gm_error *err)
 
 static void address_warn(const struct up *up)
 {
-    const enum gm_reach reach = gm_reach_of(up->address);
-    const bool hidden =
-        !up->processes.everywhere && gm_reach_of(up->processes.listening) == GM_REACH_MACHINE;
+    const enum gm_reach reach = gm_addresses_widest_reach(up->address);
+    const bool hidden = !up->processes.everywhere &&
+                        gm_addresses_widest_reach(up->processes.listening) == GM_REACH_MACHINE;
     if (reach != GM_REACH_ANYWHERE)
         gm_plain_print(
             stderr,
@@ -77,7 +77,7 @@ static void address_warn(const struct up *up)
 
 /* Builds the status page's URL. If the user gave --http-token, the URL shows "..." for the
    token. */
-static enum gm_status page_find(struct up *up, struct gm_error *err)
+static enum gm_status status_page_url_build(struct up *up, struct gm_error *err)
 {
     char path[GM_PATH_MAX], token[GM_HTTP_TOKEN_SIZE] = "...";
     struct gm_args args = {.text = up->call->args->text};
@@ -188,7 +188,7 @@ static void change_print(void *ctx, const struct gm_roster_change *change)
 
 /* Returns true shortly after the broker was down. Workers that are missing then are probably still
    reconnecting, and must not be reported as gone. */
-static bool workers_reconnect(const struct up *up)
+static bool workers_are_reconnecting(const struct up *up)
 {
     const uint64_t down_ms = atomic_load(&up->processes.broker_down_ms);
     return down_ms != 0 && gm_clock_monotonic_ns() / 1000000 < down_ms + RECONNECT_MS;
@@ -196,7 +196,7 @@ static bool workers_reconnect(const struct up *up)
 
 /* This thread polls the broker's list of workers and prints the changes. A listing takes one
    request per worker, so a large pool is polled less often. */
-static void *roster_main(void *arg)
+static void *worker_poll_thread(void *arg)
 {
     struct up *up = arg;
     json_t *before = NULL;
@@ -206,7 +206,7 @@ static void *roster_main(void *arg)
             continue;
         waited_ms = 0;
         if (gradmill_broker_workers(up->roster_context, up->broker) != GRADMILL_OK ||
-            workers_reconnect(up))
+            workers_are_reconnecting(up))
             continue;
         json_t *after =
             json_object_get(gradmill_context_result(up->roster_context)->object, "workers");
@@ -220,11 +220,11 @@ static void *roster_main(void *arg)
 
 /* Supervises the pool's processes until it is stopped. The workers are polled on a separate thread,
    since a request to a dead broker must not delay the broker's restart. */
-static enum gm_status pool_attend(struct up *up, struct gm_error *err)
+static enum gm_status pool_supervise_and_report(struct up *up, struct gm_error *err)
 {
     pthread_t roster;
     up->roster_context = gradmill_context_new(NULL, NULL);
-    if (up->roster_context == NULL || pthread_create(&roster, NULL, roster_main, up) != 0)
+    if (up->roster_context == NULL || pthread_create(&roster, NULL, worker_poll_thread, up) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
     const enum gm_status status = gm_pool_supervise(&up->processes, err);
     atomic_store(&up->ending, true);
@@ -310,7 +310,7 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     GM_TRY(gm_pool_hosts_open(&up->processes, up->call->args, err));
     GM_TRY(gm_pool_start(&up->processes, err));
     GM_TRY(address_choose(up, err));
-    GM_TRY(page_find(up, err));
+    GM_TRY(status_page_url_build(up, err));
     GM_TRY(invitations_ensure(up));
     if (up->processes.hosts != NULL) {
         GM_TRY(gm_hosts_check(up->processes.hosts, up->processes.line, err));
@@ -334,7 +334,7 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     else
         ready_print(up);
     (void)fflush(stdout);
-    return pool_attend(up, err);
+    return pool_supervise_and_report(up, err);
 }
 
 static enum gm_status up_work(struct gm_cli_call *call)

@@ -12,11 +12,12 @@
 
 enum { INDENT = 8, ROW_SIZE = 1024 };
 
-static enum gm_status text_ask(const struct gm_args *args, const char *ask, struct gm_buf *answer,
-                               struct gm_error *err)
+static enum gm_status control_command_send(const struct gm_args *args, const char *ask,
+                                           struct gm_buf *answer, struct gm_error *err)
 {
     const char *dir = gm_args_value(args, "--dir");
-    return dir != NULL ? gm_control_ask(dir, ask, answer, err) : gm_service_ask(ask, answer, err);
+    return dir != NULL ? gm_control_ask(dir, ask, answer, err)
+                       : gm_service_control_request(ask, answer, err);
 }
 
 enum gm_status gm_control_request(const struct gm_args *args, const char *ask, json_t **out,
@@ -24,7 +25,7 @@ enum gm_status gm_control_request(const struct gm_args *args, const char *ask, j
 {
     struct gm_buf answer;
     gm_buf_init(&answer, GM_CONTROL_ANSWER_BYTES);
-    enum gm_status status = text_ask(args, ask, &answer, err);
+    enum gm_status status = control_command_send(args, ask, &answer, err);
     *out =
         status == GM_OK ? json_loadb((const char *)answer.data, answer.size_bytes, 0, NULL) : NULL;
     gm_buf_fini(&answer);
@@ -82,7 +83,7 @@ void gm_owner_state_print(const json_t *view)
         row_print("warning", "%s", text_of(view, "warning"));
 }
 
-static void earnings_row(void *ctx, const char *name, const char *text)
+static void earnings_row_print(void *ctx, const char *name, const char *text)
 {
     (void)ctx;
     row_print(name, "%s", text);
@@ -166,10 +167,10 @@ void gm_owner_view_print(const json_t *view)
             row_print("warning", "%s", json_string_value(json_array_get(warnings, i)));
     }
     if (json_object_get(view, "earnings") != NULL)
-        gm_earnings_rows(json_object_get(view, "earnings"), earnings_row, NULL);
+        gm_earnings_rows(json_object_get(view, "earnings"), earnings_row_print, NULL);
     else /* Older workers do not report "earnings". */
         row_print("earned", "%s credits since the start, before the fee", text_of(view, "credits"));
-    gm_tally_rows(view, earnings_row, NULL);
+    gm_tally_rows(view, earnings_row_print, NULL);
     row_print("work", "%llu task%s accepted in %s, %s operations", (unsigned long long)accepted,
               gm_text_s(accepted), gm_text_from_seconds(time, (double)number_of(view, "seconds")),
               gm_text_from_count(operations, number_of(view, "operations")));

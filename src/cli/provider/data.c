@@ -43,15 +43,15 @@ static const char *witness_text(const struct gm_site_policy *policy,
     if (policy->witness == NULL)
         return "none, so restoring a backup would reset the privacy budget";
     const enum gm_status status =
-        gm_budget_log_witnessed(ledger, policy->witness, policy->checkpoint, why);
+        gm_budget_log_witness_check(ledger, policy->witness, policy->checkpoint, why);
     return status == GM_OK ? "has signed all that was spent"
            : status == GM_BUSY
                ? "has not signed all that was spent yet; nothing leaves the site until it has"
                : why->text;
 }
 
-static void meaning_print(const struct gm_site_policy *policy, const struct gm_budget_log *ledger,
-                          double epsilon)
+static void privacy_guarantee_print(const struct gm_site_policy *policy,
+                                    const struct gm_budget_log *ledger, double epsilon)
 {
     char text[GM_SITE_POLICY_TEXT_SIZE], first[GM_TEXT_SIZE_CHARS], last[GM_TEXT_SIZE_CHARS];
     struct gm_error why = {.text = ""};
@@ -68,11 +68,12 @@ static void meaning_print(const struct gm_site_policy *policy, const struct gm_b
         "  else is dishonest, if this machine, its random numbers, the list of people and the\n"
         "  budget's log are right. Participation, schema and rough size are visible. Other\n"
         "  sites' budgets add up. This does not make the model anonymous.\n",
-        gm_rdp_factor(epsilon), policy->delta);
+        gm_rdp_exp_epsilon(epsilon), policy->delta);
 }
 
-static enum gm_status set_print(const struct listing *listing, const struct gm_site_dataset *set,
-                                const struct gm_budget_log *ledger, struct gm_error *err)
+static enum gm_status dataset_print(const struct listing *listing,
+                                    const struct gm_site_dataset *set,
+                                    const struct gm_budget_log *ledger, struct gm_error *err)
 {
     const struct gm_site_policy *policy = &set->policy;
     const double epsilon = gm_rdp_epsilon(&ledger->budget, policy->delta, policy->epsilon);
@@ -95,11 +96,11 @@ static enum gm_status set_print(const struct listing *listing, const struct gm_s
                  (unsigned long long)steps, gm_text_s(steps),
                  (unsigned long long)ledger->budget.steps, policy->noise);
     if (listing->whole)
-        meaning_print(policy, ledger, epsilon);
+        privacy_guarantee_print(policy, ledger, epsilon);
     return GM_OK;
 }
 
-static enum gm_status set_show(void *ctx, const char *name, struct gm_error *err)
+static enum gm_status dataset_show(void *ctx, const char *name, struct gm_error *err)
 {
     struct listing *listing = ctx;
     struct gm_site_dataset set;
@@ -111,7 +112,7 @@ static enum gm_status set_show(void *ctx, const char *name, struct gm_error *err
     GM_TRY(gm_site_dataset_open(listing->private_dir, name, NULL, &set, err));
     enum gm_status status = budget_read(listing, set.policy.budget, &ledger, err);
     if (status == GM_OK) {
-        status = set_print(listing, &set, &ledger, err);
+        status = dataset_print(listing, &set, &ledger, err);
         gm_budget_log_close(&ledger);
     }
     if (status == GM_OK && gm_site_dataset_warning(&set, listing->dir, warning))
@@ -120,15 +121,15 @@ static enum gm_status set_show(void *ctx, const char *name, struct gm_error *err
     return status;
 }
 
-static enum gm_status show(const struct gm_args *args, const char *private_dir,
-                           struct gm_error *err)
+static enum gm_status datasets_show(const struct gm_args *args, const char *private_dir,
+                                    struct gm_error *err)
 {
     struct listing listing = {.dir = gm_args_value(args, "--dir"),
                               .private_dir = private_dir,
                               .only = args->operand_count > 1 ? args->operands[1] : NULL,
                               .json = gm_args_has(args, "--json"),
                               .whole = strcmp(args->operands[0], "show") == 0};
-    GM_TRY(gm_site_datasets_list(private_dir, set_show, &listing, err));
+    GM_TRY(gm_site_datasets_list(private_dir, dataset_show, &listing, err));
     if (listing.count == 0 && listing.only != NULL)
         return gm_error_set(err, GM_NOT_FOUND, "%s: no dataset \"%s\"", private_dir, listing.only);
     if (listing.count == 0 && !listing.json)
@@ -143,7 +144,7 @@ static enum gm_status key_show(const struct gm_args *args, const char *private_d
 {
     struct gm_key key;
     char hex[GM_KEY_HEX_SIZE];
-    GM_TRY(gm_site_key(private_dir, &key, err));
+    GM_TRY(gm_site_key_load(private_dir, &key, err));
     (void)gm_key_public_hex(hex, &key.public_key);
     gm_key_wipe(&key);
     if (gm_args_has(args, "--json"))
@@ -152,19 +153,19 @@ static enum gm_status key_show(const struct gm_args *args, const char *private_d
     return GM_OK;
 }
 
-static void follow_tell(void *ctx, const char *text)
+static void follow_note_print(void *ctx, const char *text)
 {
     (void)ctx;
     gm_plain_print(stderr, "%s\n", text);
 }
 
 /* Keeps appending a table's new rows to a dataset. This works while a worker is running. */
-static enum gm_status follow(const struct gm_args *args, const char *private_dir,
-                             struct gm_error *err)
+static enum gm_status table_follow(const struct gm_args *args, const char *private_dir,
+                                   struct gm_error *err)
 {
     struct gm_site_followed followed;
-    GM_TRY(gm_site_follow(private_dir, args->operands[1], args->operands[2], follow_tell, NULL,
-                          &followed, err));
+    GM_TRY(gm_site_table_follow(private_dir, args->operands[1], args->operands[2],
+                                follow_note_print, NULL, &followed, err));
     if (gm_args_has(args, "--json"))
         return gm_json_print(json_pack("{s:I, s:I, s:I}", "joined", (json_int_t)followed.joined,
                                        "strange", (json_int_t)followed.strange, "wrong",
@@ -179,7 +180,8 @@ static enum gm_status follow(const struct gm_args *args, const char *private_dir
 
 /* Fails if the dataset does not exist. This is checked before the folder is locked, since locking
    would create files in a mistyped --dir. */
-static enum gm_status set_expect(const char *private_dir, const char *name, struct gm_error *err)
+static enum gm_status dataset_require(const char *private_dir, const char *name,
+                                      struct gm_error *err)
 {
     struct gm_file_info info;
     char *folder = gm_site_path(private_dir, "sets", name);
@@ -192,8 +194,8 @@ static enum gm_status set_expect(const char *private_dir, const char *name, stru
 
 /* Adds, upgrades or removes a dataset. It takes the folder's lock, since a running worker has the
    datasets open. */
-static enum gm_status change(const struct gm_args *args, const char *dir, const char *private_dir,
-                             struct gm_error *err)
+static enum gm_status dataset_change(const struct gm_args *args, const char *dir,
+                                     const char *private_dir, struct gm_error *err)
 {
     const bool adds = strcmp(args->operands[0], "add") == 0;
     const bool upgrades = strcmp(args->operands[0], "upgrade") == 0;
@@ -203,13 +205,14 @@ static enum gm_status change(const struct gm_args *args, const char *dir, const 
         return gm_error_set(err, GM_USAGE,
                             adds ? "expected a name, and a folder or a table" : "expected a name");
     if (adds && gm_args_has(args, "--follow") && gm_args_value(args, "--policy") == NULL)
-        return follow(args, private_dir, err);
+        return table_follow(args, private_dir, err);
     if (adds)
         GM_TRY(gm_args_required(args, "--policy", &policy, err));
     if (upgrades && gm_args_value(args, "--policy") != NULL)
         return gm_error_set(err, GM_USAGE,
                             "--policy: upgrade keeps the policy; add the data again to change it");
-    GM_TRY(adds ? gm_dir_make(dir, 0755, err) : set_expect(private_dir, args->operands[1], err));
+    GM_TRY(adds ? gm_dir_make(dir, 0755, err)
+                : dataset_require(private_dir, args->operands[1], err));
     GM_TRY(gm_dir_lock_take(&lock, dir, err));
     enum gm_status status =
         adds ? gm_site_dataset_add(private_dir, args->operands[1], args->operands[2], policy, err)
@@ -217,10 +220,11 @@ static enum gm_status change(const struct gm_args *args, const char *dir, const 
                    : gm_site_dataset_remove(private_dir, args->operands[1], err);
     gm_dir_lock_release(&lock);
     if (status == GM_OK && (adds || upgrades))
-        status = show(args, private_dir, err);
+        status = datasets_show(args, private_dir, err);
     (void)fflush(stdout); /* A script may be waiting for the printed line. */
-    return status == GM_OK && adds && gm_args_has(args, "--follow") ? follow(args, private_dir, err)
-                                                                    : status;
+    return status == GM_OK && adds && gm_args_has(args, "--follow")
+               ? table_follow(args, private_dir, err)
+               : status;
 }
 
 static enum gm_status data_run(const struct gm_args *args, struct gm_error *err)
@@ -232,12 +236,12 @@ static enum gm_status data_run(const struct gm_args *args, struct gm_error *err)
     if (private_dir == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (strcmp(what, "show") == 0 && args->operand_count <= 2)
-        status = show(args, private_dir, err);
+        status = datasets_show(args, private_dir, err);
     else if (strcmp(what, "key") == 0 && args->operand_count == 1)
         status = key_show(args, private_dir, err);
     else if (strcmp(what, "add") == 0 || strcmp(what, "remove") == 0 ||
              strcmp(what, "upgrade") == 0)
-        status = change(args, dir, private_dir, err);
+        status = dataset_change(args, dir, private_dir, err);
     else
         status =
             gm_error_set(err, GM_USAGE, "\"%s\": expected add, show, remove, upgrade or key", what);

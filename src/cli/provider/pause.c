@@ -10,13 +10,14 @@
 #include "cli/verb.h"
 #include "limits/server/control.h"
 
-static void held_print(void *ctx, const char *name, const char *text)
+static void escrow_row_print(void *ctx, const char *name, const char *text)
 {
     (void)ctx;
     gm_plain_print(stdout, "%s: %s\n", name, text);
 }
 
-static enum gm_status tell(const struct gm_args *args, const char *word, struct gm_error *err)
+static enum gm_status worker_command_send(const struct gm_args *args, const char *word,
+                                          struct gm_error *err)
 {
     const char *device = gm_args_given(args, "--device");
     char command[2 * GM_CONTROL_ASK_SIZE];
@@ -34,7 +35,7 @@ static enum gm_status tell(const struct gm_args *args, const char *word, struct 
         gm_owner_view_print(view);
     } else {
         gm_owner_state_print(view);
-        gm_earnings_held_row(json_object_get(view, "earnings"), held_print, NULL);
+        gm_earnings_held_row(json_object_get(view, "earnings"), escrow_row_print, NULL);
     }
     json_decref(view);
     return GM_OK;
@@ -47,17 +48,17 @@ static enum gm_status pause_run(const struct gm_args *args, struct gm_error *err
     if (gm_args_has(args, "--for"))
         GM_TRY(gm_args_duration(args, "--for", &for_ms, err));
     (void)snprintf(word, sizeof word, "pause %llu", (unsigned long long)for_ms);
-    return tell(args, word, err);
+    return worker_command_send(args, word, err);
 }
 
 static enum gm_status resume_run(const struct gm_args *args, struct gm_error *err)
 {
-    return tell(args, "resume", err);
+    return worker_command_send(args, "resume", err);
 }
 
 static enum gm_status finish_run(const struct gm_args *args, struct gm_error *err)
 {
-    return tell(args, "finish", err);
+    return worker_command_send(args, "finish", err);
 }
 
 static const struct gm_option pause_options[] = {

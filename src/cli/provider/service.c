@@ -46,7 +46,8 @@ static enum gm_status worker_open(struct gm_cli_call *call)
 
 /* Validates the options by opening a worker in a scratch folder, without running it. A taken --http
    address is no error if the service is running, since the service may hold it. */
-static enum gm_status options_try(const struct gm_service *service, struct gm_error *err)
+static enum gm_status worker_options_validate(const struct gm_service *service,
+                                              struct gm_error *err)
 {
     struct gm_args args = service->args;
     char *folder;
@@ -98,7 +99,7 @@ static enum gm_status install(struct gm_service *service, const struct gm_args *
     char room[GM_JOIN_LINE_SIZE];
     GM_TRY(gm_service_plan(service, args,
                            args->operand_count > 1 ? gm_join_line_read(args, 1, room) : NULL, err));
-    GM_TRY(options_try(service, err));
+    GM_TRY(worker_options_validate(service, err));
     GM_TRY(pay_show(service, err));
     GM_TRY(gm_service_key_make(service, err));
     struct gm_args keyed = service->args;
@@ -137,12 +138,13 @@ static void sudo_print(const struct gm_service *service, const struct gm_args *a
     gm_service_shell_word(&text, service->program);
     gm_plain_print(
         stderr, "This machine has the Debian package's service. Run: sudo %s service %s%s%s\n",
-        gm_service_text(&text), args->operands[0], args->operand_count > 1 ? " LINE" : "",
+        gm_service_buf_string(&text), args->operands[0], args->operand_count > 1 ? " LINE" : "",
         args->repeat_count > 0 ? ", with the same options" : "");
     gm_buf_fini(&text);
 }
 
-static enum gm_status change(const struct gm_args *args, bool installs, struct gm_error *err)
+static enum gm_status service_install_or_uninstall(const struct gm_args *args, bool installs,
+                                                   struct gm_error *err)
 {
     struct gm_service *service = gm_mem_new(1, sizeof *service);
     if (service == NULL)
@@ -158,17 +160,17 @@ static enum gm_status change(const struct gm_args *args, bool installs, struct g
     return status;
 }
 
-static enum gm_status allow(const char *user, struct gm_error *err)
+static enum gm_status service_user_allow(const char *user, struct gm_error *err)
 {
     bool regrouped;
-    GM_TRY(gm_service_allow(user, &regrouped, err));
+    GM_TRY(gm_service_permissions_grant(user, &regrouped, err));
     (void)printf("The service of %s may now run and keep this machine awake without a login.\n%s",
                  user,
                  regrouped ? "It may open the GPUs too once the machine has restarted.\n" : "");
     return GM_OK;
 }
 
-static enum gm_status desktop(struct gm_error *err)
+static enum gm_status desktop_reporter_run(struct gm_error *err)
 {
     const struct gm_log log = {.stream = stderr, .part = "desktop", .level = GM_LOG_INFO};
     struct gm_stop stop;
@@ -182,13 +184,13 @@ static enum gm_status service_run(const struct gm_args *args, struct gm_error *e
 {
     const char *form = args->operands[0];
     if (strcmp(form, "install") == 0)
-        return change(args, true, err);
+        return service_install_or_uninstall(args, true, err);
     if (strcmp(form, "uninstall") == 0 && args->operand_count == 1)
-        return change(args, false, err);
+        return service_install_or_uninstall(args, false, err);
     if (strcmp(form, "allow") == 0 && args->operand_count == 2)
-        return allow(args->operands[1], err);
+        return service_user_allow(args->operands[1], err);
     if (strcmp(form, "desktop") == 0 && args->operand_count == 1)
-        return desktop(err);
+        return desktop_reporter_run(err);
     return gm_error_set(err, GM_USAGE, "usage: gradmill service %s", args->text->usage);
 }
 

@@ -30,7 +30,7 @@ static void signals_pass_on(const struct signals *signals)
         gradmill_context_cancel(signals->context);
 }
 
-static void drain(void *ctx)
+static void on_stop_signal(void *ctx)
 {
     struct signals *signals = ctx;
     (void)pthread_mutex_lock(&signals->lock);
@@ -39,7 +39,7 @@ static void drain(void *ctx)
     (void)pthread_mutex_unlock(&signals->lock);
 }
 
-static void suspend(void *ctx, bool pause)
+static void on_pause_signal(void *ctx, bool pause)
 {
     struct signals *signals = ctx;
     (void)pthread_mutex_lock(&signals->lock);
@@ -48,7 +48,7 @@ static void suspend(void *ctx, bool pause)
     (void)pthread_mutex_unlock(&signals->lock);
 }
 
-static void started(struct gm_cli_call *call)
+static void on_worker_started(struct gm_cli_call *call)
 {
     struct signals *signals = call->ctx;
     (void)pthread_mutex_lock(&signals->lock);
@@ -110,7 +110,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
 {
     const char *kind = gradmill_record_text(event, "event");
     if (strcmp(kind, "started") == 0)
-        started(call);
+        on_worker_started(call);
     else if (strcmp(kind, "alive") == 0)
         gm_process_notify("WATCHDOG=1");
     else if (strcmp(kind, "ready") == 0)
@@ -133,10 +133,11 @@ static enum gm_status open_and_run(struct gm_cli_call *call, gradmill_worker **w
     return gm_cli_status(call, gradmill_worker_run(call->context, *worker));
 }
 
-static enum gm_status work(struct gm_cli_call *call)
+static enum gm_status worker_run_with_signals(struct gm_cli_call *call)
 {
     struct signals *signals = call->ctx;
-    const struct gm_stop_calls calls = {.heard = drain, .pause = suspend, .ctx = signals};
+    const struct gm_stop_calls calls = {
+        .heard = on_stop_signal, .pause = on_pause_signal, .ctx = signals};
     struct gm_stop stop;
     GM_TRY(gm_stop_start(&stop, calls, call->err));
     const enum gm_status status = open_and_run(call, &signals->worker);
@@ -149,7 +150,7 @@ static enum gm_status worker_run(const struct gm_args *args, struct gm_error *er
 {
     struct signals signals = {.lock = PTHREAD_MUTEX_INITIALIZER};
     struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &signals};
-    return gm_cli_call_run(&call, gm_worker_options, work, err);
+    return gm_cli_call_run(&call, gm_worker_options, worker_run_with_signals, err);
 }
 
 static const struct gm_option worker_options[] = {

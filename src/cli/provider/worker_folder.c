@@ -12,7 +12,7 @@
 
 enum { PATH_SIZE = 4096 };
 
-static enum gm_status note_read(const char *dir, struct gm_config *out, struct gm_error *err)
+static enum gm_status worker_json_read(const char *dir, struct gm_config *out, struct gm_error *err)
 {
     char path[PATH_SIZE];
     const char *broker, *broker_key, *key, *proxy = "";
@@ -44,7 +44,7 @@ static enum gm_status note_read(const char *dir, struct gm_config *out, struct g
     return status;
 }
 
-static void service_name(const struct gm_args *args, const char *folder, bool readable)
+static void service_key_hint_print(const struct gm_args *args, const char *folder, bool readable)
 {
     struct gm_buf word;
     gm_buf_init(&word, GM_SERVICE_FILE_BYTES);
@@ -52,14 +52,15 @@ static void service_name(const struct gm_args *args, const char *folder, bool re
     gm_plain_print(stderr,
                    "gradmill %s: this uses the key of gradmill join. The service earns with "
                    "another, for which you add --dir %s%s\n",
-                   args->text->name, gm_service_text(&word), readable ? "" : " and use sudo");
+                   args->text->name, gm_service_buf_string(&word), readable ? "" : " and use sudo");
     gm_buf_fini(&word);
 }
 
 /* Decides whether to use the installed service's folder and key. The key from `gradmill join` takes
    precedence, so that installing a service does not change what other commands do. */
-static enum gm_status service_choose(const struct gm_args *args, char folder[static GM_PATH_MAX],
-                                     bool *chosen, struct gm_error *err)
+static enum gm_status service_folder_choose(const struct gm_args *args,
+                                            char folder[static GM_PATH_MAX], bool *chosen,
+                                            struct gm_error *err)
 {
     struct gm_config joined, service;
     if (gm_args_has(args, "--key") || gm_args_has(args, "--broker") ||
@@ -68,9 +69,9 @@ static enum gm_status service_choose(const struct gm_args *args, char folder[sta
     GM_TRY(gm_config_load(&joined, err));
     const bool readable = gm_path_is_readable(folder);
     if (joined.key[0] != '\0') {
-        if (!readable || (note_read(folder, &service, err) == GM_OK &&
+        if (!readable || (worker_json_read(folder, &service, err) == GM_OK &&
                           !gm_path_is_same(service.key, joined.key)))
-            service_name(args, folder, readable);
+            service_key_hint_print(args, folder, readable);
         return GM_OK;
     }
     *chosen = true;
@@ -88,10 +89,10 @@ enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *text
     char service[GM_PATH_MAX];
     bool chosen = dir != NULL;
     if (!chosen)
-        GM_TRY(service_choose(args, service, &chosen, err));
+        GM_TRY(service_folder_choose(args, service, &chosen, err));
     if (!chosen)
         return GM_OK;
-    GM_TRY(note_read(dir != NULL ? dir : service, texts, err));
+    GM_TRY(worker_json_read(dir != NULL ? dir : service, texts, err));
     GM_TRY(gm_args_default(args, "--broker", texts->broker, err));
     GM_TRY(gm_args_default(args, "--broker-key", texts->broker_key, err));
     GM_TRY(gm_args_default(args, "--key", texts->key, err));

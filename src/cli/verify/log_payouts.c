@@ -48,7 +48,7 @@ json_t *gm_log_totals_json(const struct gm_payout_history *payouts)
         const struct gm_payout *one = &payouts->totals.list[i];
         char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], text[GM_CHAIN_ADDRESS_CHARS];
         struct gm_chain_contract by;
-        const uint8_t *address = gm_account_chain(&one->account, &by);
+        const uint8_t *address = gm_account_chain_decode(&one->account, &by);
         json_t *row = json_pack(
             "{s:s, s:s, s:I, s:s, s:I, s:I}", "chain", gm_chain_text(chain, by.chain), "contract",
             gm_chain_address_text(contract, by.chain, by.address), "decimals",

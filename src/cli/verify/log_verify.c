@@ -37,7 +37,7 @@ static bool has_rows(const struct gm_tlog_replay *replay)
 }
 
 /* Prints notes below the table of balances: its currency, and what it leaves out and why. */
-static void gaps_print(const struct gm_tlog_replay *replay)
+static void table_notes_print(const struct gm_tlog_replay *replay)
 {
     const uint64_t open = replay->books.entries;
     const char *currency = replay->books.assent.held.currency;
@@ -140,7 +140,7 @@ static void summary_print(const struct verify *verify)
         (void)putchar('\n');
         entries_print(replay);
     }
-    gaps_print(replay);
+    table_notes_print(replay);
     (void)printf("\nlog  %" PRIu64 " leaves, signed %s\nkey  %s\n", checkpoint->size,
                  checkpoint->unix_s > 0 ? gm_text_from_time(when, checkpoint->unix_s)
                                         : "at its start",
@@ -239,7 +239,8 @@ static enum gm_status options_read(const struct gm_args *args, struct verify *ve
                : GM_OK;
 }
 
-static enum gm_status day_end(void *ctx, const struct gm_tlog_books *books, struct gm_error *err)
+static enum gm_status day_payouts_add(void *ctx, const struct gm_tlog_books *books,
+                                      struct gm_error *err)
 {
     return gm_payout_history_add(ctx, books, err);
 }
@@ -251,7 +252,7 @@ enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     enum gm_status status = options_read(args, verify, err);
     if (status == GM_OK)
-        status = gm_tlog_replay_run(&verify->replay, day_end, &verify->payouts, err);
+        status = gm_tlog_replay_run(&verify->replay, day_payouts_add, &verify->payouts, err);
     if (status == GM_OK && gm_args_has(args, "--json")) {
         status = json_show(verify, err);
     } else if (status == GM_OK) {
@@ -259,7 +260,7 @@ enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err)
         summary_print(verify);
     }
     if (status == GM_OK)
-        status = gm_tlog_entries_judge(&verify->replay.entries, err);
+        status = gm_tlog_entries_inclusion_check(&verify->replay.entries, err);
     if (status == GM_OK && verify->payouts.claims != NULL && !verify->payouts.written)
         status = gm_error_set(err, GM_NOT_FOUND,
                               "--claims: no settlement is of %s, or its day has "

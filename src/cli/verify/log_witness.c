@@ -24,8 +24,8 @@ static enum gm_status note_print(struct gm_bytes note, bool json, struct gm_erro
 
 /* Checks the log once, and cosigns and prints its checkpoint if it has grown. With `anew`, a
    checkpoint that was signed before is signed again. */
-static enum gm_status look(struct gm_witness *witness, const struct gm_args *args, bool anew,
-                           struct gm_error *err)
+static enum gm_status log_check_and_cosign(struct gm_witness *witness, const struct gm_args *args,
+                                           bool anew, struct gm_error *err)
 {
     struct gm_vkey vkey;
     struct gm_bytes note;
@@ -41,12 +41,12 @@ static enum gm_status look(struct gm_witness *witness, const struct gm_args *arg
 /* Keeps polling the log and cosigning it, since a federated site sends nothing until its step is
    cosigned. A log that is missing or unreachable is retried: it may not exist yet, or be in
    transit. */
-static enum gm_status follow(struct gm_witness *witness, const struct gm_args *args,
-                             struct gm_error *err)
+static enum gm_status log_follow(struct gm_witness *witness, const struct gm_args *args,
+                                 struct gm_error *err)
 {
     const bool remote = gm_http_is_url(args->operands[1]);
     for (enum gm_status last = GM_OK;; gm_clock_wait_ms(remote ? URL_NAP_MS : NAP_MS)) {
-        const enum gm_status status = look(witness, args, false, err);
+        const enum gm_status status = log_check_and_cosign(witness, args, false, err);
         if (status != GM_OK && status != GM_NOT_FOUND && status != GM_PEER && status != GM_TIMEOUT)
             return status;
         if (status != GM_OK && last == GM_OK)
@@ -78,9 +78,9 @@ enum gm_status gm_log_witness(const struct gm_args *args, struct gm_error *err)
     if (status == GM_OK && args->operand_count == 1)
         status = key_print(&witness, gm_args_has(args, "--json"), err);
     else if (status == GM_OK && gm_args_has(args, "--follow"))
-        status = follow(&witness, args, err);
+        status = log_follow(&witness, args, err);
     else if (status == GM_OK)
-        status = look(&witness, args, true, err);
+        status = log_check_and_cosign(&witness, args, true, err);
     gm_witness_close(&witness);
     gm_dir_lock_release(&lock);
     return status;

@@ -128,7 +128,7 @@ enum gm_status gm_market_earned(struct gm_market *market, const struct gm_key_pu
     return partitions_ask(market, earnings_add, &earning, err);
 }
 
-uint64_t gm_earned_in(const struct gm_earned *earned, size_t series)
+uint64_t gm_earned_series_nano(const struct gm_earned *earned, size_t series)
 {
     uint64_t nano = 0;
     for (size_t i = 0; i < gm_income_series[series].count; i++)
@@ -172,8 +172,8 @@ static enum gm_status load_add(struct gm_market *market, void *ctx, struct gm_er
     return GM_OK;
 }
 
-enum gm_status gm_market_prospect(struct gm_market *market, struct gm_prospect *out,
-                                  struct gm_error *err)
+enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_prospect *out,
+                                          struct gm_error *err)
 {
     struct loads loads = {.measured_ms = 0};
     GM_TRY(terms_get(market, out, err));

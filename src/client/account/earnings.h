@@ -21,7 +21,7 @@ struct gm_earned {
 enum gm_status gm_market_earned(struct gm_market *market, const struct gm_key_public *key,
                                 struct gm_earned *out, struct gm_error *err) GM_MUST_USE;
 /* Returns the earnings in one time span, where `series` is an index into gm_income_series. */
-uint64_t gm_earned_in(const struct gm_earned *earned, size_t series);
+uint64_t gm_earned_series_nano(const struct gm_earned *earned, size_t series);
 /* Returns the earnings after the operator's fee, including the fee still due on pay in escrow. */
 uint64_t gm_earned_net(const struct gm_earned *earned);
 
@@ -32,8 +32,8 @@ struct gm_prospect {
     bool has_load; /* false if the broker is too old to report its load */
     struct gm_msg_load load;
 };
-enum gm_status gm_market_prospect(struct gm_market *market, struct gm_prospect *out,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_pay_prospect_get(struct gm_market *market, struct gm_prospect *out,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Returns the pay after the fee for an hour at full load, for a device that benchmarks at
    `flops_per_s`. It is an upper bound unless the broker has measured what share of their benchmarks
    devices achieve. */

@@ -9,7 +9,7 @@
 
 /* Returns whether `c` separates words. Non-ASCII bytes do, since mail programs replace quotation
    marks and spaces with typographic ones. */
-static bool separates(char c)
+static bool is_word_separator(char c)
 {
     return (unsigned char)c <= ' ' || (unsigned char)c > '~' || strchr("'\"`<>", c) != NULL;
 }
@@ -17,10 +17,10 @@ static bool separates(char c)
 /* Copies the next word, truncated to the size of an address. Returns false if there is none. */
 static bool word_take(const char **at, char word[static GM_ADDRESSES_CHARS])
 {
-    while (**at != '\0' && separates(**at))
+    while (**at != '\0' && is_word_separator(**at))
         ++*at;
     const char *start = *at;
-    while (!separates(**at))
+    while (!is_word_separator(**at))
         ++*at;
     (void)snprintf(word, GM_ADDRESSES_CHARS, "%.*s", (int)(*at - start), start);
     return word[0] != '\0';

@@ -14,7 +14,8 @@ static void text_copy(char *out, size_t size, struct gm_bytes text)
     (void)snprintf(out, size, "%.*s", (int)text.size_bytes, (const char *)text.data);
 }
 
-static enum gm_status too_old(enum gm_status status, const char *what, struct gm_error *err)
+static enum gm_status old_broker_explain(enum gm_status status, const char *what,
+                                         struct gm_error *err)
 {
     if (status != GM_UNSUPPORTED)
         return status;
@@ -33,7 +34,7 @@ enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_m
         gm_client_go(market->client, 1);
         status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, err);
     }
-    return too_old(status, "members and invitations", err);
+    return old_broker_explain(status, "members and invitations", err);
 }
 
 /* Looks up a member's key by sending an update that changes nothing, which the broker answers with
@@ -93,7 +94,7 @@ enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, 
     return GM_OK;
 }
 
-enum gm_status gm_member_word_add(struct gm_buf *list, const char *word, struct gm_error *err)
+enum gm_status gm_member_list_append(struct gm_buf *list, const char *word, struct gm_error *err)
 {
     const char *dot = strrchr(word, '.');
     struct gm_key_public key;
@@ -117,8 +118,8 @@ enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes
     struct gm_reply reply;
     if (workers.size_bytes == 0)
         return GM_OK;
-    GM_TRY(too_old(gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err), "--workers",
-                   err));
+    GM_TRY(old_broker_explain(gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err),
+                              "--workers", err));
     gm_reply_fini(&reply);
     if (market->tell != NULL)
         market->tell(market->tell_ctx, "the job's data goes only to the workers that --workers and "

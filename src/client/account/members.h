@@ -32,8 +32,8 @@ enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
 
 /* Appends the name of a member or group to a comma-separated list. If `word` is a public key file,
    the key is appended in hex instead. */
-enum gm_status gm_member_word_add(struct gm_buf *list, const char *word,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_member_list_append(struct gm_buf *list, const char *word,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Checks that the broker can restrict a job to these workers. An empty list passes without a
    request. */
 enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes workers,

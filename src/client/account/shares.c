@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-static enum gm_status ask(struct gm_market *market, const struct gm_message *request,
-                          enum gm_message_type expected, struct gm_reply *reply,
-                          struct gm_error *err)
+static enum gm_status fair_share_request(struct gm_market *market, const struct gm_message *request,
+                                         enum gm_message_type expected, struct gm_reply *reply,
+                                         struct gm_error *err)
 {
     const enum gm_status status = gm_market_ask(market, request, expected, reply, err);
     if (status != GM_UNSUPPORTED)
@@ -21,7 +21,8 @@ enum gm_status gm_market_priority_set(struct gm_market *market,
     struct gm_message request = {.type = GM_MESSAGE_PRIORITY, .priority.priority = priority};
     struct gm_reply reply;
     memcpy(request.priority.job, id, GM_ID_BYTES);
-    GM_TRY(gm_job_loss_explain(market, id, ask(market, &request, GM_MESSAGE_OK, &reply, err), err));
+    GM_TRY(gm_job_loss_explain(
+        market, id, fair_share_request(market, &request, GM_MESSAGE_OK, &reply, err), err));
     gm_reply_fini(&reply);
     return GM_OK;
 }
@@ -34,7 +35,7 @@ static enum gm_status partition_visit(struct gm_market *market, gm_share_visit v
     for (bool more = true; more && status == GM_OK;) {
         struct gm_reply reply;
         uint32_t count;
-        GM_TRY(ask(market, &request, GM_MESSAGE_SHARE, &reply, err));
+        GM_TRY(fair_share_request(market, &request, GM_MESSAGE_SHARE, &reply, err));
         const uint32_t partition = gm_client_partition(market->client, &count);
         const struct gm_msg_share *share = &reply.message.share;
         more = share->weight != 0 && memcmp(share->key, request.share_ask.after, GM_KEY_BYTES) > 0;

@@ -14,7 +14,7 @@ static uint64_t out_count(const struct gm_case *c, uint32_t output)
     return gm_tensor_count(gm_case_output_desc(c, output));
 }
 
-static void clear(const struct gm_case *c, double *const *out, uint32_t output)
+static void output_zero(const struct gm_case *c, double *const *out, uint32_t output)
 {
     EACH(i, out_count(c, output)) out[output][i] = 0;
 }
@@ -23,7 +23,7 @@ static void clear(const struct gm_case *c, double *const *out, uint32_t output)
 
 /* Returns the input element `lag` tokens before element `at`. Before the sequence's start, it comes
    from the optional `past` input, or else is 0. */
-static double earlier(const struct gm_case *c, double *const *in, uint64_t at, uint64_t lag)
+static double lagged_input(const struct gm_case *c, double *const *in, uint64_t at, uint64_t lag)
 {
     const uint64_t t_count = c->inputs[0].desc.dims[1], n = c->inputs[0].desc.dims[2];
     const uint64_t t = at / n % t_count, batch = at / n / t_count;
@@ -39,16 +39,16 @@ void gm_reference_causal_conv(const struct gm_case *c, double *const *in, double
     const uint64_t t_count = c->inputs[0].desc.dims[1], n = c->inputs[0].desc.dims[2];
     const uint64_t kept = gm_tensor_cols(&c->inputs[1].desc) - 1;
     assert(kept > 0);
-    clear(c, out, 0);
+    output_zero(c, out, 0);
     EACH(at, out_count(c, 0))
     {
         for (uint64_t lag = 0; lag <= kept && (double)lag <= in[2][at / n]; lag++)
-            out[0][at] += in[1][at % n * (kept + 1) + kept - lag] * earlier(c, in, at, lag);
+            out[0][at] += in[1][at % n * (kept + 1) + kept - lag] * lagged_input(c, in, at, lag);
     }
     EACH(at, out_count(c, 1))
     {
         const uint64_t last = ((at / n / kept + 1) * t_count - 1) * n + at % n;
-        out[1][at] = earlier(c, in, last, kept - 1 - at / n % kept);
+        out[1][at] = lagged_input(c, in, last, kept - 1 - at / n % kept);
     }
 }
 
@@ -56,7 +56,7 @@ void gm_reference_causal_conv_grad_x(const struct gm_case *c, double *const *in,
 {
     const uint64_t t_count = c->inputs[0].desc.dims[1], n = c->inputs[0].desc.dims[2];
     const uint64_t taps = gm_tensor_cols(&c->inputs[1].desc);
-    clear(c, out, 0);
+    output_zero(c, out, 0);
     EACH(at, out_count(c, 0))
     {
         EACH(lag, taps)
@@ -70,11 +70,11 @@ void gm_reference_causal_conv_grad_x(const struct gm_case *c, double *const *in,
 void gm_reference_causal_conv_grad_w(const struct gm_case *c, double *const *in, double *const *out)
 {
     const uint64_t n = c->inputs[0].desc.dims[2], taps = c->attrs[0];
-    clear(c, out, 0);
+    output_zero(c, out, 0);
     EACH(at, gm_tensor_count(&c->inputs[0].desc))
     {
         for (uint64_t lag = 0; lag < taps && (double)lag <= in[2][at / n]; lag++)
-            out[0][at % n * taps + taps - 1 - lag] += earlier(c, in, at, lag) * in[1][at];
+            out[0][at % n * taps + taps - 1 - lag] += lagged_input(c, in, at, lag) * in[1][at];
     }
 }
 
@@ -96,7 +96,7 @@ static void each_column(const struct gm_case *c, double *const *in, double *cons
                        .key_heads = c->attrs[1],
                        .value_dim = v[2] / c->attrs[0]};
     x.key_dim = c->inputs[0].desc.dims[2] / x.key_heads;
-    EACH(j, c->output_count) clear(c, out, (uint32_t)j);
+    EACH(j, c->output_count) output_zero(c, out, (uint32_t)j);
     EACH(n, v[0] * v[2])
     {
         x.batch = n / v[2];
@@ -111,7 +111,7 @@ struct place {
     uint64_t row, key, value, decay, beta;
 };
 
-static struct place place_of(const struct column *x, uint64_t t)
+static struct place token_indices(const struct column *x, uint64_t t)
 {
     const uint64_t row = x->batch * x->t_count + t;
     return (struct place){row,
@@ -135,7 +135,7 @@ static void forward(const struct gm_case *c, const struct column *x, double *con
     EACH(i, x->key_dim) s[i] = c->input_count > 5 ? in[5][state_at(x, 1, 0, i)] : 0;
     EACH(t, x->t_count)
     {
-        const struct place p = place_of(x, t);
+        const struct place p = token_indices(x, t);
         const double decay = in[4][p.row] == 0 ? 0 : exp(in[3][p.decay]);
         const double beta = exp(in[3][p.beta]);
         double e = in[2][p.value];
@@ -165,7 +165,7 @@ static void grad_v(const struct gm_case *c, const struct column *x, double *cons
     double d[DIM_MAX] = {0};
     (void)c;
     for (uint64_t t = x->t_count; t-- > 0;) {
-        const struct place p = place_of(x, t);
+        const struct place p = token_indices(x, t);
         if (ends_chunk(x, t))
             EACH(i, x->key_dim) out[1][dstate_at(x, t, i)] = d[i];
         EACH(i, x->key_dim) d[i] += in[0][p.key + i] * in[2][p.value];
@@ -183,14 +183,14 @@ static void grad_qk(const struct gm_case *c, const struct column *x, double *con
         double s = 0, d = 0;
         EACH(t, x->t_count)
         {
-            const struct place p = place_of(x, t);
+            const struct place p = token_indices(x, t);
             s = in[3][p.decay] * (t % CHUNK == 0 ? in[6][state_at(x, x->chunks, t / CHUNK, i)] : s);
             out[1][p.key + i] -= s * in[5][p.value];
             s += in[3][p.beta] * in[1][p.key + i] * in[2][p.value];
             out[0][p.key + i] += s * in[4][p.value];
         }
         for (uint64_t t = x->t_count; t-- > 0;) {
-            const struct place p = place_of(x, t);
+            const struct place p = token_indices(x, t);
             d = (ends_chunk(x, t) ? in[7][dstate_at(x, t, i)] : d) +
                 in[0][p.key + i] * in[4][p.value];
             out[1][p.key + i] += d * in[3][p.beta] * in[2][p.value];
@@ -213,12 +213,12 @@ static void grad_gates(const struct gm_case *c, const struct column *x, double *
         double d = in[7][dstate_at(x, first, i)];
         EACH(t, count)
         {
-            const struct place p = place_of(x, first + t);
+            const struct place p = token_indices(x, first + t);
             before[t] = in[3][p.decay] * s;
             s = before[t] + in[3][p.beta] * in[1][p.key + i] * in[2][p.value];
         }
         for (uint64_t t = count; t-- > 0;) {
-            const struct place p = place_of(x, first + t);
+            const struct place p = token_indices(x, first + t);
             d += in[0][p.key + i] * in[4][p.value] - in[1][p.key + i] * in[5][p.value];
             out[0][p.decay] += before[t] * d;
             out[0][p.beta] += i == 0 ? in[5][p.value] * in[2][p.value] : 0;

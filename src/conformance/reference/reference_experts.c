@@ -7,7 +7,7 @@
 
 /* Returns the rank of logit `e` in its row: 0 for the largest, with ties going to the lower
    index. */
-static uint64_t place_of(const double *x, uint64_t experts, uint64_t e)
+static uint64_t logit_rank(const double *x, uint64_t experts, uint64_t e)
 {
     uint64_t place = 0;
     for (uint64_t other = 0; other < experts; other++)
@@ -21,8 +21,8 @@ static double probability(const struct gm_case *c, const double *x, uint64_t e)
     const uint64_t counted = c->attrs[1] != 0 ? experts : c->attrs[0];
     double sum = 0;
     for (uint64_t other = 0; other < experts; other++)
-        sum += place_of(x, experts, other) < counted ? exp(x[other] - x[e]) : 0;
-    return place_of(x, experts, e) < counted ? 1 / sum : 0;
+        sum += logit_rank(x, experts, other) < counted ? exp(x[other] - x[e]) : 0;
+    return logit_rank(x, experts, e) < counted ? 1 / sum : 0;
 }
 
 void gm_reference_route(const struct gm_case *c, double *const *in, double *const *out)
@@ -30,7 +30,7 @@ void gm_reference_route(const struct gm_case *c, double *const *in, double *cons
     const uint64_t experts = gm_tensor_cols(&c->inputs[0].desc), k = c->attrs[0];
     for (uint64_t i = 0; i < gm_tensor_count(&c->inputs[0].desc); i++) {
         const uint64_t row = i / experts, e = i % experts;
-        const uint64_t place = place_of(in[0] + row * experts, experts, e);
+        const uint64_t place = logit_rank(in[0] + row * experts, experts, e);
         if (place >= k)
             continue;
         out[0][row * k + place] = probability(c, in[0] + row * experts, e);
@@ -45,7 +45,7 @@ void gm_reference_route_grad(const struct gm_case *c, double *const *in, double 
         const double *x = in[0] + row * experts;
         double *dx = out[0] + row * experts, mean = 0;
         for (uint64_t e = 0; e < experts; e++) {
-            const uint64_t place = place_of(x, experts, e);
+            const uint64_t place = logit_rank(x, experts, e);
             dx[e] = place < k ? in[1][row * k + place] : 0;
             mean += place < k ? dx[e] * probability(c, x, e) : 0;
         }

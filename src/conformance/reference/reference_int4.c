@@ -9,7 +9,7 @@ enum { BLOCK = GM_INT4_GROUP / 2 };
 
 static const double SCALE_MIN = 0x1p-126, SCALE_MAX = 0x1.fep31;
 
-static double element(const double *x, uint64_t count, uint64_t i)
+static double clamped_element(const double *x, uint64_t count, uint64_t i)
 {
     return i >= count || isnan(x[i]) ? 0 : fmax(-7 * SCALE_MAX, fmin(7 * SCALE_MAX, x[i]));
 }
@@ -23,7 +23,7 @@ static double scale_of(uint32_t field)
 
 /* Returns the bf16 bits of the smallest scale at which the largest 4-bit value, 7, reaches
    `top`. */
-static uint32_t field_for(double top)
+static uint32_t scale_bits_for(double top)
 {
     if (top < 7 * SCALE_MIN)
         return 0;
@@ -42,11 +42,11 @@ void gm_reference_pack_int4(const struct gm_case *c, double *const *in, double *
         double *group = out[0] + first / GM_INT4_GROUP * GM_INT4_GROUP_WORDS;
         double top = 0;
         for (uint64_t i = first; i < first + BLOCK; i++)
-            top = fmax(top, fabs(element(in[0], count, i)));
-        const uint32_t field = field_for(top);
+            top = fmax(top, fabs(clamped_element(in[0], count, i)));
+        const uint32_t field = scale_bits_for(top);
         group[0] += ldexp(field, first % GM_INT4_GROUP == 0 ? 0 : 16);
         for (uint64_t i = first; field != 0 && i < first + BLOCK; i++) {
-            const double code = nearbyint(element(in[0], count, i) / scale_of(field));
+            const double code = nearbyint(clamped_element(in[0], count, i) / scale_of(field));
             group[1 + i % GM_INT4_GROUP / 8] +=
                 ldexp(code < 0 ? code + 16 : code, (int)(i % 8) * 4);
         }

@@ -9,8 +9,8 @@ enum { TAPS_MAX = 16 };
 
 /* Checks what the convolution and its two gradients share: input 0 is (batch, tokens, channels),
    and input 2 holds the tokens' offsets. */
-static enum gm_status want_tokens(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                  struct gm_error *err)
+static enum gm_status token_inputs_check(const struct gm_op_desc *desc,
+                                         const struct gm_op_call *call, struct gm_error *err)
 {
     GM_TRY(gm_rule_want_dtype(desc, call, X, GM_DTYPE_F32, err));
     GM_TRY(gm_rule_want_rank(desc, call, X, 3, err));
@@ -18,11 +18,11 @@ static enum gm_status want_tokens(const struct gm_op_desc *desc, const struct gm
     return gm_rule_want_desc(desc, call, OFFSETS, &offsets, err);
 }
 
-static enum gm_status want_taps(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                struct gm_error *err)
+static enum gm_status taps_check(const struct gm_op_desc *desc, const struct gm_op_call *call,
+                                 struct gm_error *err)
 {
     const struct gm_tensor_desc *w = &call->inputs[W];
-    GM_TRY(want_tokens(desc, call, err));
+    GM_TRY(token_inputs_check(desc, call, err));
     GM_TRY(gm_rule_want_dtype(desc, call, W, GM_DTYPE_F32, err));
     uint64_t channels = call->inputs[X].dims[2];
     bool fits =
@@ -35,7 +35,7 @@ static enum gm_status infer_conv(const struct gm_op_call *call, struct gm_tensor
                                  struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_causal_conv;
-    GM_TRY(want_taps(desc, call, err));
+    GM_TRY(taps_check(desc, call, err));
     outputs[0] = outputs[1] = call->inputs[X];
     outputs[1].dims[1] = gm_tensor_cols(&call->inputs[W]) - 1;
     return call->input_count > PAST ? gm_rule_want_desc(desc, call, PAST, &outputs[1], err) : GM_OK;
@@ -45,14 +45,14 @@ static enum gm_status infer_grad_x(const struct gm_op_call *call, struct gm_tens
                                    struct gm_error *err)
 {
     outputs[0] = call->inputs[X];
-    return want_taps(&gm_op_desc_causal_conv_grad_x, call, err);
+    return taps_check(&gm_op_desc_causal_conv_grad_x, call, err);
 }
 
 static enum gm_status infer_grad_w(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                    struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_causal_conv_grad_w;
-    GM_TRY(want_tokens(desc, call, err));
+    GM_TRY(token_inputs_check(desc, call, err));
     GM_TRY(gm_rule_want_desc(desc, call, 1, &call->inputs[X], err));
     GM_TRY(gm_rule_want_attr(desc, call, 0, call->attrs[0] >= 2, err, "at least 2"));
     uint64_t dims[] = {call->inputs[X].dims[2], call->attrs[0]};

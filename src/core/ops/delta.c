@@ -13,8 +13,9 @@ enum { CHUNK_TOKENS = 64, HEAD_DIM_MAX = 256 }; /* as in kernels/num/delta.h */
 
 /* Checks that input `input` has the shape (batch, tokens, heads * D), with the first input's batch
    and tokens. */
-static enum gm_status want_heads(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                 uint32_t input, uint64_t heads, struct gm_error *err)
+static enum gm_status heads_shape_check(const struct gm_op_desc *desc,
+                                        const struct gm_op_call *call, uint32_t input,
+                                        uint64_t heads, struct gm_error *err)
 {
     assert(heads > 0);
     GM_TRY(gm_rule_want_dtype(desc, call, input, GM_DTYPE_F32, err));
@@ -28,16 +29,16 @@ static enum gm_status want_heads(const struct gm_op_desc *desc, const struct gm_
 
 /* Checks the first four inputs, which the delta rule and its gradients share: q, k, a tensor shaped
    like v, and one shaped like the gates. */
-static enum gm_status want_start(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                 struct gm_error *err)
+static enum gm_status shared_inputs_check(const struct gm_op_desc *desc,
+                                          const struct gm_op_call *call, struct gm_error *err)
 {
     uint64_t heads = call->attrs[HEADS], key_heads = call->attrs[KEY_HEADS];
     GM_TRY(gm_rule_want_attr(desc, call, HEADS, heads > 0, err, "at least 1"));
     GM_TRY(gm_rule_want_attr(desc, call, KEY_HEADS, key_heads > 0 && heads % key_heads == 0, err,
                              "a divisor of heads"));
-    GM_TRY(want_heads(desc, call, Q, key_heads, err));
+    GM_TRY(heads_shape_check(desc, call, Q, key_heads, err));
     GM_TRY(gm_rule_want_desc(desc, call, K, &call->inputs[Q], err));
-    GM_TRY(want_heads(desc, call, V, heads, err));
+    GM_TRY(heads_shape_check(desc, call, V, heads, err));
     struct gm_tensor_desc gates = gm_rule_with_cols(&call->inputs[Q], 2 * heads);
     return gm_rule_want_desc(desc, call, GATES, &gates, err);
 }
@@ -47,7 +48,7 @@ static uint64_t key_dim_of(const struct gm_op_call *call)
     return call->inputs[Q].dims[2] / call->attrs[KEY_HEADS];
 }
 
-static struct gm_tensor_desc checkpoints(const struct gm_op_call *call)
+static struct gm_tensor_desc checkpoints_desc(const struct gm_op_call *call)
 {
     const uint64_t *v = call->inputs[V].dims;
     uint64_t dims[] = {v[0], (v[1] + CHUNK_TOKENS - 1) / CHUNK_TOKENS,
@@ -59,11 +60,11 @@ static enum gm_status infer_rule(const struct gm_op_call *call, struct gm_tensor
                                  struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule;
-    GM_TRY(want_start(desc, call, err));
+    GM_TRY(shared_inputs_check(desc, call, err));
     struct gm_tensor_desc offsets = gm_tensor_desc_make(GM_DTYPE_U32, 2, call->inputs[Q].dims);
     GM_TRY(gm_rule_want_desc(desc, call, OFFSETS, &offsets, err));
     outputs[O] = outputs[E] = call->inputs[V];
-    outputs[STATES] = checkpoints(call);
+    outputs[STATES] = checkpoints_desc(call);
     const uint64_t *dims = outputs[STATES].dims;
     outputs[LAST] = gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){dims[0], dims[2], dims[3]});
     return call->input_count > STATE ? gm_rule_want_desc(desc, call, STATE, &outputs[LAST], err)
@@ -73,17 +74,17 @@ static enum gm_status infer_rule(const struct gm_op_call *call, struct gm_tensor
 static enum gm_status infer_grad_v(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                    struct gm_error *err)
 {
-    GM_TRY(want_start(&gm_op_desc_delta_rule_grad_v, call, err));
+    GM_TRY(shared_inputs_check(&gm_op_desc_delta_rule_grad_v, call, err));
     outputs[0] = call->inputs[V];
-    outputs[1] = checkpoints(call);
+    outputs[1] = checkpoints_desc(call);
     return GM_OK;
 }
 
 /* Checks the shapes of a gradient operation's last four inputs: do, dv, states and dstates. */
-static enum gm_status want_end(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                               struct gm_error *err)
+static enum gm_status gradient_inputs_check(const struct gm_op_desc *desc,
+                                            const struct gm_op_call *call, struct gm_error *err)
 {
-    struct gm_tensor_desc states = checkpoints(call);
+    struct gm_tensor_desc states = checkpoints_desc(call);
     for (uint32_t i = GRAD_DO; i < call->input_count; i++)
         GM_TRY(gm_rule_want_desc(desc, call, i, i < GRAD_STATES ? &call->inputs[V] : &states, err));
     return GM_OK;
@@ -93,21 +94,21 @@ static enum gm_status infer_grad_qk(const struct gm_op_call *call, struct gm_ten
                                     struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule_grad_qk;
-    GM_TRY(want_start(desc, call, err));
+    GM_TRY(shared_inputs_check(desc, call, err));
     outputs[0] = outputs[1] = call->inputs[Q];
-    return want_end(desc, call, err);
+    return gradient_inputs_check(desc, call, err);
 }
 
 static enum gm_status infer_grad_gates(const struct gm_op_call *call,
                                        struct gm_tensor_desc *outputs, struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule_grad_gates;
-    GM_TRY(want_start(desc, call, err));
+    GM_TRY(shared_inputs_check(desc, call, err));
     /* The output is a single column, so that an audit can check one element at a time. A tile of 16
        heads would need 4 MB of evidence. */
     outputs[0] = call->inputs[GATES];
     outputs[0].dims[outputs[0].rank++] = 1;
-    return want_end(desc, call, err);
+    return gradient_inputs_check(desc, call, err);
 }
 
 /* Each token costs 7 FLOPs per element of the state: the decay, and three multiply-adds. */
@@ -138,7 +139,7 @@ static uint64_t flops_grad_gates(const struct gm_op_call *call,
 
 /* Converts the gates from logarithms to decays and betas. The decay is +0 at a sample's first
    token. */
-static gm_value factors_of(const struct gm_grad *grad)
+static gm_value gate_factors_add(const struct gm_grad *grad)
 {
     const gm_value *in = grad->node->inputs;
     uint64_t heads = grad->node->attrs[HEADS];
@@ -156,7 +157,7 @@ static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
     GM_TRY(gm_rule_first_output_only(grad, err));
     if (grad->node->input_count > STATE)
         return gm_error_set(err, GM_UNSUPPORTED, "delta_rule: it has no gradient with a state");
-    gm_value d_o = grad->output_gradients[O], factors = factors_of(grad);
+    gm_value d_o = grad->output_gradients[O], factors = gate_factors_add(grad);
     gm_value dv = gm_builder_node(grad->builder, GM_OP_DELTA_RULE_GRAD_V, 4,
                                   (gm_value[]){in[Q], in[K], d_o, factors}, attrs, 0, NULL);
     if (dv == GM_VALUE_NONE)

@@ -8,8 +8,8 @@
 
 enum { ROUTE_K, ROUTE_ALL };
 
-static enum gm_status want_logits(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                  struct gm_error *err)
+static enum gm_status logits_check(const struct gm_op_desc *desc, const struct gm_op_call *call,
+                                   struct gm_error *err)
 {
     const uint64_t experts = gm_tensor_cols(&call->inputs[0]), k = call->attrs[ROUTE_K];
     GM_TRY(gm_rule_want_f32(desc, call, err));
@@ -22,7 +22,7 @@ static enum gm_status want_logits(const struct gm_op_desc *desc, const struct gm
 static enum gm_status infer_route(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                   struct gm_error *err)
 {
-    GM_TRY(want_logits(&gm_op_desc_route, call, err));
+    GM_TRY(logits_check(&gm_op_desc_route, call, err));
     outputs[0] = outputs[1] = gm_rule_with_cols(&call->inputs[0], call->attrs[ROUTE_K]);
     outputs[1].dtype = GM_DTYPE_U32;
     return GM_OK;
@@ -32,7 +32,7 @@ static enum gm_status infer_route_grad(const struct gm_op_call *call,
                                        struct gm_tensor_desc *outputs, struct gm_error *err)
 {
     const struct gm_tensor_desc weights = gm_rule_with_cols(&call->inputs[0], call->attrs[ROUTE_K]);
-    GM_TRY(want_logits(&gm_op_desc_route_grad, call, err));
+    GM_TRY(logits_check(&gm_op_desc_route_grad, call, err));
     outputs[0] = call->inputs[0];
     return gm_rule_want_desc(&gm_op_desc_route_grad, call, 1, &weights, err);
 }
@@ -90,8 +90,8 @@ enum { ROWS_MAX = 1 << 30, SIDE_MAX = 1 << 17 };
 
 /* Checks a tensor that has one element per chosen expert: it has at most GM_EXPERTS_CHOSEN_MAX
    columns, and a rank that allows one more dimension. */
-static enum gm_status want_choices(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                   uint32_t input, struct gm_error *err)
+static enum gm_status choices_check(const struct gm_op_desc *desc, const struct gm_op_call *call,
+                                    uint32_t input, struct gm_error *err)
 {
     const struct gm_tensor_desc *x = &call->inputs[input];
     return gm_rule_want(desc, call, input,
@@ -102,7 +102,8 @@ static enum gm_status want_choices(const struct gm_op_desc *desc, const struct g
 }
 
 /* Returns the f32 shape that has a row of `cols` elements for each element of `choices`. */
-static struct gm_tensor_desc row_for_each(const struct gm_tensor_desc *choices, uint64_t cols)
+static struct gm_tensor_desc per_choice_rows_desc(const struct gm_tensor_desc *choices,
+                                                  uint64_t cols)
 {
     struct gm_tensor_desc out = gm_tensor_desc_make(GM_DTYPE_F32, choices->rank, choices->dims);
     out.dims[out.rank++] = cols;
@@ -118,7 +119,7 @@ static enum gm_status infer_matmul(const struct gm_op_call *call, struct gm_tens
     const uint64_t experts = call->attrs[EXPERTS];
     GM_TRY(gm_rule_want_dtype(desc, call, A, GM_DTYPE_F32, err));
     GM_TRY(gm_rule_want_dtype(desc, call, INDEX, GM_DTYPE_U32, err));
-    GM_TRY(want_choices(desc, call, INDEX, err));
+    GM_TRY(choices_check(desc, call, INDEX, err));
     if (!gm_dtype_is_quant(w->dtype))
         GM_TRY(gm_rule_want_weights(desc, call, W, err));
     GM_TRY(gm_rule_want_rank(desc, call, W, 2, err));
@@ -131,7 +132,7 @@ static enum gm_status infer_matmul(const struct gm_op_call *call, struct gm_tens
     GM_TRY(
         gm_rule_want(desc, call, A, gm_tensor_cols(a) == terms, err, "%" PRIu64 " columns", terms));
     const uint64_t rows = gm_tensor_rows(a);
-    outputs[0] = row_for_each(index, n);
+    outputs[0] = per_choice_rows_desc(index, n);
     return gm_rule_want(desc, call, A,
                         rows == gm_tensor_rows(index) || rows == gm_tensor_count(index), err,
                         "a row for each row of the index, or for each of its elements");
@@ -183,7 +184,7 @@ static enum gm_status infer_sum(const struct gm_op_call *call, struct gm_tensor_
     const struct gm_op_desc *desc = &gm_op_desc_weighted_sum;
     const struct gm_tensor_desc *x = &call->inputs[0], *w = &call->inputs[1];
     GM_TRY(gm_rule_want_f32(desc, call, err));
-    GM_TRY(want_choices(desc, call, 1, err));
+    GM_TRY(choices_check(desc, call, 1, err));
     outputs[0] = gm_rule_with_cols(w, gm_tensor_cols(x));
     return gm_rule_want(desc, call, 0, gm_tensor_rows(x) == gm_tensor_count(w), err,
                         "a row for each weight");
@@ -196,8 +197,8 @@ static enum gm_status infer_sum_grad_x(const struct gm_op_call *call,
     const struct gm_tensor_desc *w = &call->inputs[0];
     const struct gm_tensor_desc dy = gm_rule_with_cols(w, gm_tensor_cols(&call->inputs[1]));
     GM_TRY(gm_rule_want_f32(desc, call, err));
-    GM_TRY(want_choices(desc, call, 0, err));
-    outputs[0] = row_for_each(w, gm_tensor_cols(&dy));
+    GM_TRY(choices_check(desc, call, 0, err));
+    outputs[0] = per_choice_rows_desc(w, gm_tensor_cols(&dy));
     return gm_rule_want_desc(desc, call, 1, &dy, err);
 }
 

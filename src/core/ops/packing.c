@@ -2,8 +2,8 @@
    attention may see. */
 #include "core/ops/rules.h"
 
-static enum gm_status want_rows(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                struct gm_error *err)
+static enum gm_status packed_rows_check(const struct gm_op_desc *desc,
+                                        const struct gm_op_call *call, struct gm_error *err)
 {
     GM_TRY(gm_rule_want_dtype(desc, call, 0, GM_DTYPE_U32, err));
     GM_TRY(gm_rule_want_rank(desc, call, 0, 2, err));
@@ -15,14 +15,14 @@ static enum gm_status infer_unpack(const struct gm_op_call *call, struct gm_tens
                                    struct gm_error *err)
 {
     outputs[0] = outputs[1] = call->inputs[0];
-    return want_rows(&gm_op_desc_unpack, call, err);
+    return packed_rows_check(&gm_op_desc_unpack, call, err);
 }
 
 static enum gm_status infer_first_keys(const struct gm_op_call *call,
                                        struct gm_tensor_desc *outputs, struct gm_error *err)
 {
     outputs[0] = call->inputs[0];
-    return want_rows(&gm_op_desc_first_keys, call, err);
+    return packed_rows_check(&gm_op_desc_first_keys, call, err);
 }
 
 const struct gm_op_desc gm_op_desc_unpack = {

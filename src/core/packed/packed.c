@@ -131,8 +131,9 @@ struct gm_packed_writer gm_packed_writer_begin(const struct gm_packed_shape *sha
 
 /* Returns the index of this token in the list of distinct tokens, and adds it there unless it is
    part of a shared prefix. */
-static uint32_t token_share(struct gm_packed_writer *writer,
-                            const struct gm_packed_sequence *sequence, uint32_t offset, uint32_t id)
+static uint32_t distinct_token_index(struct gm_packed_writer *writer,
+                                     const struct gm_packed_sequence *sequence, uint32_t offset,
+                                     uint32_t id)
 {
     if (offset < sequence->common) {
         const uint32_t number = gm_load_u32(x_at(writer, sequence->like + offset)) & ~BEGINS;
@@ -169,7 +170,7 @@ void gm_packed_writer_add(struct gm_packed_writer *writer,
     for (uint32_t i = 0; i < sequence->length; i++) {
         const uint32_t position = sequence->position + i;
         const uint32_t id = gm_load_u32(sequence->tokens + (size_t)WORD_BYTES * i);
-        const uint32_t word = shares ? token_share(writer, sequence, i, id) : id;
+        const uint32_t word = shares ? distinct_token_index(writer, sequence, i, id) : id;
         gm_store_u32(x_at(writer, position), i == 0 ? word | BEGINS : word);
         target_add(writer, shares ? word : position,
                    gm_load_u32(sequence->targets + (size_t)WORD_BYTES * i));
@@ -179,23 +180,23 @@ void gm_packed_writer_add(struct gm_packed_writer *writer,
 
 /* ---- reading ---- */
 
-static gm_value zeros(struct gm_builder *builder, uint64_t count)
+static gm_value zeros_node(struct gm_builder *builder, uint64_t count)
 {
     return gm_builder_node(builder, GM_OP_IOTA, 0, NULL, (uint64_t[]){1}, 1, &count);
 }
 
-static gm_value filled(struct gm_builder *builder, float value, uint64_t rows, uint64_t cols)
+static gm_value fill_node(struct gm_builder *builder, float value, uint64_t rows, uint64_t cols)
 {
     return gm_builder_node(builder, GM_OP_FILL, 0, NULL, (uint64_t[]){gm_attr_from_f32(value)}, 2,
                            (uint64_t[]){rows, cols});
 }
 
-static gm_value matrix(struct gm_builder *builder, gm_value x, uint64_t rows, uint64_t cols)
+static gm_value reshape_node(struct gm_builder *builder, gm_value x, uint64_t rows, uint64_t cols)
 {
     return gm_builder_node(builder, GM_OP_RESHAPE, 1, &x, NULL, 2, (uint64_t[]){rows, cols});
 }
 
-static gm_value joined(struct gm_builder *builder, gm_value left, gm_value right)
+static gm_value concat_node(struct gm_builder *builder, gm_value left, gm_value right)
 {
     return gm_builder_node(builder, GM_OP_CONCAT_COLS, 2, (gm_value[]){left, right}, NULL, 0, NULL);
 }
@@ -203,29 +204,29 @@ static gm_value joined(struct gm_builder *builder, gm_value left, gm_value right
 /* Returns the argmax of each row of x, or x's width where all numbers are below 1/2. */
 static gm_value column_find(struct gm_builder *builder, gm_value x, uint64_t rows)
 {
-    x = joined(builder, x, filled(builder, 0.5F, rows, 1));
+    x = concat_node(builder, x, fill_node(builder, 0.5F, rows, 1));
     return gm_builder_node(builder, GM_OP_ARGMAX, 1, &x, NULL, 0, NULL);
 }
 
 /* Extracts `count` blocks of `size` words, the first at `start` and each further one after a gap of
    SKIPPED words. Words of `limit` or more become "no target". */
-static gm_value blocks_take(struct gm_builder *builder, gm_value words, uint64_t start,
-                            uint64_t count, uint64_t size, uint64_t limit)
+static gm_value blocks_extract(struct gm_builder *builder, gm_value words, uint64_t start,
+                               uint64_t count, uint64_t size, uint64_t limit)
 {
     /* This builds the constant size + 1, the count that answer_rows needs before the first
        block. */
-    gm_value front = column_find(builder, filled(builder, 0, 1, size + 1), 1);
-    front = joined(builder, front, zeros(builder, SKIPPED - start - 1));
+    gm_value front = column_find(builder, fill_node(builder, 0, 1, size + 1), 1);
+    front = concat_node(builder, front, zeros_node(builder, SKIPPED - start - 1));
     gm_value inputs[2];
-    inputs[0] = matrix(builder, joined(builder, front, words), count, SKIPPED + size);
-    inputs[1] = zeros(builder, count * size);
+    inputs[0] = reshape_node(builder, concat_node(builder, front, words), count, SKIPPED + size);
+    inputs[1] = zeros_node(builder, count * size);
     const gm_value rows =
         gm_builder_node(builder, GM_OP_ANSWER_ROWS, 2, inputs, (uint64_t[]){limit, 0}, 0, NULL);
     return rows == GM_VALUE_NONE ? rows : rows + 1;
 }
 
-static gm_value list_take(struct gm_builder *builder, const struct gm_packed_shape *shape,
-                          gm_value y, enum list list)
+static gm_value list_extract(struct gm_builder *builder, const struct gm_packed_shape *shape,
+                             gm_value y, enum list list)
 {
     if (shape->distinct > 0) {
         const uint64_t end =
@@ -233,8 +234,8 @@ static gm_value list_take(struct gm_builder *builder, const struct gm_packed_sha
         const uint64_t range[] = {list_start(shape, list), end - list_start(shape, list)};
         return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &y, range, 0, NULL);
     }
-    y = joined(builder, y, zeros(builder, block_start(list) + BLOCK));
-    return blocks_take(builder, y, block_start(list), shape->head / BLOCK + 1, BLOCK, INT32_MAX);
+    y = concat_node(builder, y, zeros_node(builder, block_start(list) + BLOCK));
+    return blocks_extract(builder, y, block_start(list), shape->head / BLOCK + 1, BLOCK, INT32_MAX);
 }
 
 static gm_value field_add(struct gm_builder *builder, const char *name, uint64_t rows,
@@ -250,7 +251,7 @@ static struct gm_packed_inputs fields_read(struct gm_builder *builder,
 {
     const uint64_t y_words = gm_packed_y_words(shape);
     y = gm_builder_node(builder, GM_OP_RESHAPE, 1, &y, NULL, 1, &y_words);
-    struct gm_packed_inputs inputs = {.x = matrix(builder, x, shape->rows, shape->length),
+    struct gm_packed_inputs inputs = {.x = reshape_node(builder, x, shape->rows, shape->length),
                                       .targets = y,
                                       .positions = GM_VALUE_NONE,
                                       .sequences = GM_VALUE_NONE,
@@ -260,17 +261,20 @@ static struct gm_packed_inputs fields_read(struct gm_builder *builder,
                                       .reaches = GM_VALUE_NONE,
                                       .longest = shape->longest};
     if (shape->head > 0) {
-        inputs.targets = list_take(builder, shape, y, TARGETS);
-        inputs.positions = list_take(builder, shape, y, POSITIONS);
+        inputs.targets = list_extract(builder, shape, y, TARGETS);
+        inputs.positions = list_extract(builder, shape, y, POSITIONS);
     }
     if (shape->pairs > 0)
-        inputs.sequences = list_take(builder, shape, y, SEQUENCES);
+        inputs.sequences = list_extract(builder, shape, y, SEQUENCES);
     if (shape->distinct > 0) {
-        inputs.ids = matrix(builder, list_take(builder, shape, y, IDS), 1, shape->distinct);
-        inputs.offsets = matrix(builder, list_take(builder, shape, y, OFFSETS), 1, shape->distinct);
-        inputs.origins = matrix(builder, list_take(builder, shape, y, ORIGINS), 1, shape->distinct);
-        inputs.reaches =
-            matrix(builder, list_take(builder, shape, y, REACHES), shape->rows, shape->length);
+        inputs.ids =
+            reshape_node(builder, list_extract(builder, shape, y, IDS), 1, shape->distinct);
+        inputs.offsets =
+            reshape_node(builder, list_extract(builder, shape, y, OFFSETS), 1, shape->distinct);
+        inputs.origins =
+            reshape_node(builder, list_extract(builder, shape, y, ORIGINS), 1, shape->distinct);
+        inputs.reaches = reshape_node(builder, list_extract(builder, shape, y, REACHES),
+                                      shape->rows, shape->length);
     }
     return inputs;
 }
@@ -303,10 +307,10 @@ gm_value gm_packed_pair_targets(struct gm_builder *builder, const struct gm_pack
                                 gm_value sequences)
 {
     const uint64_t pairs = shape->pairs;
-    const gm_value inputs[] = {sequences, filled(builder, 1, gm_packed_head_tokens(shape), 1)};
+    const gm_value inputs[] = {sequences, fill_node(builder, 1, gm_packed_head_tokens(shape), 1)};
     gm_value named =
         gm_builder_node(builder, GM_OP_EMBEDDING_GRAD, 2, inputs, (uint64_t[]){2 * pairs}, 0, NULL);
-    named = matrix(builder, named, pairs, 2);
+    named = reshape_node(builder, named, pairs, 2);
     named = gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &named, (uint64_t[]){1, 1}, 0, NULL);
-    return blocks_take(builder, column_find(builder, named, pairs), 0, 1, pairs, 1);
+    return blocks_extract(builder, column_find(builder, named, pairs), 0, 1, pairs, 1);
 }

@@ -103,8 +103,8 @@ static bool is_known(struct gm_blob_store *store, const struct gm_hash *name, bo
 
 /* Adds a verified file to the table as a complete blob. The caller holds store->naming, and has
    checked that the blob is new. */
-static void whole_enter(struct gm_blob_store *store, const struct gm_hash *root,
-                        uint64_t size_bytes)
+static void complete_blob_register(struct gm_blob_store *store, const struct gm_hash *root,
+                                   uint64_t size_bytes)
 {
     (void)pthread_mutex_lock(&store->lock);
     struct gm_blob_entry *entry = gm_blob_table_find(&store->table, root);
@@ -126,8 +126,8 @@ static void whole_enter(struct gm_blob_store *store, const struct gm_hash *root,
 
 /* Adds a verified pack file and its blobs to the table, except blobs that are being uploaded. The
    caller holds store->naming, and has checked that the pack is new. */
-static void pack_enter(struct gm_blob_store *store, const struct gm_hash *name, uint64_t size_bytes,
-                       struct gm_bytes list)
+static void pack_register(struct gm_blob_store *store, const struct gm_hash *name,
+                          uint64_t size_bytes, struct gm_bytes list)
 {
     uint64_t offset_bytes = list.size_bytes;
     (void)pthread_mutex_lock(&store->lock);
@@ -156,7 +156,7 @@ static void pack_enter(struct gm_blob_store *store, const struct gm_hash *name, 
 
 /* Returns a fingerprint of the file's metadata, which changes when the file is written or
    replaced. */
-static uint64_t stamp_of(const struct gm_file_info *info)
+static uint64_t file_fingerprint(const struct gm_file_info *info)
 {
     const uint64_t facts[] = {info->id.number, info->size_bytes, info->changed_ns};
     return gm_load_u64(gm_blake3(facts, sizeof facts).bytes);
@@ -171,7 +171,7 @@ static void file_adopt(const struct scan *scan, struct gm_file *opened, const ch
     struct gm_buf list;
     bool wrong = false;
     if (gm_file_info(opened, &info, NULL) != GM_OK || info.kind != GM_KIND_FILE ||
-        *rejected == stamp_of(&info))
+        *rejected == file_fingerprint(&info))
         return;
     const uint64_t size_bytes = info.size_bytes;
     gm_buf_init(&list, SIZE_MAX);
@@ -179,16 +179,16 @@ static void file_adopt(const struct scan *scan, struct gm_file *opened, const ch
                                   pack_has_hashes(scan, opened, gm_buf_view(&list), &wrong)
                             : range_has_hash(scan, opened, 0, size_bytes, name, &wrong);
     if (wrong)
-        *rejected = stamp_of(&info);
+        *rejected = file_fingerprint(&info);
     /* The store may have written or removed a file of this name meanwhile. */
     (void)pthread_mutex_lock(&store->naming);
     if (right && !is_known(store, name, pack) &&
         gm_dir_file_info(store->dir, file, &named, NULL) == GM_OK &&
         named.id.number == info.id.number) {
         if (pack)
-            pack_enter(store, name, size_bytes, gm_buf_view(&list));
+            pack_register(store, name, size_bytes, gm_buf_view(&list));
         else
-            whole_enter(store, name, size_bytes);
+            complete_blob_register(store, name, size_bytes);
     }
     (void)pthread_mutex_unlock(&store->naming);
     gm_buf_fini(&list);
@@ -196,7 +196,7 @@ static void file_adopt(const struct scan *scan, struct gm_file *opened, const ch
 
 /* Adopts the file if it is a blob or pack that the store does not know. An unreadable one is tried
    again by the next scan. */
-static enum gm_status file_look(const struct scan *scan, const char *file)
+static enum gm_status file_scan(const struct scan *scan, const char *file)
 {
     char hex[GM_HASH_HEX_SIZE];
     struct gm_hash name;
@@ -223,8 +223,8 @@ static enum gm_status file_look(const struct scan *scan, const char *file)
 /* ---- the folder ---- */
 
 /* Visits all files even if some fail. */
-static enum gm_status folder_each(const struct scan *scan,
-                                  enum gm_status (*visit)(const struct scan *, const char *))
+static enum gm_status folder_files_visit(const struct scan *scan,
+                                         enum gm_status (*visit)(const struct scan *, const char *))
 {
     struct gm_names names;
     enum gm_status status = gm_dir_names(scan->store->dir, &names, scan->err);
@@ -256,7 +256,7 @@ static enum gm_status file_copy(const struct scan *scan, struct gm_file *opened,
 
 /* Copies a file from the store's old folder into the new one at the same path, unless it is already
    there. */
-static enum gm_status file_carry(const struct scan *scan, const char *file)
+static enum gm_status file_migrate(const struct scan *scan, const char *file)
 {
     struct gm_file_info info, there;
     enum gm_status status = GM_OK;
@@ -292,7 +292,7 @@ static bool is_receiving(struct gm_blob_store *store)
 /* Switches the store to a new folder that has been mounted or moved to its path, since the open
    handle still refers to the old one. Uploads in progress write to the old folder, so the switch is
    left for a scan that finds none. */
-static enum gm_status folder_follow(const struct scan *scan)
+static enum gm_status replaced_folder_switch(const struct scan *scan)
 {
     struct gm_blob_store *store = scan->store;
     struct gm_file_info old, now;
@@ -302,7 +302,7 @@ static enum gm_status folder_follow(const struct scan *scan)
     (void)pthread_mutex_lock(&store->naming);
     if (gm_dir_info(named, &now, NULL) == GM_OK && gm_dir_info(store->dir, &old, NULL) == GM_OK &&
         !gm_file_id_equal(now.id, old.id) && !is_receiving(store)) {
-        status = old.name_count == 0 ? GM_OK : folder_each(scan, file_carry);
+        status = old.name_count == 0 ? GM_OK : folder_files_visit(scan, file_migrate);
         if (status == GM_OK && !is_stopped(scan))
             status = gm_dir_redirect(store->dir, named, scan->err);
     }
@@ -317,9 +317,9 @@ enum gm_status gm_blob_store_rescan(struct gm_blob_store *store, const atomic_bo
     const struct scan scan = {store, stop, gm_mem_new(READ_BYTES, 1), err};
     if (scan.room == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", store->folder);
-    enum gm_status status = folder_follow(&scan);
+    enum gm_status status = replaced_folder_switch(&scan);
     if (status == GM_OK)
-        status = folder_each(&scan, file_look);
+        status = folder_files_visit(&scan, file_scan);
     gm_mem_free(scan.room);
     return status;
 }

@@ -14,7 +14,7 @@ struct variant {
 
 /* Returns whether a word of a file name just numbers a shard, as in "-00001-of-00004", "_b" and
    ".part3". */
-static bool numbers_shard(const char *word, size_t size)
+static bool is_shard_number(const char *word, size_t size)
 {
     return size == 1 || strcspn(word, "0123456789") < size || word_is(word, size, "part") ||
            word_is(word, size, "shard") || word_is(word, size, "chunk");
@@ -49,7 +49,7 @@ static struct variant variant_of(const struct file *file)
     while (end < file->extension && *end != '/') {
         const char *next = end + strspn(end, "-_. ");
         const size_t size = strcspn(next, "-_. /");
-        if (size == 0 || numbers_shard(next, size))
+        if (size == 0 || is_shard_number(next, size))
             break;
         end = next + size;
     }
@@ -62,7 +62,7 @@ static struct variant variant_of(const struct file *file)
 
 /* Returns whether the file belongs to a named split that is a candidate for `use`. Text documents
    never do, since their folders may have any names. */
-static bool competes(const struct file *file, enum gm_file_use use)
+static bool is_candidate_split(const struct file *file, enum gm_file_use use)
 {
     return file->has_records && file->use == use && file->split != GM_USE_NONE;
 }
@@ -75,7 +75,7 @@ static bool names_list(const struct listing *list, enum gm_file_use use, bool co
     char seen[4 * GM_SPLIT_NAME_CHARS] = "\n", line[GM_SPLIT_NAME_CHARS + 2];
     size_t count = 0;
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
-        if (use != GM_USE_NONE ? !competes(file, use) : !file->has_records)
+        if (use != GM_USE_NONE ? !is_candidate_split(file, use) : !file->has_records)
             continue;
         const struct variant variant = variant_of(file);
         const char *name = !configs                    ? variant.split
@@ -105,7 +105,7 @@ static bool is_named(const struct file *file, bool config, const char *name)
 
 /* Applies the config that the user named, by excluding all others, or if `config` is false, makes
    the named split the only one for the caller's use. */
-static enum gm_status named_take(struct listing *list, bool config, struct gm_error *err)
+static enum gm_status user_choice_apply(struct listing *list, bool config, struct gm_error *err)
 {
     const char *name = config ? list->choice->config : list->choice->split;
     char names[2 * GM_SPLIT_NAME_CHARS] = "";
@@ -129,8 +129,8 @@ static enum gm_status named_take(struct listing *list, bool config, struct gm_er
                                 names[0] != '\0' ? "; it has " : "", names);
 }
 
-static enum gm_status rivals_refuse(const struct listing *list, enum gm_file_use use,
-                                    struct gm_error *err)
+static enum gm_status ambiguous_splits_refuse(const struct listing *list, enum gm_file_use use,
+                                              struct gm_error *err)
 {
     for (int configs = 1; configs >= 0; configs--) {
         char names[2 * GM_SPLIT_NAME_CHARS] = "";
@@ -144,18 +144,18 @@ static enum gm_status rivals_refuse(const struct listing *list, enum gm_file_use
     return GM_OK;
 }
 
-static const struct file *first_of(const struct listing *list, enum gm_file_use use)
+static const struct file *first_candidate_file(const struct listing *list, enum gm_file_use use)
 {
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
-        if (competes(file, use))
+        if (is_candidate_split(file, use))
             return file;
     }
     return NULL;
 }
 
 /* Keeps the split of this use that is most like `leader`, as "test_sft" is like "train_sft". */
-static void follower_keep(struct listing *list, enum gm_file_use use, const struct variant *leader,
-                          char name[static GM_SPLIT_NAME_CHARS])
+static void matching_split_keep(struct listing *list, enum gm_file_use use,
+                                const struct variant *leader, char name[static GM_SPLIT_NAME_CHARS])
 {
     struct variant best = {{0}, {0}, {0}};
     int most = -1;
@@ -163,14 +163,14 @@ static void follower_keep(struct listing *list, enum gm_file_use use, const stru
         const struct variant own = variant_of(file);
         const int likeness =
             2 * (strcmp(own.config, leader->config) == 0) + (strcmp(own.rest, leader->rest) == 0);
-        if (competes(file, use) && likeness > most) {
+        if (is_candidate_split(file, use) && likeness > most) {
             most = likeness;
             best = own;
         }
     }
     for (struct file *file = list->files; file < list->files + list->count; file++) {
         const struct variant own = variant_of(file);
-        if (!competes(file, use) ||
+        if (!is_candidate_split(file, use) ||
             (strcmp(own.config, best.config) == 0 && strcmp(own.split, best.split) == 0))
             continue;
         file->use = GM_USE_NONE;
@@ -185,19 +185,20 @@ enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *o
 {
     enum gm_file_use use = list->choice->use;
     bool mixed = list->folder || list->choice->split != NULL;
-    GM_TRY(named_take(list, true, err));
-    GM_TRY(named_take(list, false, err));
+    GM_TRY(user_choice_apply(list, true, err));
+    GM_TRY(user_choice_apply(list, false, err));
     for (size_t i = 1; i < list->count; i++)
         mixed |= list->files[i].use != list->files[0].use;
-    if (use == GM_USE_TEST && list->choice->split == NULL && first_of(list, use) == NULL)
+    if (use == GM_USE_TEST && list->choice->split == NULL &&
+        first_candidate_file(list, use) == NULL)
         use = GM_USE_VALIDATION;
-    const struct file *first = first_of(list, use);
+    const struct file *first = first_candidate_file(list, use);
     if (!mixed)
         return GM_OK;
-    GM_TRY(rivals_refuse(list, use, err));
+    GM_TRY(ambiguous_splits_refuse(list, use, err));
     const struct variant leader =
         first != NULL ? variant_of(first) : (struct variant){{0}, {0}, {0}};
     for (enum gm_file_use other = GM_USE_TRAINING; other < GM_USE_COUNT; other++)
-        follower_keep(list, other, &leader, out->of[other].name);
+        matching_split_keep(list, other, &leader, out->of[other].name);
     return GM_OK;
 }

@@ -31,18 +31,19 @@ static const struct {
     {"SQLite format 3", 15, "a database: save its texts as JSON lines"},
 };
 
-static bool raw_has(const struct gm_text_file *text, size_t at, const char *mark, size_t size)
+static bool raw_bytes_match(const struct gm_text_file *text, size_t at, const char *mark,
+                            size_t size)
 {
     return text->raw.size_bytes >= at + size && memcmp(text->raw.data + at, mark, size) == 0;
 }
 
-static enum gm_status kind_check(const struct gm_text_file *text, struct gm_error *err)
+static enum gm_status file_type_check(const struct gm_text_file *text, struct gm_error *err)
 {
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        if (raw_has(text, 0, others[i].begins, others[i].size))
+        if (raw_bytes_match(text, 0, others[i].begins, others[i].size))
             return gm_error_set(err, GM_INVALID, "%s: is %s", text->file.path, others[i].what);
     }
-    if (raw_has(text, TAR_MARK_AT - 1, "\0ustar", 6))
+    if (raw_bytes_match(text, TAR_MARK_AT - 1, "\0ustar", 6))
         return gm_error_set(err, GM_INVALID, "%s: is a tar archive (tar -xf unpacks it)",
                             text->file.path);
     return GM_OK;
@@ -54,7 +55,7 @@ static void raw_drop(struct gm_text_file *text, size_t size)
     text->raw.size_bytes -= size;
 }
 
-static void mark_take(struct gm_text_file *text)
+static void byte_order_mark_take(struct gm_text_file *text)
 {
     const uint8_t *raw = text->raw.data;
     const size_t size = text->raw.size_bytes;
@@ -87,7 +88,7 @@ static enum gm_status raw_fill(struct gm_text_file *text, struct gm_error *err)
 static enum gm_status first_fill(struct gm_text_file *text, struct gm_error *err)
 {
     GM_TRY(raw_fill(text, err));
-    if (!raw_has(text, 0, "\x1f\x8b", 2))
+    if (!raw_bytes_match(text, 0, "\x1f\x8b", 2))
         return GM_OK;
     GM_TRY(gm_gzip_new(gm_buf_view(&text->raw), &text->gzip, err));
     text->raw.size_bytes = text->read_bytes = 0;
@@ -101,12 +102,12 @@ enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path, st
     GM_TRY(gm_source_file_open(&text->file, path, err));
     enum gm_status status = first_fill(text, err);
     if (status == GM_OK)
-        status = kind_check(text, err);
+        status = file_type_check(text, err);
     if (status != GM_OK) {
         gm_text_file_close(text);
         return status;
     }
-    mark_take(text);
+    byte_order_mark_take(text);
     return GM_OK;
 }
 
@@ -125,11 +126,10 @@ static uint64_t offset_of(const struct gm_text_file *text, size_t at)
 
 /* ---- UTF-8 ---- */
 
-static enum gm_status narrow_take(struct gm_text_file *text, struct gm_buf *out,
-                                  struct gm_error *err)
+static enum gm_status utf8_take(struct gm_text_file *text, struct gm_buf *out, struct gm_error *err)
 {
     const struct gm_bytes raw = gm_buf_view(&text->raw);
-    const size_t size = gm_utf8_prefix(raw);
+    const size_t size = gm_utf8_valid_prefix_bytes(raw);
     const uint8_t *zero = size == 0 ? NULL : memchr(raw.data, 0, size);
     if (zero != NULL)
         return gm_error_set(err, GM_INVALID,
@@ -158,7 +158,8 @@ static uint32_t unit_at(const struct gm_text_file *text, size_t at)
     return (uint32_t)raw[!text->big] << 8 | raw[text->big];
 }
 
-static enum gm_status wide_take(struct gm_text_file *text, struct gm_buf *out, struct gm_error *err)
+static enum gm_status utf16_take(struct gm_text_file *text, struct gm_buf *out,
+                                 struct gm_error *err)
 {
     const size_t size = text->raw.size_bytes;
     size_t at = 0;
@@ -187,7 +188,7 @@ static enum gm_status wide_take(struct gm_text_file *text, struct gm_buf *out, s
 /* ---- line endings, in either encoding ---- */
 
 /* Turns "\r\n" into "\n". A final "\r" is held back until the next piece is read. */
-static void line_ends_mend(struct gm_text_file *text, struct gm_buf *out, size_t from)
+static void line_endings_normalize(struct gm_text_file *text, struct gm_buf *out, size_t from)
 {
     size_t to = from;
     for (size_t at = from; at < out->size_bytes; at++) {
@@ -211,10 +212,10 @@ enum gm_status gm_text_file_read(struct gm_text_file *text, struct gm_buf *out,
         return GM_OK;
     if (text->carriage)
         gm_buf_append(out, "\r", 1);
-    GM_TRY(text->wide ? wide_take(text, out, err) : narrow_take(text, out, err));
+    GM_TRY(text->wide ? utf16_take(text, out, err) : utf8_take(text, out, err));
     if (out->status != GM_OK)
         return gm_error_set(err, out->status, "%s: a part of it is too long for memory",
                             text->file.path);
-    line_ends_mend(text, out, from);
+    line_endings_normalize(text, out, from);
     return GM_OK;
 }

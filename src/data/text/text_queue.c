@@ -106,7 +106,7 @@ static enum gm_status oldest_take(struct gm_text_queue *queue, struct gm_error *
     slot->done = false;
     (void)pthread_mutex_unlock(&queue->lock);
     if (item->record != NULL && item->error.status == GM_OK)
-        status = gm_record_reader_adopt(queue->reader, slot->reader, err);
+        status = gm_record_reader_notes_merge(queue->reader, slot->reader, err);
     if (status == GM_OK)
         status = queue->take(queue->ctx, item, err);
     if (status != GM_OK && item->record != NULL)
@@ -173,7 +173,7 @@ enum gm_status gm_text_queue_read(struct gm_text_queue *queue, struct gm_records
     status = gm_text_queue_drain(queue, status, err);
     /* Report a misspelt name in "columns" first, since it probably caused a record's error. */
     if (status == GM_OK || queue->failed)
-        GM_TRY(gm_records_check(records, err));
+        GM_TRY(gm_records_columns_check(records, err));
     return status;
 }
 

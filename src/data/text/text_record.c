@@ -71,7 +71,7 @@ static enum gm_status text_encode(struct gm_record_reader *reader, bool ends,
                                   struct gm_sample_tokens *out, struct gm_error *err)
 {
     const struct gm_model_files *model = reader->options.model;
-    const uint32_t first = gm_tokenizer_first(model->tokenizer);
+    const uint32_t first = gm_tokenizer_bos_token(model->tokenizer);
     const bool site = reader->options.site; /* stored datasets must keep their tokens */
     if (first != GM_TOKEN_NONE &&
         (site || !begins_with(model->tokenizer, gm_buf_view(&reader->sample.text), first)))
@@ -111,7 +111,7 @@ static enum gm_status site_encode(struct gm_record_reader *reader, const json_t 
 /* ---- prompts ---- */
 
 /* Returns how many leading tokens match the prompt alone. As in TRL, the answer starts there. */
-static size_t prompt_shared(struct gm_record_reader *reader, const struct gm_sample_tokens *tokens)
+static size_t prompt_overlap(struct gm_record_reader *reader, const struct gm_sample_tokens *tokens)
 {
     const struct gm_buf *prompt = &reader->prompt_ids;
     size_t count = 0;
@@ -122,18 +122,18 @@ static size_t prompt_shared(struct gm_record_reader *reader, const struct gm_sam
     return count;
 }
 
-static void learned_from(struct gm_sample_tokens *tokens, size_t first)
+static void loss_mask_set_from(struct gm_sample_tokens *tokens, size_t first)
 {
     for (size_t i = 0; i < tokens->learned.size_bytes; i++)
         tokens->learned.data[i] = i >= first;
 }
 
-static void pair_mask(struct gm_record_reader *reader)
+static void pair_loss_mask_set(struct gm_record_reader *reader)
 {
-    const size_t chosen = prompt_shared(reader, &reader->record.tokens);
-    const size_t rejected = prompt_shared(reader, &reader->record.rejected);
-    learned_from(&reader->record.tokens, chosen < rejected ? chosen : rejected);
-    learned_from(&reader->record.rejected, chosen < rejected ? chosen : rejected);
+    const size_t chosen = prompt_overlap(reader, &reader->record.tokens);
+    const size_t rejected = prompt_overlap(reader, &reader->record.rejected);
+    loss_mask_set_from(&reader->record.tokens, chosen < rejected ? chosen : rejected);
+    loss_mask_set_from(&reader->record.rejected, chosen < rejected ? chosen : rejected);
 }
 
 static enum gm_status text_pair_encode(struct gm_record_reader *reader,
@@ -148,13 +148,13 @@ static enum gm_status text_pair_encode(struct gm_record_reader *reader,
         sample_set(reader, format->prompt, format->answers[i]);
         GM_TRY(text_encode(reader, true, i == 0 ? &out->tokens : &out->rejected, err));
     }
-    pair_mask(reader);
+    pair_loss_mask_set(reader);
     return GM_OK;
 }
 
 /* ---- conversations ---- */
 
-static enum gm_status template_need(struct gm_record_reader *reader, struct gm_error *err)
+static enum gm_status chat_template_ensure(struct gm_record_reader *reader, struct gm_error *err)
 {
     const struct gm_model_files *model = reader->options.model;
     if (reader->template != NULL)
@@ -279,8 +279,7 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
                                 reader->noted, err));
     GM_TRY(reasoning_refuse(reader, format->source, err));
     reader->noted[GM_NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
-    /* If the completion is a single message, all tokens after the prompt count in the loss. A
-       longer one may contain turns of users and tools, which must not count. */
+    /* A completion of several messages may have turns of users and tools, which are not learned. */
     const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
                                   messages->learned.data[size - 1] != 0);
     struct gm_conversation conversation = {.messages = messages->list,
@@ -299,14 +298,14 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
     GM_TRY(gm_chat_template_prompt(reader->template, &conversation, size - count,
                                    &reader->prompt_ids, err));
     if (!pair)
-        learned_from(out, prompt_shared(reader, out));
+        loss_mask_set_from(out, prompt_overlap(reader, out));
     return GM_OK;
 }
 
 /* Tokenizes a chat prompt. It is first rendered whole, to find fields that the template omits. */
-static enum gm_status question_encode(struct gm_record_reader *reader,
-                                      const struct gm_record_format *format, json_t *variables,
-                                      struct gm_error *err)
+static enum gm_status chat_prompt_encode(struct gm_record_reader *reader,
+                                         const struct gm_record_format *format, json_t *variables,
+                                         struct gm_error *err)
 {
     struct gm_record_messages *messages = &reader->messages;
     struct gm_text_record *out = &reader->record;
@@ -340,7 +339,7 @@ static enum gm_status variables_note(struct gm_record_reader *reader, json_t *va
         if (gm_chat_template_mentions(reader->template, key))
             continue;
         (void)snprintf(name, sizeof name, "chat_template_kwargs.%.60s", key);
-        GM_TRY(gm_json_count(reader->unread, name, err));
+        GM_TRY(gm_json_counter_increment(reader->unread, name, err));
     }
     return GM_OK;
 }
@@ -353,7 +352,7 @@ static enum gm_status documents_add(struct gm_record_reader *reader, const json_
     if (!gm_json_is_filled(json_object_get(record, "documents")))
         return GM_OK;
     if (!gm_chat_template_mentions(reader->template, "documents"))
-        return gm_json_count(reader->unread, "documents", err);
+        return gm_json_counter_increment(reader->unread, "documents", err);
     GM_TRY(gm_record_json_get(record, "documents", JSON_ARRAY, &list, err));
     return json_object_set_new(variables, "documents", list) == 0 ? GM_OK : gm_error_no_memory(err);
 }
@@ -361,7 +360,7 @@ static enum gm_status documents_add(struct gm_record_reader *reader, const json_
 static enum gm_status chat_encode(struct gm_record_reader *reader,
                                   const struct gm_record_format *format, struct gm_error *err)
 {
-    GM_TRY(template_need(reader, err));
+    GM_TRY(chat_template_ensure(reader, err));
     const json_t *defaults = reader->options.defaults.variables;
     const bool asks = reader->options.prompts;
     json_t *variables = defaults != NULL ? json_deep_copy(defaults) : json_object();
@@ -371,7 +370,7 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
     if (status == GM_OK)
         status = documents_add(reader, format->source, variables, err);
     if (status == GM_OK && asks)
-        status = question_encode(reader, format, variables, err);
+        status = chat_prompt_encode(reader, format, variables, err);
     for (int i = 0; i < 2 && status == GM_OK && !asks && format->answers[i] != NULL; i++)
         status = conversation_encode(reader, format, variables, i, err);
     if (status == GM_OK)
@@ -379,7 +378,7 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
     reader->record.settings = gm_conversation_settings(reader->messages.list, variables);
     json_decref(variables);
     if (status == GM_OK && format->kind == GM_RECORD_PAIR)
-        pair_mask(reader);
+        pair_loss_mask_set(reader);
     return status;
 }
 
@@ -400,7 +399,7 @@ static bool bypasses_template(const struct gm_record_reader *reader,
     for (size_t i = 0; i < id_count(&tokens->ids) && tokens->learned.data[i] == 0; i++) {
         const uint32_t id = id_at(&tokens->ids, i);
         if (gm_tokenizer_added(model->tokenizer, id) &&
-            id != gm_tokenizer_first(model->tokenizer) &&
+            id != gm_tokenizer_bos_token(model->tokenizer) &&
             !is_blank(gm_tokenizer_text(model->tokenizer, id)))
             return false;
     }
@@ -408,12 +407,12 @@ static bool bypasses_template(const struct gm_record_reader *reader,
 }
 
 /* Warns if a string prompt has already been through the chat template. */
-static void marks_note(struct gm_record_reader *reader, const struct gm_record_format *format)
+static void chat_marks_note(struct gm_record_reader *reader, const struct gm_record_format *format)
 {
     if (!json_is_string(format->prompt) || reader->noted[GM_NOTE_PROMPT_BYPASS] ||
         !(format->chat ? reader->options.defaults.chat : reader->options.prompts) ||
         json_object_size(reader->options.model->templates) == 0 ||
-        template_need(reader, NULL) != GM_OK)
+        chat_template_ensure(reader, NULL) != GM_OK)
         return;
     const struct gm_bytes text = gm_chat_trim(gm_json_bytes(format->prompt)),
                           end = reader->messages.turn_end;
@@ -434,7 +433,7 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     const bool asks = reader->options.prompts; /* other fields are then for reward functions */
     reader->record.bypasses = bypasses_template(reader, format);
     reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] = reader->record.bypasses;
-    marks_note(reader, format);
+    chat_marks_note(reader, format);
     reader->noted[GM_NOTE_RAW_TEXT] =
         format->kind == GM_RECORD_TEXT && gm_record_has_answer(format->source);
     reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
@@ -445,17 +444,18 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
         if (gm_record_format_reads(format, key))
             gm_record_value_note(value, reader->noted);
         else if (!asks && gm_json_is_filled(value))
-            GM_TRY(gm_json_count(reader->unread,
-                                 gm_record_column_name(reader->options.columns, key), err));
+            GM_TRY(gm_json_counter_increment(
+                reader->unread, gm_record_column_name(reader->options.columns, key), err));
     }
     return gm_record_notes_add(&reader->notes, reader->noted, reader->unread, err);
 }
 
-enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
-                                      const struct gm_record_reader *other, struct gm_error *err)
+enum gm_status gm_record_reader_notes_merge(struct gm_record_reader *reader,
+                                            const struct gm_record_reader *other,
+                                            struct gm_error *err)
 {
     if (other->template != NULL)
-        GM_TRY(template_need(reader, err));
+        GM_TRY(chat_template_ensure(reader, err));
     return gm_record_notes_add(&reader->notes, other->noted, other->unread, err);
 }
 

@@ -73,9 +73,9 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
 
 const struct gm_record_options *gm_record_reader_options(const struct gm_record_reader *reader);
 /* Adds the warnings of the record that `other` has just read to those of `reader`. */
-enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
-                                      const struct gm_record_reader *other,
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_record_reader_notes_merge(struct gm_record_reader *reader,
+                                            const struct gm_record_reader *other,
+                                            struct gm_error *err) GM_MUST_USE;
 
 /* Appends what the user should know about the records so far, such as the fields that were not
    read: sentences that each end in a line feed. They quote the data, so print them as plain text.

@@ -11,7 +11,7 @@ static bool is_null(const json_t *value)
 
 /* Returns whether the value may be an integer that Arrow turned into a float. Above 2^53 the
    original cannot be recovered. */
-static bool is_widened(const json_t *value)
+static bool is_integral_float(const json_t *value)
 {
     const double number = json_real_value(value);
     return json_is_real(value) && fabs(number) <= 0x1p53 && number == floor(number);
@@ -71,7 +71,7 @@ static bool schema_prune(json_t *schema, bool names)
     return removed;
 }
 
-static bool names_null(const json_t *type)
+static bool type_name_allows_null(const json_t *type)
 {
     const char *name = json_string_value(type);
     return name != NULL && (strstr(name, "null") != NULL || strstr(name, "Optional") != NULL);
@@ -81,9 +81,9 @@ static bool allows_null(const json_t *schema)
 {
     const json_t *type = json_object_get(schema, "type"), *each;
     size_t i;
-    bool allows =
-        type == NULL || names_null(type) || json_is_true(json_object_get(schema, "nullable"));
-    json_array_foreach(type, i, each) allows |= names_null(each);
+    bool allows = type == NULL || type_name_allows_null(type) ||
+                  json_is_true(json_object_get(schema, "nullable"));
+    json_array_foreach(type, i, each) allows |= type_name_allows_null(each);
     return schema != NULL && allows;
 }
 
@@ -158,8 +158,8 @@ static const json_t *keyword_find(const struct narrowing *n, const json_t *schem
 
 /* Turns floats such as 2.0 back into integers where the schema asks for them. Returns a new
    reference; arrays and objects are changed in place. */
-static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_t *schema,
-                            const json_t *properties)
+static json_t *value_integers_restore(const struct narrowing *n, json_t *node, const json_t *schema,
+                                      const json_t *properties)
 {
     const json_t *tuple = keyword_find(n, schema, "prefixItems");
     const char *key;
@@ -169,8 +169,8 @@ static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_
     {
         const json_t *items = reference_follow(n->root, json_array_get(tuple, i));
         items = items != NULL ? items : keyword_find(n, schema, "items");
-        json_t *item = value_narrow(n, each, items != NULL ? items : schema,
-                                    keyword_find(n, items, "properties"));
+        json_t *item = value_integers_restore(n, each, items != NULL ? items : schema,
+                                              keyword_find(n, items, "properties"));
         (void)json_array_set_new(node, i, item);
     }
     json_object_foreach(node, key, each)
@@ -178,9 +178,9 @@ static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_
         const json_t *own = reference_follow(n->root, gm_json_field(properties, key));
         own = own != NULL ? own : keyword_find(n, schema, "additionalProperties");
         (void)json_object_set_new_nocheck(
-            node, key, value_narrow(n, each, own, keyword_find(n, own, "properties")));
+            node, key, value_integers_restore(n, each, own, keyword_find(n, own, "properties")));
     }
-    if (!is_widened(node) || numbers_allowed(schema) != INTEGER)
+    if (!is_integral_float(node) || numbers_allowed(schema) != INTEGER)
         return json_incref(node);
     *n->changed = true;
     return json_integer((json_int_t)json_real_value(node));
@@ -188,19 +188,20 @@ static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_
 
 /* Restores the integers in a schema itself, since Arrow also turns an integer's bounds and default
    into floats. */
-static void schema_narrow(const struct narrowing *n, json_t *schema)
+static void schema_integers_restore(const struct narrowing *n, json_t *schema)
 {
     const bool integer = json_is_object(schema) && numbers_allowed(schema) == INTEGER;
     const char *key;
     json_t *each;
     size_t i;
-    json_array_foreach(schema, i, each) schema_narrow(n, each);
+    json_array_foreach(schema, i, each) schema_integers_restore(n, each);
     json_object_foreach(schema, key, each)
     {
         if (integer && !json_is_object(each))
-            (void)json_object_set_new_nocheck(schema, key, value_narrow(n, each, schema, NULL));
+            (void)json_object_set_new_nocheck(schema, key,
+                                              value_integers_restore(n, each, schema, NULL));
         else
-            schema_narrow(n, each);
+            schema_integers_restore(n, each);
     }
 }
 
@@ -237,9 +238,9 @@ static json_t *member_copy(json_t *object, const char *key)
     return json_object_set_new(object, key, copy) == 0 ? copy : NULL;
 }
 
-static bool may_change(json_t *value)
+static bool has_arrow_artifacts(json_t *value)
 {
-    return has_any(value, is_null) || has_any(value, is_widened);
+    return has_any(value, is_null) || has_any(value, is_integral_float);
 }
 
 enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool narrows,
@@ -248,30 +249,31 @@ enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool na
     json_t *tools = gm_json_field(variables, "tools"), *message, *call;
     struct narrowing narrowing = {NULL, &noted[GM_NOTE_INTEGERS]};
     size_t i, k;
-    if (may_change(tools)) {
+    if (has_arrow_artifacts(tools)) {
         if ((tools = member_copy(variables, "tools")) == NULL)
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
         noted[GM_NOTE_NULLS_REMOVED] |= schema_prune(tools, false);
         if (narrows)
-            schema_narrow(&narrowing, tools);
+            schema_integers_restore(&narrowing, tools);
     }
     json_array_foreach(messages, i, message)
     {
         json_array_foreach(json_object_get(message, "tool_calls"), k, call)
         {
             json_t *function = json_object_get(call, "function");
-            if (!may_change(json_object_get(function, "arguments")))
+            if (!has_arrow_artifacts(json_object_get(function, "arguments")))
                 continue;
             const json_t *parameters = parameters_find(tools, function, &narrowing.root);
             json_t *arguments = member_copy(function, "arguments");
             if (arguments == NULL)
                 return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
             noted[GM_NOTE_NULLS_KEPT] |= parameters == NULL && has_any(arguments, is_null);
-            noted[GM_NOTE_REALS_KEPT] |= parameters == NULL && has_any(arguments, is_widened);
+            noted[GM_NOTE_REALS_KEPT] |=
+                parameters == NULL && has_any(arguments, is_integral_float);
             noted[GM_NOTE_NULLS_REMOVED] |=
                 value_prune(narrows ? narrowing.root : NULL, arguments, NULL, parameters);
             if (narrows)
-                json_decref(value_narrow(&narrowing, arguments, NULL, parameters));
+                json_decref(value_integers_restore(&narrowing, arguments, NULL, parameters));
         }
     }
     return GM_OK;

@@ -32,7 +32,7 @@ struct found {
 };
 
 /* Finds the record's field with the earliest of these names, ignoring case. */
-static struct found field_among(const json_t *record, const char *const *names)
+static struct found field_find_by_names(const json_t *record, const char *const *names)
 {
     struct found found = {0};
     const char *name;
@@ -68,8 +68,8 @@ static struct found conversation_find(const json_t *record)
 
 void gm_record_columns_guess(const json_t *record, bool answered, char *out, size_t size)
 {
-    const struct found question = field_among(record, questions);
-    const struct found answer = field_among(record, answers);
+    const struct found question = field_find_by_names(record, questions);
+    const struct found answer = field_find_by_names(record, answers);
     const struct found conversation = conversation_find(record);
     char output[40] = "";
     if (answered)
@@ -102,7 +102,7 @@ static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 /* Returns a new reference to the value as a template will see it, with strings parsed like CSV
    cells. */
-static json_t *value_seen(const json_t *value)
+static json_t *value_for_template(const json_t *value)
 {
     return json_is_string(value) ? gm_cell_value(gm_json_bytes(value))
                                  : json_incref((json_t *)value);
@@ -140,7 +140,7 @@ static bool options_write(const json_t *record, struct found given, struct gm_bu
                           char marks[static 80])
 {
     const char *name = given.name;
-    json_t *value = value_seen(given.value);
+    json_t *value = value_for_template(given.value);
     bool known = true;
     if (json_is_array(value)) {
         gm_buf_print(question, "{%% for c in %s %%}{{ '\\n' ~ '%s'[loop.index0] }}. {{ c }}", name,
@@ -171,15 +171,15 @@ static bool options_write(const json_t *record, struct found given, struct gm_bu
 static bool choice_map(const json_t *record, bool answered, struct gm_buf *question,
                        json_t **columns)
 {
-    const struct found solution = field_among(record, solutions);
+    const struct found solution = field_find_by_names(record, solutions);
     char marks[80] = "";
     struct gm_buf output;
-    if (!options_write(record, field_among(record, options), question, marks) ||
+    if (!options_write(record, field_find_by_names(record, options), question, marks) ||
         (answered && solution.count != 1))
         return false;
     if (!answered)
         return true;
-    json_t *value = value_seen(solution.value);
+    json_t *value = value_for_template(solution.value);
     gm_buf_init(&output, SIZE_MAX);
     if (json_is_integer(value) && marks[0] != '\0')
         gm_buf_print(&output, "{{ %s[%s] }}", marks, solution.name);
@@ -194,13 +194,14 @@ static bool choice_map(const json_t *record, bool answered, struct gm_buf *quest
    is used. */
 static bool answer_map(const json_t *record, bool chats, json_t **columns)
 {
-    const struct found answer = field_among(record, answers), all = field_among(record, several);
+    const struct found answer = field_find_by_names(record, answers),
+                       all = field_find_by_names(record, several);
     if (answer.count > 0 || all.count != 1) {
         column_set(columns, chats ? "completion" : "output", answer);
         return answer.count == 1;
     }
     struct gm_buf output;
-    json_t *value = value_seen(all.value);
+    json_t *value = value_for_template(all.value);
     const bool nested = json_is_array(json_object_get(value, "text"));
     const bool known = !chats && (nested || json_is_string(json_array_get(value, 0)));
     json_decref(value);
@@ -217,13 +218,14 @@ static bool answer_map(const json_t *record, bool chats, json_t **columns)
    with them a "context" is treated as the passage. */
 static bool question_map(const json_t *record, bool answered, json_t **columns)
 {
-    const struct found question = field_among(record, questions);
-    const struct found input = field_among(record, inputs), context = field_among(record, contexts);
+    const struct found question = field_find_by_names(record, questions);
+    const struct found input = field_find_by_names(record, inputs),
+                       context = field_find_by_names(record, contexts);
     const bool has_material = input.count > 0 && question.count > input.count;
     const bool chats = holds_messages(question.value);
-    const bool chooses = field_among(record, options).count > 0;
+    const bool chooses = field_find_by_names(record, options).count > 0;
     const struct found passage =
-        chooses && context.count > 0 ? context : field_among(record, passages);
+        chooses && context.count > 0 ? context : field_find_by_names(record, passages);
     const bool builds = !chats && (chooses || json_is_string(passage.value));
     struct gm_buf built;
     if (question.count - has_material != 1 || (chats && chooses))
@@ -241,23 +243,23 @@ static bool question_map(const json_t *record, bool answered, json_t **columns)
                                : !answered || answer_map(record, chats, columns);
     template_set(columns, "instruction", &built);
     if (!answered) {
-        column_set(columns, "chosen", field_among(record, chosen));
-        column_set(columns, "rejected", field_among(record, rejected));
+        column_set(columns, "chosen", field_find_by_names(record, chosen));
+        column_set(columns, "rejected", field_find_by_names(record, rejected));
     }
     return known;
 }
 
-json_t *gm_record_columns_plain(const json_t *record, bool answered)
+json_t *gm_record_columns_infer(const json_t *record, bool answered)
 {
     const struct found conversation = conversation_find(record);
     json_t *columns = json_object();
     if (!question_map(record, answered, &columns)) {
         (void)json_object_clear(columns);
-        if (conversation.count == 1 && field_among(record, answers).count == 0)
+        if (conversation.count == 1 && field_find_by_names(record, answers).count == 0)
             column_set(&columns, "messages", conversation);
     }
     if (json_object_size(columns) > 0) {
-        column_set(&columns, "system", field_among(record, systems));
+        column_set(&columns, "system", field_find_by_names(record, systems));
         return columns;
     }
     json_decref(columns);
@@ -266,7 +268,7 @@ json_t *gm_record_columns_plain(const json_t *record, bool answered)
 
 const char *gm_record_reasoning_column(const json_t *record)
 {
-    const struct found thought = field_among(record, thoughts);
+    const struct found thought = field_find_by_names(record, thoughts);
     return json_is_string(thought.value) ? thought.name : NULL;
 }
 
@@ -274,7 +276,8 @@ const char *gm_record_reasoning_column(const json_t *record)
    bad. */
 json_t *gm_record_columns_labelled(const json_t *record)
 {
-    const struct found text = field_among(record, texts), label = field_among(record, labels);
+    const struct found text = field_find_by_names(record, texts),
+                       label = field_find_by_names(record, labels);
     if (!json_is_string(text.value) ||
         !(json_is_string(label.value) || json_is_integer(label.value)))
         return NULL;

@@ -12,7 +12,7 @@ void gm_record_columns_guess(const json_t *record, bool answered, char *out, siz
 
 /* Returns a "columns" mapping if the field names leave no doubt, and otherwise NULL. With
    `answered` it maps a prompt and its answer, and otherwise a prompt or a preference pair. */
-json_t *gm_record_columns_plain(const json_t *record, bool answered);
+json_t *gm_record_columns_infer(const json_t *record, bool answered);
 
 /* Returns the name of the record's chain-of-thought column, such as "cot", or NULL if it has
    none. */

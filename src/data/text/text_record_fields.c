@@ -7,7 +7,7 @@
 #include "data/text/text_record_templates.h"
 #include "text/chat_json.h"
 
-static bool has(const json_t *record, const char *key)
+static bool has_field(const json_t *record, const char *key)
 {
     return gm_json_field(record, key) != NULL;
 }
@@ -102,17 +102,17 @@ enum gm_status gm_record_fields_choose(const json_t *record, const json_t *colum
         int *rank = &ranks[fields[i].family];
         if (value == NULL || fields[i].family == ANY)
             continue;
-        *rank |= has(columns, fields[i].name) ? MAPPED : 0;
+        *rank |= has_field(columns, fields[i].name) ? MAPPED : 0;
         *rank |= gm_json_is_filled(value) || json_is_array(value) ? FILLED : 0;
         best = *rank > best ? *rank : best;
     }
     for (size_t i = 0; i < FIELD_COUNT; i++) {
         const char *name = fields[i].name;
-        const bool aliased = (strcmp(name, "output") == 0 && has(columns, "response")) ||
-                             (strcmp(name, "input") == 0 && has(columns, "context"));
+        const bool aliased = (strcmp(name, "output") == 0 && has_field(columns, "response")) ||
+                             (strcmp(name, "input") == 0 && has_field(columns, "context"));
         const bool loses = (fields[i].family != ANY && ranks[fields[i].family] < best) ||
-                           (aliased && !has(columns, name));
-        if (!loses || !has(record, name))
+                           (aliased && !has_field(columns, name));
+        if (!loses || !has_field(record, name))
             continue;
         if (*out == NULL && (*out = json_copy((json_t *)record)) == NULL)
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -9,12 +9,12 @@
 #include "data/text/text_record_values.h"
 #include "text/chat_json.h"
 
-static enum gm_status made(const json_t *value, struct gm_error *err)
+static enum gm_status alloc_check(const json_t *value, struct gm_error *err)
 {
     return value != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static bool has(const json_t *record, const char *key)
+static bool has_key(const json_t *record, const char *key)
 {
     return gm_json_field(record, key) != NULL;
 }
@@ -43,20 +43,19 @@ enum gm_status gm_record_format_texts_check(const struct gm_record_format *forma
     return status;
 }
 
-static json_t *take(struct gm_record_format *format, const json_t *record, const char *key)
+static json_t *field_take(struct gm_record_format *format, const json_t *record, const char *key)
 {
     assert(format->read_count < GM_RECORD_FIELDS_MAX);
     format->read[format->read_count++] = key;
     return gm_json_field(record, key);
 }
 
-/* Returns whether a string field holds encoded JSON. In ShareGPT's pairs, each answer is one
-   encoded message. A completion after a plain prompt is literal text, even if it looks like a
-   conversation. */
-static bool is_encoded(const json_t *record, const char *key, const char *text)
+/* Returns whether a string field holds encoded JSON, as each answer of a ShareGPT pair does. A
+   completion after a plain prompt is literal text, even if it looks like a conversation. */
+static bool string_holds_json(const json_t *record, const char *key, const char *text)
 {
     const char *prompt = json_string_value(json_object_get(record, "prompt"));
-    if (has(record, "conversations") &&
+    if (has_key(record, "conversations") &&
         (strcmp(key, "chosen") == 0 || strcmp(key, "rejected") == 0) &&
         gm_record_is_like_messages(text))
         return true;
@@ -70,9 +69,9 @@ static bool is_encoded(const json_t *record, const char *key, const char *text)
 static enum gm_status value_take(struct gm_record_format *format, const json_t *record,
                                  const char *key, json_t **out, struct gm_error *err)
 {
-    json_t *value = take(format, record, key);
+    json_t *value = field_take(format, record, key);
     const char *text = json_string_value(value);
-    if (text != NULL && !format->options->as_released && is_encoded(record, key, text))
+    if (text != NULL && !format->options->as_released && string_holds_json(record, key, text))
         return gm_record_list_parse(gm_record_column_name(format->options->columns, key),
                                     gm_json_bytes(value), out, err);
     format->noted[GM_NOTE_MESSAGES_AS_TEXT] |= text != NULL && gm_record_is_like_messages(text);
@@ -81,7 +80,7 @@ static enum gm_status value_take(struct gm_record_format *format, const json_t *
         return GM_OK;
     }
     format->noted[GM_NOTE_NUMBER] = true;
-    return made(*out = gm_record_scalar_text(value), err);
+    return alloc_check(*out = gm_record_scalar_text(value), err);
 }
 
 /* Reads a field that must be a string or, with `or_messages`, may also be a list or an object. */
@@ -105,10 +104,10 @@ static enum gm_status text_take(struct gm_record_format *format, const json_t *r
 static enum gm_status messages_take(struct gm_record_format *format, const json_t *record,
                                     const char *key, json_t **out, struct gm_error *err)
 {
-    (void)take(format, record, key);
+    (void)field_take(format, record, key);
     format->chat = true;
     GM_TRY(gm_record_json_get(record, key, JSON_ARRAY, out, err));
-    return *out != NULL ? GM_OK : made(*out = json_array(), err);
+    return *out != NULL ? GM_OK : alloc_check(*out = json_array(), err);
 }
 
 /* ---- Alpaca ---- */
@@ -124,7 +123,7 @@ static json_t *strings_join(const struct gm_bytes *parts, size_t count)
     return joined;
 }
 
-static struct gm_bytes literal(const char *text)
+static struct gm_bytes string_bytes(const char *text)
 {
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
@@ -133,16 +132,16 @@ static struct gm_bytes literal(const char *text)
 static json_t *alpaca_question(struct gm_bytes instruction, struct gm_bytes input, bool chat)
 {
     const bool more = input.size_bytes > 0;
-    const struct gm_bytes plain[] = {instruction, literal(more ? "\n\n" : ""), input};
+    const struct gm_bytes plain[] = {instruction, string_bytes(more ? "\n\n" : ""), input};
     const struct gm_bytes stanford[] = {
-        literal("Below is an instruction that describes a task"),
-        literal(more ? ", paired with an input that provides further context" : ""),
-        literal(". Write a response that appropriately completes the request.\n\n"
-                "### Instruction:\n"),
+        string_bytes("Below is an instruction that describes a task"),
+        string_bytes(more ? ", paired with an input that provides further context" : ""),
+        string_bytes(". Write a response that appropriately completes the request.\n\n"
+                     "### Instruction:\n"),
         instruction,
-        literal(more ? "\n\n### Input:\n" : ""),
+        string_bytes(more ? "\n\n### Input:\n" : ""),
         input,
-        literal("\n\n### Response:\n")};
+        string_bytes("\n\n### Response:\n")};
     return chat ? strings_join(plain, sizeof plain / sizeof *plain)
                 : strings_join(stanford, sizeof stanford / sizeof *stanford);
 }
@@ -168,7 +167,8 @@ static enum gm_status history_read(const json_t *history, json_t *question, json
     }
     if (!pairs)
         return gm_error_set(err, GM_INVALID, "\"history\" is not a list of [question, answer]");
-    return made((failed | turn_append(messages, "user", question)) == 0 ? messages : NULL, err);
+    return alloc_check((failed | turn_append(messages, "user", question)) == 0 ? messages : NULL,
+                       err);
 }
 
 static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const json_t *record,
@@ -176,16 +176,16 @@ static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const 
 {
     json_t *instruction = NULL, *input = NULL, *question = NULL, *history = NULL;
     enum gm_status status = text_take(format, record, "instruction", false, &instruction, err);
-    if (status == GM_OK && has(record, "input"))
+    if (status == GM_OK && has_key(record, "input"))
         status = text_take(format, record, "input", false, &input, err);
-    else if (status == GM_OK && has(record, "context")) /* the Dolly dataset's name for "input" */
+    else if (status == GM_OK && has_key(record, "context")) /* Dolly's name for "input" */
         status = text_take(format, record, "context", false, &input, err);
     format->chat |= has_template;
     format->noted[GM_NOTE_ALPACA] = !format->chat;
     if (status == GM_OK) {
         question = alpaca_question(gm_json_bytes(instruction), gm_json_bytes(input), format->chat);
         format->prompt = format->chat ? json_array() : json_incref(question);
-        status = made(question, err);
+        status = alloc_check(question, err);
     }
     if (status == GM_OK && format->chat)
         status = value_take(format, record, "history", &history, err);
@@ -202,10 +202,11 @@ static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const 
 
 static bool is_pair(const json_t *record)
 {
-    return (has(record, "chosen") && has(record, "rejected")) || has(record, "preferred_output");
+    return (has_key(record, "chosen") && has_key(record, "rejected")) ||
+           has_key(record, "preferred_output");
 }
 
-static enum gm_status objective_missing(struct gm_error *err)
+static enum gm_status dpo_objective_error(struct gm_error *err)
 {
     return gm_error_set(err, GM_INVALID,
                         "a preference pair, which needs \"objective\": \"dpo\" in the job");
@@ -213,10 +214,11 @@ static enum gm_status objective_missing(struct gm_error *err)
 
 static bool has_ids(const json_t *record)
 {
-    const bool masked = has(record, "labels") || has(record, "completion_mask") ||
-                        has(record, "assistant_masks") || has(record, "loss_mask");
-    const bool texts = has(record, "messages") || has(record, "prompt") || has(record, "text");
-    return has(record, "input_ids") && (masked || !texts);
+    const bool masked = has_key(record, "labels") || has_key(record, "completion_mask") ||
+                        has_key(record, "assistant_masks") || has_key(record, "loss_mask");
+    const bool texts =
+        has_key(record, "messages") || has_key(record, "prompt") || has_key(record, "text");
+    return has_key(record, "input_ids") && (masked || !texts);
 }
 
 static enum gm_status ids_take(struct gm_record_format *format, const json_t *record,
@@ -225,12 +227,12 @@ static enum gm_status ids_take(struct gm_record_format *format, const json_t *re
     static const char *const keys[] = {"input_ids",       "labels",    "completion_mask",
                                        "assistant_masks", "loss_mask", "attention_mask"};
     format->kind = GM_RECORD_TOKENS;
-    GM_TRY(made(format->answers[0] = json_object(), err));
+    GM_TRY(alloc_check(format->answers[0] = json_object(), err));
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         json_t *list;
         GM_TRY(value_take(format, record, keys[i], &list, err));
         if (list != NULL && json_object_set_new(format->answers[0], keys[i], list) != 0)
-            return made(NULL, err);
+            return alloc_check(NULL, err);
     }
     return GM_OK;
 }
@@ -242,30 +244,32 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
     if (has_ids(record))
         return ids_take(format, record, err);
     const json_t *messages = json_object_get(record, "messages");
-    const bool completes = has(record, "prompt") && json_object_get(record, "completion") != NULL;
+    const bool completes =
+        has_key(record, "prompt") && json_object_get(record, "completion") != NULL;
     if (is_pair(record) &&
         gm_json_has_role(json_array_get(messages, json_array_size(messages) - 1), "user"))
-        return objective_missing(err);
+        return dpo_objective_error(err);
     if (json_is_array(messages) || (gm_json_is_filled(messages) && !completes))
         return messages_take(format, record, "messages", answer, err);
     if (completes) {
         GM_TRY(text_take(format, record, "prompt", true, &format->prompt, err));
         return text_take(format, record, "completion", true, answer, err);
     }
-    if (has(record, "text") && !has(record, "prompt")) {
+    if (has_key(record, "text") && !has_key(record, "prompt")) {
         format->kind = GM_RECORD_TEXT;
         return text_take(format, record, "text", false, answer, err);
     }
     if (is_pair(record))
-        return objective_missing(err);
-    if (has(record, "conversations"))
+        return dpo_objective_error(err);
+    if (has_key(record, "conversations"))
         return messages_take(format, record, "conversations", answer, err);
-    const char *output = has(record, "response") && !has(record, "output") ? "response" : "output";
-    if (has(record, "instruction") && json_object_get(record, output) != NULL) {
+    const char *output =
+        has_key(record, "response") && !has_key(record, "output") ? "response" : "output";
+    if (has_key(record, "instruction") && json_object_get(record, output) != NULL) {
         GM_TRY(text_take(format, record, output, false, answer, err));
         return alpaca_prompt_read(format, record, has_template, err);
     }
-    if (has(record, "text") && has(record, "prompt"))
+    if (has_key(record, "text") && has_key(record, "prompt"))
         return gm_error_set(
             err, GM_INVALID,
             "there is a \"prompt\" and a \"text\", but no \"completion\"; if the text "
@@ -303,9 +307,9 @@ static enum gm_status strings_split(struct gm_record_format *format, struct gm_e
         json_t *rest =
             gm_json_from_bytes((struct gm_bytes){whole.data + at, whole.size_bytes - at});
         json_decref(format->answers[i]);
-        GM_TRY(made(format->answers[i] = rest, err));
+        GM_TRY(alloc_check(format->answers[i] = rest, err));
     }
-    return made(format->prompt, err);
+    return alloc_check(format->prompt, err);
 }
 
 static enum gm_status lists_split(struct gm_record_format *format, struct gm_error *err)
@@ -325,7 +329,7 @@ static enum gm_status lists_split(struct gm_record_format *format, struct gm_err
         json_decref(format->answers[i]);
         format->answers[i] = rest;
     }
-    return made(failed == 0 ? format->prompt : NULL, err);
+    return alloc_check(failed == 0 ? format->prompt : NULL, err);
 }
 
 static enum gm_status implicit_prompt_find(struct gm_record_format *format, const json_t *record,
@@ -359,30 +363,30 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
                                 bool has_template, struct gm_error *err)
 {
     format->kind = GM_RECORD_PAIR;
-    if (has(record, "preferred_output")) {
-        format->source = take(format, record, "input");
-        if (!has(format->source, "messages"))
+    if (has_key(record, "preferred_output")) {
+        format->source = field_take(format, record, "input");
+        if (!has_key(format->source, "messages"))
             return gm_error_set(err, GM_INVALID, "\"input\" has no \"messages\"");
         GM_TRY(text_take(format, record, "preferred_output", true, &format->answers[0], err));
         GM_TRY(text_take(format, record, "non_preferred_output", true, &format->answers[1], err));
         return messages_take(format, format->source, "messages", &format->prompt, err);
     }
-    if (!has(record, "chosen") && !has(record, "rejected"))
+    if (!has_key(record, "chosen") && !has_key(record, "rejected"))
         return gm_record_fields_refuse(
             record, "\"chosen\" and \"rejected\", since the job's objective is \"dpo\"",
             "{\"chosen\": \"better\", \"rejected\": \"worse\"}", err);
     GM_TRY(text_take(format, record, "chosen", true, &format->answers[0], err));
     GM_TRY(text_take(format, record, "rejected", true, &format->answers[1], err));
-    /* In the UltraFeedback dataset, both answers are whole conversations that include the
-       prompt. */
+    /* In the UltraFeedback dataset, both answers are conversations that include the prompt. */
     if (begins_with_question(format->answers[0]))
         return implicit_prompt_find(format, record, has_template, err);
-    if (has(record, "prompt"))
+    if (has_key(record, "prompt"))
         return text_take(format, record, "prompt", true, &format->prompt, err);
-    if (has(record, "messages") || has(record, "conversations"))
-        return messages_take(format, record, has(record, "messages") ? "messages" : "conversations",
+    if (has_key(record, "messages") || has_key(record, "conversations"))
+        return messages_take(format, record,
+                             has_key(record, "messages") ? "messages" : "conversations",
                              &format->prompt, err);
-    if (has(record, "instruction"))
+    if (has_key(record, "instruction"))
         return alpaca_prompt_read(format, record, has_template, err);
     return implicit_prompt_find(format, record, has_template, err);
 }
@@ -392,15 +396,15 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
 static enum gm_status prompt_take(struct gm_record_format *format, const json_t *record,
                                   const char *key, struct gm_error *err)
 {
-    json_t *value = take(format, record, key);
+    json_t *value = field_take(format, record, key);
     if (json_is_number(json_array_get(value, 0))) {
         format->kind = GM_RECORD_TOKENS;
-        return made(format->answers[0] = json_pack("{s:O}", "input_ids", value), err);
+        return alloc_check(format->answers[0] = json_pack("{s:O}", "input_ids", value), err);
     }
     const json_t *answer = json_object_get(record, is_pair(record) ? "chosen" : "completion");
     const bool encoded =
         json_is_string(value) && gm_record_holds_messages(json_string_value(value));
-    format->chat = encoded || has(json_array_get(answer, 0), "role");
+    format->chat = encoded || has_key(json_array_get(answer, 0), "role");
     GM_TRY(encoded ? gm_record_list_parse(key, gm_json_bytes(value), &format->prompt, err)
                    : text_take(format, record, key, true, &format->prompt, err));
     format->noted[GM_NOTE_PROMPT_SOLVED] = gm_record_prompt_is_solved(record, format->prompt);
@@ -418,17 +422,18 @@ static enum gm_status prompt_find(struct gm_record_format *format, const json_t 
                                   bool has_template, struct gm_error *err)
 {
     char columns[128];
-    if (has(record, "prompt"))
+    if (has_key(record, "prompt"))
         return prompt_take(format, record, "prompt", err);
     if (has_ids(record))
         return ids_take(format, record, err);
-    if (has(record, "messages") || has(record, "conversations"))
-        return messages_take(format, record, has(record, "messages") ? "messages" : "conversations",
+    if (has_key(record, "messages") || has_key(record, "conversations"))
+        return messages_take(format, record,
+                             has_key(record, "messages") ? "messages" : "conversations",
                              &format->prompt, err);
-    if (has(record, "instruction") &&
-        (!has(record, "text") || has(record, "output") || has(record, "response")))
+    if (has_key(record, "instruction") &&
+        (!has_key(record, "text") || has_key(record, "output") || has_key(record, "response")))
         return alpaca_prompt_read(format, record, has_template, err);
-    if (has(record, "text"))
+    if (has_key(record, "text"))
         return prompt_take(format, record, "text", err);
     if (is_pair(record))
         return pair_find(format, record, has_template, err);
@@ -489,10 +494,9 @@ static enum gm_status system_refuse(const struct gm_record_format *format, const
                         system, system, gm_record_column_name(columns, "prompt"), output);
 }
 
-/* Rejects a record that is marked as bad. A run resumed from an earlier release only warns, so that
-   it keeps training on the same data. */
-static enum gm_status marks_check(const struct gm_record_format *format, const json_t *record,
-                                  struct gm_error *err)
+/* Rejects a record marked as bad. An older release's run only warns, to resume on the same data. */
+static enum gm_status bad_example_check(const struct gm_record_format *format, const json_t *record,
+                                        struct gm_error *err)
 {
     const enum gm_status status = gm_record_marks_check(record, format->kind, format->noted, err);
     if (!format->options->as_released)
@@ -502,15 +506,14 @@ static enum gm_status marks_check(const struct gm_record_format *format, const j
     return GM_OK;
 }
 
-/* Rejects unused fields such as images or tools, except beside plain text, which they only
-   describe. */
-static enum gm_status unread_refuse(const struct gm_record_format *format, const json_t *record,
-                                    struct gm_error *err)
+/* Rejects unused fields such as images or tools, unless they only describe a plain text. */
+static enum gm_status unused_fields_refuse(const struct gm_record_format *format,
+                                           const json_t *record, struct gm_error *err)
 {
     static const char *const media[] = {"images", "image", "videos", "video", "audios", "audio"};
     static const char *const chat[] = {"tools", "functions", "history"};
     if (!format->options->prompts) /* a prompt's label is for the reward function */
-        GM_TRY(marks_check(format, record, err));
+        GM_TRY(bad_example_check(format, record, err));
     if (format->kind == GM_RECORD_TEXT || format->kind == GM_RECORD_TOKENS)
         return GM_OK;
     for (size_t i = 0; i < sizeof media / sizeof *media; i++) {
@@ -536,7 +539,7 @@ static bool is_data_frame(const json_t *record)
 {
     const char *name;
     json_t *column;
-    if (has(record, "columns") && has(record, "data") && !gm_text_record_known(record))
+    if (has_key(record, "columns") && has_key(record, "data") && !gm_text_record_known(record))
         return true; /* pandas' orient="split" */
     json_object_foreach((json_t *)record, name, column)
     {
@@ -572,18 +575,18 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
         out->kind = preference ? GM_RECORD_PAIR : GM_RECORD_CHAT;
         if (gm_json_is_filled(json_object_get(record, "system")))
             GM_TRY(text_take(out, record, "system", false, &out->system, err));
-        if (!preference && !options->prompts && has(options->columns, "reasoning") &&
+        if (!preference && !options->prompts && has_key(options->columns, "reasoning") &&
             gm_json_is_filled(json_object_get(record, "reasoning")))
             GM_TRY(text_take(out, record, "reasoning", false, &out->reasoning, err));
     }
     if (out->chat && out->source == record) {
-        (void)take(out, record, "tools");
-        (void)take(out, record, "functions");
-        (void)take(out, record, "documents");
-        (void)take(out, record, "chat_template_kwargs");
+        (void)field_take(out, record, "tools");
+        (void)field_take(out, record, "functions");
+        (void)field_take(out, record, "documents");
+        (void)field_take(out, record, "chat_template_kwargs");
     }
     GM_TRY(defaults_apply(out, err));
-    return unread_refuse(out, record, err);
+    return unused_fields_refuse(out, record, err);
 }
 
 void gm_record_format_fini(struct gm_record_format *format)

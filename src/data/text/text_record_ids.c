@@ -34,8 +34,8 @@ static enum gm_status mask_read(const json_t *record, const char *key, size_t in
 
 /* Decides whether token `index` counts in the loss. Versions of TRL differ in whether masks
    override "labels", so the two must agree. */
-static enum gm_status learned_read(const json_t *record, size_t index, bool *learned,
-                                   struct gm_error *err)
+static enum gm_status loss_mask_read(const json_t *record, size_t index, bool *learned,
+                                     struct gm_error *err)
 {
     static const char *const masks[] = {"completion_mask", "assistant_masks", "loss_mask"};
     GM_TRY(mask_read(record, "labels", index, learned, err));
@@ -65,7 +65,7 @@ enum gm_status gm_record_ids_read(const json_t *record, uint32_t vocab,
         GM_TRY(mask_read(record, "attention_mask", i, &attended, err));
         if (!attended)
             continue;
-        GM_TRY(learned_read(record, i, &learned, err));
+        GM_TRY(loss_mask_read(record, i, &learned, err));
         if (next > 0 && next < i)
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "attention_mask[%zu] is 0 between tokens; only padding at either "

@@ -6,7 +6,7 @@
 #include "text/chat_json.h"
 
 /* Converts the result of a Jansson call, or of several joined by `|`, to GM_OK or GM_NO_MEMORY. */
-static enum gm_status stored(int failed, struct gm_error *err)
+static enum gm_status jansson_status(int failed, struct gm_error *err)
 {
     return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
@@ -71,9 +71,9 @@ static enum gm_status tools_add(const json_t *record, const char *key, json_t *t
             status = gm_error_set(err, GM_INVALID, "item %zu of \"%s\" is %s, expected an object",
                                   i + 1, key, gm_record_type_name(tool));
         else if (strcmp(key, "functions") == 0)
-            status = stored(json_array_append_new(tools, function_wrap(tool)), err);
+            status = jansson_status(json_array_append_new(tools, function_wrap(tool)), err);
         else
-            status = stored(json_array_append(tools, tool), err);
+            status = jansson_status(json_array_append(tools, tool), err);
     }
     json_decref(list);
     return status;
@@ -88,7 +88,7 @@ enum gm_status gm_record_variables_get(const json_t *record, json_t *variables,
     if (status == GM_OK)
         status = tools_add(record, "functions", tools, err);
     if (status == GM_OK && json_array_size(tools) > 0)
-        status = stored(json_object_set(variables, "tools", tools), err);
+        status = jansson_status(json_object_set(variables, "tools", tools), err);
     if (status == GM_OK)
         status = gm_record_json_get(record, "chat_template_kwargs", JSON_OBJECT, &more, err);
     json_object_foreach(more, key, value)
@@ -97,7 +97,7 @@ enum gm_status gm_record_variables_get(const json_t *record, json_t *variables,
            job's values. */
         const json_t *known = json_object_get(variables, key);
         if (status == GM_OK && (!json_is_null(value) || known == NULL || known == tools))
-            status = stored(json_object_set(variables, key, value), err);
+            status = jansson_status(json_object_set(variables, key, value), err);
     }
     json_decref(tools);
     json_decref(more);
@@ -126,7 +126,7 @@ static enum gm_status call_add(json_t *calls, json_t *given, struct gm_error *er
     }
     if (gm_json_field(call, "type") == NULL)
         failed |= json_object_set_new(call, "type", json_string("function"));
-    return stored(failed | json_array_append_new(calls, call), err);
+    return jansson_status(failed | json_array_append_new(calls, call), err);
 }
 
 /* `given` is a call or a list of calls. */
@@ -155,7 +155,7 @@ static enum gm_status calls_read(json_t *message, struct gm_error *err)
         (void)json_object_del(message, keys[i]);
     }
     if (status == GM_OK && json_array_size(calls) > 0)
-        status = stored(json_object_set(message, "tool_calls", calls), err);
+        status = jansson_status(json_object_set(message, "tool_calls", calls), err);
     json_decref(calls);
     return status;
 }
@@ -168,8 +168,8 @@ static enum gm_status key_rename(json_t *message, const char *from, const char *
     json_t *value = json_object_get(message, from);
     if (value == NULL || json_object_get(message, to) != NULL)
         return GM_OK;
-    return stored(json_object_set(message, to, value) != 0 || json_object_del(message, from) != 0,
-                  err);
+    return jansson_status(
+        json_object_set(message, to, value) != 0 || json_object_del(message, from) != 0, err);
 }
 
 static bool role_is_mentioned(const struct gm_chat_template *template, const char *role)
@@ -245,19 +245,19 @@ static enum gm_status role_read(const struct gm_chat_template *template, json_t 
                             role);
     return strcmp(name, role) == 0
                ? GM_OK
-               : stored(json_object_set_new(message, "role", json_string(name)), err);
+               : jansson_status(json_object_set_new(message, "role", json_string(name)), err);
 }
 
 static enum gm_status parts_read(json_t *message, const json_t *given, struct gm_error *err)
 {
     json_t *parts = json_array(), *part;
     size_t i;
-    enum gm_status status = stored(parts == NULL, err);
+    enum gm_status status = jansson_status(parts == NULL, err);
     for (i = 0; status == GM_OK && (part = json_array_get(given, i)) != NULL; i++) {
         const char *type = json_string_value(json_object_get(part, "type"));
         json_t *text = json_is_string(part) ? part : json_object_get(part, "text");
         if (json_is_string(text))
-            status = stored(
+            status = jansson_status(
                 json_array_append_new(parts, json_pack("{s:s,s:O}", "type", "text", "text", text)),
                 err);
         else
@@ -267,7 +267,7 @@ static enum gm_status parts_read(json_t *message, const json_t *given, struct gm
                                   i + 1, type != NULL ? type : gm_record_type_name(part));
     }
     if (status == GM_OK)
-        status = stored(json_object_set(message, "content", parts), err);
+        status = jansson_status(json_object_set(message, "content", parts), err);
     json_decref(parts);
     return status;
 }
@@ -283,10 +283,11 @@ static enum gm_status content_read(json_t *message, struct gm_error *err)
     if (has_parts)
         return parts_read(message, content, err);
     if (content != NULL && gm_json_has_role(message, "tool"))
-        return stored(json_object_set_new(message, "content", gm_json_to_string(content)), err);
+        return jansson_status(json_object_set_new(message, "content", gm_json_to_string(content)),
+                              err);
     if (content == NULL && (json_object_get(message, "tool_calls") != NULL ||
                             json_object_get(message, "reasoning_content") != NULL))
-        return stored(json_object_set_new(message, "content", json_string("")), err);
+        return jansson_status(json_object_set_new(message, "content", json_string("")), err);
     return gm_error_set(err, GM_INVALID, "\"content\" is %s, expected a string",
                         content == NULL ? "missing or null" : gm_record_type_name(content));
 }
@@ -308,13 +309,13 @@ static enum gm_status reasoning_read(json_t *message, struct gm_error *err)
         reasoning = value == NULL || gm_json_is_filled(reasoning) ? reasoning : value;
     }
     return reasoning == NULL ? GM_OK
-                             : stored(json_object_set(message, keys[0], reasoning) |
-                                          json_object_set(message, keys[1], reasoning),
-                                      err);
+                             : jansson_status(json_object_set(message, keys[0], reasoning) |
+                                                  json_object_set(message, keys[1], reasoning),
+                                              err);
 }
 
 /* Returns 1 for 1 or true, 0 for 0 or false, and -1 for any other value. */
-static int flag_of(const json_t *value)
+static int json_flag_value(const json_t *value)
 {
     const double number = json_is_number(value) ? json_number_value(value) : -1;
     return json_is_true(value) || number == 1 ? 1 : json_is_false(value) || number == 0 ? 0 : -1;
@@ -325,20 +326,20 @@ static enum gm_status weight_read(json_t *message, bool as_released, uint8_t *le
 {
     static const char *const others[] = {"train", "training", "loss", "loss_mask", "train_detail"};
     const json_t *weight = json_object_get(message, "weight");
-    const int flag = weight == NULL ? 1 : flag_of(weight);
+    const int flag = weight == NULL ? 1 : json_flag_value(weight);
     const bool answers = gm_json_has_role(message, "assistant");
     if (flag < 0 && answers)
         return gm_error_set(err, GM_UNSUPPORTED, "\"weight\" must be 0, 1, false or true");
     *learned = *learned != 0 && answers && flag == 1;
     if (answers || flag == 0) /* Any other "weight" stays, and is reported as an unused field. */
         (void)json_object_del(message, "weight");
-    if (*learned != 0 && !as_released && flag_of(json_object_get(message, "label")) == 0)
+    if (*learned != 0 && !as_released && json_flag_value(json_object_get(message, "label")) == 0)
         return gm_error_set(
             err, GM_UNSUPPORTED,
             "\"label\": false is not read; \"weight\": 0 leaves a message out of the loss");
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         const json_t *value = json_object_get(message, others[i]);
-        if (gm_json_is_filled(value) && flag_of(value) != *learned)
+        if (gm_json_is_filled(value) && json_flag_value(value) != *learned)
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "\"%s\" is not read: only the assistant's messages are learned, "
                                 "and \"weight\": 0 leaves one out",
@@ -373,7 +374,7 @@ static enum gm_status turn_end_remove(struct gm_record_messages *messages, json_
         return GM_OK;
     text.size_bytes -= end.size_bytes;
     messages->turn_end_removed = true;
-    return stored(json_object_set_new(message, "content", gm_json_from_bytes(text)), err);
+    return jansson_status(json_object_set_new(message, "content", gm_json_from_bytes(text)), err);
 }
 
 /* ---- messages ---- */
@@ -387,11 +388,11 @@ static enum gm_status message_add(struct gm_record_messages *messages, json_t *g
     json_t *message = json_object(), *value;
     const char *key;
     uint8_t learned = learns;
-    GM_TRY(stored(json_array_append_new(messages->list, message), err));
+    GM_TRY(jansson_status(json_array_append_new(messages->list, message), err));
     json_object_foreach(given, key, value)
     {
         if (!json_is_null(value))
-            GM_TRY(stored(json_object_set_nocheck(message, key, value), err));
+            GM_TRY(jansson_status(json_object_set_nocheck(message, key, value), err));
     }
     GM_TRY(key_rename(message, "from", "role", err));
     GM_TRY(key_rename(message, "value", "content", err));
@@ -403,7 +404,7 @@ static enum gm_status message_add(struct gm_record_messages *messages, json_t *g
     GM_TRY(turn_end_remove(messages, message, err));
     GM_TRY(weight_read(message, messages->as_released, &learned, err));
     gm_buf_append(&messages->learned, &learned, 1);
-    return stored(messages->learned.status != GM_OK, err);
+    return jansson_status(messages->learned.status != GM_OK, err);
 }
 
 enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_t *value,
@@ -413,7 +414,7 @@ enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_
                    : json_is_string(value)
                        ? json_pack("[{s:s,s:O}]", "role", role, "content", value)
                        : json_pack("[O]", value);
-    enum gm_status status = stored(list == NULL, err);
+    enum gm_status status = jansson_status(list == NULL, err);
     for (size_t i = 0; i < json_array_size(list) && status == GM_OK; i++) {
         const size_t number = json_array_size(messages->list) + 1;
         status = message_add(messages, json_array_get(list, i), learns, err);
@@ -431,7 +432,7 @@ enum gm_status gm_record_reasoning_add(struct gm_record_messages *messages, json
     if (!gm_json_has_role(last, "assistant"))
         return gm_error_set(err, GM_INVALID,
                             "there is a reasoning, but the last message is no answer");
-    GM_TRY(stored(json_object_set(last, "reasoning", reasoning), err));
+    GM_TRY(jansson_status(json_object_set(last, "reasoning", reasoning), err));
     return reasoning_read(last, err);
 }
 
@@ -448,7 +449,7 @@ enum gm_status gm_record_system_add(struct gm_record_messages *messages, json_t 
     json_t *message = json_pack("{s:s,s:O}", "role", "system", "content", system);
     if (json_array_insert_new(messages->list, 0, message) != 0 ||
         gm_buf_extend(&messages->learned, 1) == NULL)
-        return stored(1, err);
+        return jansson_status(1, err);
     memmove(messages->learned.data + 1, messages->learned.data, messages->learned.size_bytes - 1);
     messages->learned.data[0] = 0;
     return GM_OK;

@@ -86,14 +86,14 @@ enum gm_status gm_record_notes_add(struct gm_record_notes *notes, const bool not
     {
         if (json_object_size(notes->unread) < UNREAD_NAMES_MAX ||
             json_object_get(notes->unread, key) != NULL)
-            GM_TRY(gm_json_count(notes->unread, key, err));
+            GM_TRY(gm_json_counter_increment(notes->unread, key, err));
         else
             notes->unread_more = true;
     }
     return GM_OK;
 }
 
-static void GM_PRINTF(2, 3) say(struct gm_buf *lines, const char *format, ...)
+static void GM_PRINTF(2, 3) warning_append(struct gm_buf *lines, const char *format, ...)
 {
     char text[400];
     va_list arguments;
@@ -112,8 +112,8 @@ static void spelling_advise(const char *key, struct gm_buf *lines)
     for (size_t i = 0; i + 1 < sizeof lower && key[i] != '\0'; i++)
         lower[i] = (char)tolower((unsigned char)key[i]);
     if (strcmp(lower, key) != 0 && gm_dataset_field_known(lower))
-        say(lines, " To read \"%s\", set \"columns\": {\"%s\": \"%s\"} in \"data\".", key, lower,
-            key);
+        warning_append(lines, " To read \"%s\", set \"columns\": {\"%s\": \"%s\"} in \"data\".",
+                       key, lower, key);
 }
 
 static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lines)
@@ -123,21 +123,23 @@ static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lin
     json_object_foreach(notes->unread, key, value)
     {
         const long long count = json_integer_value(value);
-        say(lines, "%s\"%.80s\" (%lld record%s)", joint, key, count, count == 1 ? "" : "s");
+        warning_append(lines, "%s\"%.80s\" (%lld record%s)", joint, key, count,
+                       count == 1 ? "" : "s");
         joint = ", ";
     }
-    say(lines, "%s.", notes->unread_more ? " and others" : "");
+    warning_append(lines, "%s.", notes->unread_more ? " and others" : "");
     json_object_foreach(notes->unread, key, value) spelling_advise(key, lines);
     gm_buf_append(lines, "\n", 1);
 }
 
 static void bypass_advise(const struct gm_record_options *options, struct gm_buf *lines)
 {
-    say(lines, "{\"instruction\": \"%.40s\"", gm_record_column_name(options->columns, "prompt"));
+    warning_append(lines, "{\"instruction\": \"%.40s\"",
+                   gm_record_column_name(options->columns, "prompt"));
     if (!options->preference)
-        say(lines, ", \"output\": \"%.40s\"",
-            gm_record_column_name(options->columns, "completion"));
-    say(lines, "} in \"data\"");
+        warning_append(lines, ", \"output\": \"%.40s\"",
+                       gm_record_column_name(options->columns, "completion"));
+    warning_append(lines, "} in \"data\"");
 }
 
 void gm_record_notes_write(const struct gm_record_notes *notes,
@@ -149,7 +151,8 @@ void gm_record_notes_write(const struct gm_record_notes *notes,
         const uint64_t count = notes->counts[i];
         if (count == 0 || sentences[i] == NULL)
             continue;
-        say(lines, "In %" PRIu64 " record%s, %s", count, count == 1 ? "" : "s", sentences[i]);
+        warning_append(lines, "In %" PRIu64 " record%s, %s", count, count == 1 ? "" : "s",
+                       sentences[i]);
         if (i == GM_NOTE_BYPASS)
             bypass_advise(options, lines);
         gm_buf_append(lines, ".\n", 2);

@@ -85,7 +85,7 @@ bool gm_record_prompt_is_answered(const json_t *messages, const json_t *columns)
     return gm_json_field(json_array_get(messages, json_array_size(messages) - 1), "from") != NULL;
 }
 
-static json_t *either(const json_t *object, const char *key, const char *other)
+static json_t *filled_field_choose(const json_t *object, const char *key, const char *other)
 {
     return gm_json_field(object, gm_json_is_filled(json_object_get(object, key)) ? key : other);
 }
@@ -120,14 +120,16 @@ bool gm_record_text_is_answered(const json_t *record)
     if (gm_record_json_get(record, "conversations", JSON_ARRAY, &turns, NULL) != GM_OK ||
         turns == NULL) {
         json_t *instruction = gm_json_field(record, "instruction");
-        text = text_skip(text_skip(text, instruction), either(record, "input", "context"));
+        text = text_skip(text_skip(text, instruction),
+                         filled_field_choose(record, "input", "context"));
         return instruction != NULL &&
-               text_after(text, either(record, "output", "response")) != NULL;
+               text_after(text, filled_field_choose(record, "output", "response")) != NULL;
     }
     const size_t count = gm_record_prompt_messages(turns);
-    text = text_skip(text, either(json_array_get(turns, count - 1), "content", "value"));
-    const bool answered =
-        text_after(text, either(json_array_get(turns, count), "content", "value")) != NULL;
+    text =
+        text_skip(text, filled_field_choose(json_array_get(turns, count - 1), "content", "value"));
+    const bool answered = text_after(text, filled_field_choose(json_array_get(turns, count),
+                                                               "content", "value")) != NULL;
     json_decref(turns);
     return answered;
 }

@@ -38,7 +38,7 @@ struct filling {
     int failed;
 };
 
-static void read_note(void *ctx, const json_t *object, const char *key)
+static void column_read_record(void *ctx, const json_t *object, const char *key)
 {
     struct filling *f = ctx;
     const char *name;
@@ -62,14 +62,15 @@ static enum gm_status field_render(struct filling *f, const struct gm_jinja *tem
     json_t *value;
     json_object_foreach(f->row, name, value)
     {
-        if (gm_jinja_names(template, name))
+        if (gm_jinja_uses_variable(template, name))
             f->failed |= json_object_set_nocheck(f->sources, name, value);
     }
-    if (gm_jinja_names(template, whole_row) && json_object_get(f->variables, whole_row) == NULL)
+    if (gm_jinja_uses_variable(template, whole_row) &&
+        json_object_get(f->variables, whole_row) == NULL)
         f->failed |= json_object_set(f->variables, whole_row, f->row);
     gm_buf_init(&text, UINT32_MAX);
     const struct gm_jinja_output output = {
-        .text = &text, .on_read = read_note, .ctx = f, .strict = true};
+        .text = &text, .on_read = column_read_record, .ctx = f, .strict = true};
     enum gm_status status = gm_jinja_render(template, f->variables, &output, err);
     if (f->not_text != NULL)
         status = gm_record_not_text_refuse(f->not_text, json_object_get(f->row, f->not_text), err);
@@ -140,7 +141,7 @@ void gm_record_templates_fini(struct gm_record_templates *templates)
 
 /* ---- parsing cells and restoring columns ---- */
 
-static bool spells(struct gm_bytes cell, const char *word)
+static bool cell_equals(struct gm_bytes cell, const char *word)
 {
     return cell.size_bytes == strlen(word) && memcmp(cell.data, word, cell.size_bytes) == 0;
 }
@@ -149,14 +150,14 @@ json_t *gm_cell_value(struct gm_bytes cell)
 {
     json_t *value = NULL;
     int line;
-    if (spells(cell, "True") || spells(cell, "False"))
-        return json_boolean(spells(cell, "True"));
+    if (cell_equals(cell, "True") || cell_equals(cell, "False"))
+        return json_boolean(cell_equals(cell, "True"));
     if (cell.size_bytes > 0 && strchr("[{-0123456789", cell.data[0]) != NULL &&
         gm_json_decode(cell, JSON_DECODE_ANY | JSON_ALLOW_NUL, GM_JSON_MEMORY_LARGE, &value, &line,
                        NULL) == GM_NO_MEMORY)
         return NULL;
-    const bool whole =
-        json_is_integer(value) && isdigit(cell.data[cell.size_bytes - 1]) && !spells(cell, "-0");
+    const bool whole = json_is_integer(value) && isdigit(cell.data[cell.size_bytes - 1]) &&
+                       !cell_equals(cell, "-0");
     if (whole || json_is_array(value) || json_is_object(value))
         return value;
     json_decref(value);

@@ -130,7 +130,7 @@ void gm_record_value_note(const json_t *value, bool noted[GM_NOTE_COUNT])
 
 /* ---- labels and weights that mark a record as not to be learned ---- */
 
-static bool says(const json_t *value, const char *word)
+static bool string_is_word(const json_t *value, const char *word)
 {
     const char *text = json_string_value(value);
     if (text == NULL)
@@ -142,7 +142,7 @@ static bool says(const json_t *value, const char *word)
 
 static bool is_false(const json_t *value)
 {
-    return json_is_false(value) || says(value, "false");
+    return json_is_false(value) || string_is_word(value, "false");
 }
 
 /* Converts a number, a boolean, or a string that spells either. Returns NaN for anything else. */
@@ -150,7 +150,7 @@ static double number_of(const json_t *value)
 {
     const char *text = json_string_value(value);
     char *end;
-    if (is_false(value) || json_is_true(value) || says(value, "true"))
+    if (is_false(value) || json_is_true(value) || string_is_word(value, "true"))
         return !is_false(value);
     if (text == NULL)
         return json_is_number(value) ? json_number_value(value) : NAN;
@@ -178,8 +178,9 @@ static enum gm_status label_check(const char *field, const json_t *value, bool a
     if (answered && is_false(value))
         return gm_record_mark_refuse(field, "false", err);
     noted[GM_NOTE_LABEL_ZERO] = answered && number == 0;
-    noted[GM_NOTE_LABEL_DOUBTFUL] = number == 0 || number == -1 || says(value, "bad") ||
-                                    says(value, "rejected") || says(value, "no");
+    noted[GM_NOTE_LABEL_DOUBTFUL] = number == 0 || number == -1 || string_is_word(value, "bad") ||
+                                    string_is_word(value, "rejected") ||
+                                    string_is_word(value, "no");
     return GM_OK;
 }
 

@@ -21,7 +21,7 @@ enum gm_status gm_text_rows_open(struct gm_text_rows *rows, struct gm_blob_store
     return status;
 }
 
-static void place_fill(struct gm_text_rows *rows, uint32_t token, uint32_t target)
+static void token_append(struct gm_text_rows *rows, uint32_t token, uint32_t target)
 {
     gm_store_u32(rows->rows[0] + TOKEN_BYTES * rows->filled, token);
     gm_store_u32(rows->rows[1] + TOKEN_BYTES * rows->filled, target);
@@ -42,7 +42,7 @@ static uint32_t target_at(const struct gm_sample_tokens *tokens, size_t at)
 static void row_pad(struct gm_text_rows *rows, uint64_t end)
 {
     for (; rows->filled < end; rows->padding_count++)
-        place_fill(rows, rows->padding, GM_TARGET_NONE);
+        token_append(rows, rows->padding, GM_TARGET_NONE);
 }
 
 /* Pads and writes the current row. A row without targets is dropped, since it adds no loss. */
@@ -76,7 +76,7 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
         GM_TRY(gm_text_rows_break(rows, err));
     for (size_t i = 0; i < lesson->learned.size_bytes; i++) {
         if (rows->follows)
-            place_fill(rows, rows->before, target_at(lesson, i));
+            token_append(rows, rows->before, target_at(lesson, i));
         rows->before = token_at(lesson, i);
         rows->follows = true;
         if (rows->filled < rows->seq)
@@ -92,7 +92,7 @@ static void sequence_fill(struct gm_text_rows *rows, const struct gm_sample_toke
 {
     const uint64_t half = rows->seq / 2, end = rows->filled + half;
     for (size_t i = 1; i < tokens->learned.size_bytes && i < half; i++)
-        place_fill(rows, token_at(tokens, i - 1), target_at(tokens, i));
+        token_append(rows, token_at(tokens, i - 1), target_at(tokens, i));
     row_pad(rows, end);
 }
 
@@ -106,7 +106,7 @@ enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
     return row_end(rows, err);
 }
 
-static void rows_end(struct gm_text_rows *rows)
+static void row_buffers_free(struct gm_text_rows *rows)
 {
     gm_mem_free(rows->rows[0]);
     gm_mem_free(rows->rows[1]);
@@ -122,7 +122,7 @@ enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset 
         gm_text_rows_discard(rows);
         return status;
     }
-    rows_end(rows);
+    row_buffers_free(rows);
     for (uint32_t i = 0; i < 2; i++) {
         out->fields[i].desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
         status = gm_blob_writer_commit(rows->writers[i], &out->fields[i].root, err);
@@ -139,7 +139,7 @@ enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset 
 
 void gm_text_rows_discard(struct gm_text_rows *rows)
 {
-    rows_end(rows);
+    row_buffers_free(rows);
     gm_blob_writer_discard(rows->writers[0]);
     gm_blob_writer_discard(rows->writers[1]);
     rows->writers[0] = rows->writers[1] = NULL;

@@ -69,8 +69,8 @@ static enum gm_status arrays_take(struct addition *add, struct gm_error *err)
     return status;
 }
 
-static enum gm_status who_put(struct addition *add, const uint32_t *who, uint64_t rows,
-                              struct gm_error *err)
+static enum gm_status person_numbers_store(struct addition *add, const uint32_t *who, uint64_t rows,
+                                           struct gm_error *err)
 {
     return gm_blob_store_put(add->store,
                              (struct gm_bytes){(const uint8_t *)who, rows * sizeof *who},
@@ -86,7 +86,7 @@ static enum gm_status people_take(struct addition *add, struct gm_error *err)
                                 ? gm_error_no_memory_for(err, add->path)
                                 : gm_people_read(path, rows, who, &add->people, err);
     if (status == GM_OK)
-        status = who_put(add, who, rows, err);
+        status = person_numbers_store(add, who, rows, err);
     gm_mem_free(who);
     gm_mem_free(path);
     return status;
@@ -118,7 +118,7 @@ static enum gm_status lines_take(struct addition *add, struct reading *reading,
     bool found;
     for (unsigned long long number = 1; gm_site_table_next(&reading->table, &text, true, &line);
          number += gm_csv_row_lines(line)) {
-        const enum gm_status status = gm_site_table_line(&reading->table, line, &found, err);
+        const enum gm_status status = gm_site_table_line_parse(&reading->table, line, &found, err);
         if (status != GM_OK)
             return gm_error_at(err, status, "%s:%llu", add->path, number);
         if (found) {
@@ -155,19 +155,19 @@ static enum gm_status fields_put(struct addition *add, const struct reading *rea
 
 /* Assigns numbers to the people, and keeps the hash of each name to match records appended
    later. */
-static enum gm_status rows_number(struct addition *add, struct reading *reading,
-                                  struct gm_error *err)
+static enum gm_status people_numbers_assign(struct addition *add, struct reading *reading,
+                                            struct gm_error *err)
 {
     struct gm_person_row *people = (struct gm_person_row *)reading->people.data;
     uint32_t *who = gm_mem_new(reading->rows, sizeof *who);
     if (who == NULL)
         return gm_error_no_memory_for(err, add->path);
-    add->people = gm_people_number(people, reading->rows, who);
+    add->people = gm_people_numbers_assign(people, reading->rows, who);
     uint8_t *names = gm_buf_extend(&add->table.names, (size_t)add->people * GM_HASH_SIZE);
     for (uint64_t i = 0; i < reading->rows && names != NULL; i++)
         memcpy(names + (size_t)who[people[i].row] * GM_HASH_SIZE, people[i].who.bytes,
                GM_HASH_SIZE);
-    const enum gm_status status = names != NULL ? who_put(add, who, reading->rows, err)
+    const enum gm_status status = names != NULL ? person_numbers_store(add, who, reading->rows, err)
                                                 : gm_error_no_memory_for(err, add->path);
     gm_mem_free(who);
     return status;
@@ -204,7 +204,7 @@ static enum gm_status table_take(struct addition *add, struct gm_error *err)
     if (status == GM_OK)
         status = fields_put(add, &reading, err);
     if (status == GM_OK)
-        status = rows_number(add, &reading, err);
+        status = people_numbers_assign(add, &reading, err);
     gm_site_table_close(&reading.table);
     for (int i = 0; i < PARTS; i++)
         gm_buf_fini(parts[i]);
@@ -224,8 +224,8 @@ static enum gm_status text_put(struct addition *add, struct gm_bytes text, struc
     return GM_OK;
 }
 
-static enum gm_status texts_number(struct addition *add, const struct gm_buf *people,
-                                   struct gm_error *err)
+static enum gm_status text_people_numbers_assign(struct addition *add, const struct gm_buf *people,
+                                                 struct gm_error *err)
 {
     const uint64_t count = people->size_bytes / sizeof(struct gm_person_row);
     uint32_t *who = gm_mem_new(count, sizeof *who);
@@ -233,8 +233,8 @@ static enum gm_status texts_number(struct addition *add, const struct gm_buf *pe
         return gm_error_set(err, GM_INVALID, "%s: has no records", add->path);
     if (who == NULL)
         return gm_error_no_memory_for(err, add->path);
-    add->people = gm_people_number((struct gm_person_row *)people->data, count, who);
-    const enum gm_status status = who_put(add, who, count, err);
+    add->people = gm_people_numbers_assign((struct gm_person_row *)people->data, count, who);
+    const enum gm_status status = person_numbers_store(add, who, count, err);
     gm_mem_free(who);
     return status;
 }
@@ -248,7 +248,7 @@ static enum gm_status texts_take(struct addition *add, struct gm_error *err)
     enum gm_status status =
         gm_site_texts_read(add->path, add->policy.columns.person, &people, &text, err);
     if (status == GM_OK)
-        status = texts_number(add, &people, err);
+        status = text_people_numbers_assign(add, &people, err);
     if (status == GM_OK)
         status = text_put(add, gm_buf_view(&text), err);
     gm_buf_fini(&people);
@@ -290,13 +290,14 @@ static struct gm_hash record_make(struct addition *add)
     card.commitment = gm_blake3_final(&hasher);
     if (add->exported)
         memcpy(card.commitment.bytes, add->layout.bytes, GM_CARD_LAYOUT_BYTES);
-    card.x.dims[0] = card.y.dims[0] = gm_card_round(add->people);
+    card.x.dims[0] = card.y.dims[0] = gm_card_people_round_up(add->people);
     (void)snprintf(card.name, sizeof card.name, "%s", add->name);
     (void)gm_card_text(record->card, &card);
     return card.commitment;
 }
 
-static enum gm_status policy_keep(const char *folder, const char *policy_path, struct gm_error *err)
+static enum gm_status policy_file_copy(const char *folder, const char *policy_path,
+                                       struct gm_error *err)
 {
     struct gm_buf text;
     char *path = gm_path_join(folder, "policy.json");
@@ -311,8 +312,8 @@ static enum gm_status policy_keep(const char *folder, const char *policy_path, s
 }
 
 /* Writes the dataset's files. The metadata comes last, since it makes the dataset visible. */
-static enum gm_status files_keep(struct addition *add, const char *folder, const char *policy_path,
-                                 struct gm_error *err)
+static enum gm_status files_write(struct addition *add, const char *folder, const char *policy_path,
+                                  struct gm_error *err)
 {
     const struct gm_hash commitment = record_make(add);
     enum gm_status status = gm_dir_make(folder, 0700, err);
@@ -322,7 +323,7 @@ static enum gm_status files_keep(struct addition *add, const char *folder, const
                                        gm_buf_view(&add->table.header),
                                        gm_buf_view(&add->table.names), err);
     if (status == GM_OK)
-        status = policy_keep(folder, policy_path, err);
+        status = policy_file_copy(folder, policy_path, err);
     if (status == GM_OK)
         status = gm_site_record_write(&add->record, folder, err);
     return status;
@@ -342,7 +343,7 @@ static enum gm_status addition_do(struct addition *add, const char *policy_path,
         GM_TRY(table_take(add, err));
     }
     char *folder = gm_site_path(add->private_dir, "sets", add->name);
-    const enum gm_status status = folder != NULL ? files_keep(add, folder, policy_path, err)
+    const enum gm_status status = folder != NULL ? files_write(add, folder, policy_path, err)
                                                  : gm_error_no_memory_for(err, add->name);
     gm_mem_free(folder);
     return status;
@@ -353,7 +354,7 @@ static enum gm_status key_find(struct addition *add, struct gm_error *err)
     struct gm_key key;
     if (add->policy.peer_count == 0)
         return GM_OK;
-    GM_TRY(gm_site_key(add->private_dir, &key, err));
+    GM_TRY(gm_site_key_load(add->private_dir, &key, err));
     add->key = key.public_key;
     gm_key_wipe(&key);
     const uint32_t sites = gm_site_federation_size(&add->policy, &add->key);
@@ -393,5 +394,5 @@ enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, co
     gm_buf_fini(&add.table.header);
     gm_buf_fini(&add.table.names);
     gm_site_policy_fini(&add.policy);
-    return status == GM_OK ? gm_site_sweep(private_dir, err) : status;
+    return status == GM_OK ? gm_site_blobs_sweep(private_dir, err) : status;
 }

@@ -78,7 +78,7 @@ static enum gm_status rows_order(struct gm_site_appended *joined, uint32_t peopl
     if (!sound)
         status = gm_error_set(err, GM_INVALID, "its later records are damaged: add it again");
     else if (who == NULL ||
-             !gm_people_order(who, joined->count, people, &joined->first, &joined->order))
+             !gm_people_rows_group(who, joined->count, people, &joined->first, &joined->order))
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(who);
     return status;

@@ -16,7 +16,8 @@
 struct gm_site_appended {
     uint64_t count, row_bytes;
     struct gm_buf file;
-    uint32_t *first, *order; /* The records grouped by person, as gm_people_order returns them. */
+    uint32_t *first,
+        *order; /* The records grouped by person, as gm_people_rows_group returns them. */
 };
 
 /* The state of a process that appends records to a dataset. */

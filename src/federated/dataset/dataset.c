@@ -58,7 +58,7 @@ struct holding {
     struct gm_blob_store *store;
 };
 
-static enum gm_status set_hold(void *ctx, const char *name, struct gm_error *err)
+static enum gm_status dataset_blobs_hold(void *ctx, const char *name, struct gm_error *err)
 {
     const struct holding *holding = ctx;
     struct gm_site_record record;
@@ -76,14 +76,14 @@ static enum gm_status set_hold(void *ctx, const char *name, struct gm_error *err
 }
 
 /* Takes a reference to each dataset's blobs, so that the sweep deletes only the others. */
-enum gm_status gm_site_sweep(const char *private_dir, struct gm_error *err)
+enum gm_status gm_site_blobs_sweep(const char *private_dir, struct gm_error *err)
 {
     struct holding holding = {.private_dir = private_dir};
     char *blobs = gm_path_join(private_dir, "blobs");
     enum gm_status status = blobs != NULL ? gm_blob_store_open(blobs, 0, &holding.store, err)
                                           : gm_error_no_memory_for(err, private_dir);
     if (status == GM_OK)
-        status = gm_site_datasets_list(private_dir, set_hold, &holding, err);
+        status = gm_site_datasets_list(private_dir, dataset_blobs_hold, &holding, err);
     if (status == GM_OK)
         gm_blob_store_sweep(holding.store);
     gm_blob_store_close(holding.store);
@@ -107,7 +107,7 @@ enum gm_status gm_site_dataset_remove(const char *private_dir, const char *name,
     if (status == GM_OK)
         status = gm_dir_remove(folder, err);
     gm_mem_free(folder);
-    return status == GM_OK ? gm_site_sweep(private_dir, err) : status;
+    return status == GM_OK ? gm_site_blobs_sweep(private_dir, err) : status;
 }
 
 static enum gm_status key_make(const char *private_dir, const char *path, struct gm_key *out,
@@ -118,7 +118,7 @@ static enum gm_status key_make(const char *private_dir, const char *path, struct
     return gm_key_save(out, path, err);
 }
 
-enum gm_status gm_site_key(const char *private_dir, struct gm_key *out, struct gm_error *err)
+enum gm_status gm_site_key_load(const char *private_dir, struct gm_key *out, struct gm_error *err)
 {
     char *path = gm_path_join(private_dir, "key");
     if (path == NULL)
@@ -192,7 +192,7 @@ static enum gm_status people_open(struct gm_site_dataset *set, const struct gm_h
         if (who[i] > i) /* People are numbered in order of first appearance. */
             status = gm_error_set(err, GM_INVALID, "its list of people is damaged: add it again");
     }
-    if (status == GM_OK && !gm_people_order(who, rows, set->people, &set->first, &set->order))
+    if (status == GM_OK && !gm_people_rows_group(who, rows, set->people, &set->first, &set->order))
         status = gm_error_no_memory_for(err, set->card.name);
     gm_mem_free(who);
     return status;
@@ -240,9 +240,9 @@ void gm_site_dataset_close(struct gm_site_dataset *set)
     *set = (struct gm_site_dataset){0};
 }
 
-enum gm_status gm_site_fault_keep(const struct gm_log *log, enum gm_status status,
-                                  const struct gm_error *fault, const char *what,
-                                  struct gm_error *err)
+enum gm_status gm_site_error_redact(const struct gm_log *log, enum gm_status status,
+                                    const struct gm_error *fault, const char *what,
+                                    struct gm_error *err)
 {
     if (status == GM_OK)
         return GM_OK;

@@ -22,7 +22,7 @@ struct gm_site_dataset {
     uint8_t secret[GM_SITE_SECRET_BYTES];
     struct gm_dataset data;
     uint32_t people;
-    uint32_t *first, *order; /* The rows grouped by person, as gm_people_order returns them. */
+    uint32_t *first, *order; /* The rows grouped by person, as gm_people_rows_group returns them. */
 };
 
 /* Takes what is in the folder `path`: x.npy and y.npy, a row for each record, and people.txt, which
@@ -60,8 +60,8 @@ enum gm_status gm_site_budgets_list(const char *private_dir, gm_site_take *take,
                                     struct gm_error *err) GM_MUST_USE;
 
 /* Loads the site's key for secure aggregation, and generates it if there is none. */
-enum gm_status gm_site_key(const char *private_dir, struct gm_key *out,
-                           struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_key_load(const char *private_dir, struct gm_key *out,
+                                struct gm_error *err) GM_MUST_USE;
 
 /* Returns the allocated path "private_dir/kind/name", or NULL if memory runs out. */
 char *gm_site_path(const char *private_dir, const char *kind, const char *name) GM_MUST_USE;
@@ -69,8 +69,8 @@ char *gm_site_path(const char *private_dir, const char *kind, const char *name) 
 /* Keeps the details of a read error private. A task's error is sent to the broker, but `fault` may
    name blobs, sizes and rows. It therefore goes to the site's own log, and `err` says only that
    `what` cannot be read. */
-enum gm_status gm_site_fault_keep(const struct gm_log *log, enum gm_status status,
-                                  const struct gm_error *fault, const char *what,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_error_redact(const struct gm_log *log, enum gm_status status,
+                                    const struct gm_error *fault, const char *what,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -61,7 +61,7 @@ static enum gm_status people_read(struct follower *f, const char *folder, struct
 
 /* ---- lines ---- */
 
-static void say(struct follower *f, const char *what)
+static void user_notify(struct follower *f, const char *what)
 {
     char text[1024];
     (void)snprintf(text, sizeof text, "%s: %s", f->path, what);
@@ -72,10 +72,10 @@ static void line_take(struct follower *f, struct gm_bytes line)
 {
     struct gm_error err = {.text = ""};
     bool found;
-    const enum gm_status status = gm_site_table_line(&f->table, line, &found, &err);
+    const enum gm_status status = gm_site_table_line_parse(&f->table, line, &found, &err);
     if (status != GM_OK) {
         if (f->out->wrong++ == 0)
-            say(f, err.text);
+            user_notify(f, err.text);
         return;
     }
     if (!found)
@@ -85,7 +85,8 @@ static void line_take(struct follower *f, struct gm_bytes line)
         bsearch(&wanted, f->people, f->people_count, sizeof wanted, who_compare);
     if (person == NULL) {
         if (f->out->strange++ == 0)
-            say(f, "has records of somebody who is not in the dataset: they wait until it is added "
+            user_notify(
+                f, "has records of somebody who is not in the dataset: they wait until it is added "
                    "again");
         return;
     }
@@ -141,7 +142,7 @@ static enum gm_status piece_read(struct follower *f, bool *more, struct gm_error
 }
 
 /* Starts again from the beginning if the file has shrunk, as a rotated log does. */
-static enum gm_status place_check(struct follower *f, struct gm_error *err)
+static enum gm_status truncation_check(struct follower *f, struct gm_error *err)
 {
     struct gm_file_info info;
     GM_TRY(gm_file_info(f->file, &info, err));
@@ -163,7 +164,7 @@ static enum gm_status lines_follow(struct follower *f, struct gm_error *err)
             return GM_OK;
         if (!more) {
             gm_clock_wait_ms(NAP_MS);
-            GM_TRY(place_check(f, err));
+            GM_TRY(truncation_check(f, err));
         }
     }
 }
@@ -180,7 +181,7 @@ static enum gm_status source_open(struct follower *f, struct gm_error *err)
     f->grows = info.kind == GM_KIND_FILE;
     if (!f->grows)
         return GM_OK;
-    GM_TRY(place_check(f, err));
+    GM_TRY(truncation_check(f, err));
     const uint64_t at = f->joiner.at_bytes;
     if (at > 0) {
         size_t got;
@@ -204,7 +205,7 @@ static enum gm_status header_read(struct follower *f, const char *folder, struct
     gm_mem_free(path);
     struct gm_bytes rest = gm_buf_view(&header), line;
     while (status == GM_OK && gm_site_table_next(&f->table, &rest, true, &line))
-        status = gm_site_table_line(&f->table, line, &found, err);
+        status = gm_site_table_line_parse(&f->table, line, &found, err);
     gm_buf_fini(&header);
     f->table.begun = false;
     return status;
@@ -222,9 +223,9 @@ static enum gm_status follower_open(struct follower *f, const char *private_dir,
     return source_open(f, err);
 }
 
-enum gm_status gm_site_follow(const char *private_dir, const char *name, const char *path,
-                              gm_site_tell *tell, void *ctx, struct gm_site_followed *out,
-                              struct gm_error *err)
+enum gm_status gm_site_table_follow(const char *private_dir, const char *name, const char *path,
+                                    gm_site_tell *tell, void *ctx, struct gm_site_followed *out,
+                                    struct gm_error *err)
 {
     struct follower follower = {.path = path, .tell = tell, .ctx = ctx, .out = out};
     char *folder = gm_site_path(private_dir, "sets", name);

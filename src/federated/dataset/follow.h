@@ -17,8 +17,8 @@ typedef void gm_site_tell(void *ctx, const char *text);
    from, reading resumes where it ended, and continues as the file grows. Any other source of such
    lines, such as a pipe or "-" for the standard input, is read until it ends. Appended records are
    on the disk before the function waits for more input. */
-enum gm_status gm_site_follow(const char *private_dir, const char *name, const char *path,
-                              gm_site_tell *tell, void *ctx, struct gm_site_followed *out,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_table_follow(const char *private_dir, const char *name, const char *path,
+                                    gm_site_tell *tell, void *ctx, struct gm_site_followed *out,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -22,7 +22,7 @@ enum gm_status gm_lines_read(const char *path, struct gm_buf *out, uint64_t *siz
                : status;
 }
 
-size_t gm_lines_blank(struct gm_bytes text)
+size_t gm_lines_leading_blank_bytes(struct gm_bytes text)
 {
     if (text.size_bytes >= 2 && text.data[0] == 0xc2 && text.data[1] == 0xa0)
         return 2;

@@ -12,6 +12,6 @@ enum gm_status gm_lines_read(const char *path, struct gm_buf *out, uint64_t *siz
 struct gm_bytes gm_lines_next(struct gm_bytes *rest);
 /* Returns the size in bytes of the space, tab or no-break space that the text begins with, or 0 if
    there is none. */
-size_t gm_lines_blank(struct gm_bytes text);
+size_t gm_lines_leading_blank_bytes(struct gm_bytes text);
 
 #endif

@@ -7,14 +7,14 @@
 #include "federated/dataset/lines.h"
 #include "trust/blake3/blake3.h"
 
-bool gm_people_name(struct gm_bytes text, struct gm_hash *out)
+bool gm_people_name_hash(struct gm_bytes text, struct gm_hash *out)
 {
     struct gm_blake3 hasher;
     bool begun = false;
     size_t blanks = 0;
     gm_blake3_init(&hasher);
     while (text.size_bytes > 0) {
-        const size_t blank = gm_lines_blank(text);
+        const size_t blank = gm_lines_leading_blank_bytes(text);
         const size_t size = blank > 0 ? blank : 1;
         blanks += begun && blank > 0;
         for (; blank == 0 && blanks > 0; blanks--)
@@ -37,7 +37,7 @@ static int row_compare(const void *a, const void *b)
 
 /* Sorting by hash brings each person's rows together. People are then numbered by their first row,
    so the numbering does not depend on the arbitrary order of the hashes. */
-uint32_t gm_people_number(struct gm_person_row *rows, uint64_t count, uint32_t *out)
+uint32_t gm_people_numbers_assign(struct gm_person_row *rows, uint64_t count, uint32_t *out)
 {
     uint32_t people = 0;
     qsort(rows, count, sizeof *rows, row_compare);
@@ -52,8 +52,8 @@ uint32_t gm_people_number(struct gm_person_row *rows, uint64_t count, uint32_t *
 }
 
 /* This is a counting sort of the rows by person. */
-bool gm_people_order(const uint32_t *who, uint64_t rows, uint32_t people, uint32_t **first,
-                     uint32_t **order)
+bool gm_people_rows_group(const uint32_t *who, uint64_t rows, uint32_t people, uint32_t **first,
+                          uint32_t **order)
 {
     uint32_t *ends = gm_mem_new((size_t)people + 2, sizeof *ends);
     *order = gm_mem_new(rows, sizeof **order);
@@ -75,7 +75,7 @@ static enum gm_status lines_read(const char *path, struct gm_bytes text, uint64_
     uint64_t count = 0;
     for (; text.size_bytes > 0 && count < rows; count++) {
         out[count].row = (uint32_t)count;
-        if (!gm_people_name(gm_lines_next(&text), &out[count].who))
+        if (!gm_people_name_hash(gm_lines_next(&text), &out[count].who))
             return gm_error_set(err, GM_INVALID,
                                 "%s:%" PRIu64
                                 ": the line is empty: it must name the person whose record this is",
@@ -102,7 +102,7 @@ enum gm_status gm_people_read(const char *path, uint64_t rows, uint32_t *out, ui
     if (status == GM_OK)
         status = lines_read(path, gm_buf_view(&text), rows, lines, err);
     if (status == GM_OK)
-        *people = gm_people_number(lines, rows, out);
+        *people = gm_people_numbers_assign(lines, rows, out);
     gm_buf_fini(&text);
     gm_mem_free(lines);
     return status;

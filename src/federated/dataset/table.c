@@ -66,7 +66,7 @@ static enum gm_status number_read(struct gm_site_table *table, const char *text,
     return GM_OK;
 }
 
-static float scaled(const struct gm_site_column *column, double value)
+static float value_scale_to_range(const struct gm_site_column *column, double value)
 {
     const double part = (value - column->low) / (column->high - column->low);
     return (float)(2 * fmin(fmax(part, 0), 1) - 1);
@@ -93,7 +93,7 @@ static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, cons
     const struct gm_site_columns *columns = table->columns;
     const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
     double value = 0;
-    if (role == ROLE_NONE || (role == ROLE_PERSON && gm_people_name(bytes, &table->who)))
+    if (role == ROLE_NONE || (role == ROLE_PERSON && gm_people_name_hash(bytes, &table->who)))
         return GM_OK;
     if (role < ROLE_NONE && gm_csv_missing(text)) {
         table->inputs[role] = 0;
@@ -106,7 +106,7 @@ static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, cons
     if (role == ROLE_TARGET)
         return target_take(table, value, err);
     const struct gm_site_column *column = &columns->inputs[role];
-    table->inputs[role] = scaled(column, value);
+    table->inputs[role] = value_scale_to_range(column, value);
     table->met[role] |=
         MET_VALUE | (value >= column->low && value <= column->high ? MET_IN_RANGE : 0);
     return GM_OK;
@@ -229,15 +229,15 @@ bool gm_site_table_next(const struct gm_site_table *table, struct gm_bytes *rest
     return gm_csv_row_next(json ? &objects : &table->csv, rest, last, line);
 }
 
-enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes line, bool *found,
-                                  struct gm_error *err)
+enum gm_status gm_site_table_line_parse(struct gm_site_table *table, struct gm_bytes line,
+                                        bool *found, struct gm_error *err)
 {
     const char *lacks = table->columns->person;
     const bool first = !table->begun;
     *found = false;
     if (gm_csv_row_empty(line))
         return GM_OK;
-    if (first && gm_csv_hint_take(&table->csv, line)) {
+    if (first && gm_csv_separator_line_parse(&table->csv, line)) {
         table->hint = table->csv.separator;
         return GM_OK;
     }

@@ -48,8 +48,8 @@ bool gm_site_table_next(const struct gm_site_table *table, struct gm_bytes *rest
                         struct gm_bytes *line);
 /* Parses one line. *found is true for a record, which stays in `table` until the next line, and
    false for a header or an empty line. A GM_INVALID error names the column. */
-enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes line, bool *found,
-                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_table_line_parse(struct gm_site_table *table, struct gm_bytes line,
+                                        bool *found, struct gm_error *err) GM_MUST_USE;
 /* Call this after the last line. Returns GM_INVALID if the model would read the same value in every
    record of some column, which suggests a misspelled name or a wrong unit. */
 enum gm_status gm_site_table_check(const struct gm_site_table *table,

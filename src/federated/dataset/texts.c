@@ -25,7 +25,7 @@ static enum gm_status person_read(const json_t *record, const char *person, stru
         (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
     const char *name = json_is_string(value) ? json_string_value(value) : number;
     struct gm_person_row row = {.row = (uint32_t)(who->size_bytes / sizeof row)};
-    if (!gm_people_name((struct gm_bytes){(const uint8_t *)name, strlen(name)}, &row.who))
+    if (!gm_people_name_hash((struct gm_bytes){(const uint8_t *)name, strlen(name)}, &row.who))
         return gm_error_set(err, GM_INVALID, "\"%s\" does not name a person", person);
     gm_buf_append(who, &row, sizeof row);
     return who->status;
@@ -90,7 +90,7 @@ static enum gm_status rows_order(const struct gm_site_dataset *set, const struct
                 who[low] = person;
         }
     }
-    const bool done = gm_people_order(who, rows, set->people, &out->first, &out->order);
+    const bool done = gm_people_rows_group(who, rows, set->people, &out->first, &out->order);
     gm_mem_free(who);
     return done ? GM_OK : gm_error_no_memory_for(err, set->card.name);
 }
@@ -193,8 +193,8 @@ enum gm_status gm_site_texts_make(const struct gm_site_dataset *set, struct gm_b
     if (status == GM_OK)
         status = gm_model_files_open(folder, &voice, err);
     if (status == GM_OK)
-        status = gm_site_fault_keep(log, rows_make(set, &voice, path, log, out, &fault), &fault,
-                                    "texts", err);
+        status = gm_site_error_redact(log, rows_make(set, &voice, path, log, out, &fault), &fault,
+                                      "texts", err);
     gm_model_files_close(&voice);
     if (folder != NULL)
         folder_remove(folder);

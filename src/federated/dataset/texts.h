@@ -10,7 +10,7 @@ struct gm_site_texts {
     uint64_t seq;
     uint32_t users; /* The reference count, guarded by the site's `texts_lock`. */
     struct gm_dataset data;
-    uint32_t *first, *order; /* The rows grouped by person, as gm_people_order returns them. */
+    uint32_t *first, *order; /* The rows grouped by person, as gm_people_rows_group returns them. */
 };
 
 /* Tokenizes the dataset. `files` is the job's bundle of model files, which contains the tokenizer

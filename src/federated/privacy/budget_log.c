@@ -160,8 +160,8 @@ enum gm_status gm_budget_log_add(struct gm_budget_log *ledger, const struct gm_s
     return GM_OK;
 }
 
-enum gm_status gm_budget_log_witnessed(const struct gm_budget_log *ledger, const char *vkey,
-                                       const char *checkpoint, struct gm_error *err)
+enum gm_status gm_budget_log_witness_check(const struct gm_budget_log *ledger, const char *vkey,
+                                           const char *checkpoint, struct gm_error *err)
 {
     struct gm_vkey own, witness;
     struct gm_checkpoint now, seen;

@@ -37,7 +37,8 @@ enum gm_status gm_budget_log_add(struct gm_budget_log *ledger, const struct gm_s
 /* Returns GM_OK if the witness has countersigned the whole log, and GM_BUSY if it has not yet.
    GM_UNTRUSTED means that it has signed a longer or different log, so this folder is an old
    copy. */
-enum gm_status gm_budget_log_witnessed(const struct gm_budget_log *ledger, const char *vkey,
-                                       const char *checkpoint, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_budget_log_witness_check(const struct gm_budget_log *ledger, const char *vkey,
+                                           const char *checkpoint,
+                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -8,7 +8,7 @@ static const double WHOLE_MAX = (double)(INT64_C(1) << 32);
 /* The computed norm is enlarged by more than the rounding error of a sum of 2^30 squares. */
 static const double LENGTH_SLACK = 1 + 1e-6;
 
-static int64_t whole(float value, double scale)
+static int64_t to_fixed_point(float value, double scale)
 {
     if (!isfinite(value))
         return 0;
@@ -21,7 +21,7 @@ void gm_clip_add(int64_t *sums, const float *gradient, uint64_t count, double cl
     const int64_t one = INT64_C(1) << RATIO_BITS;
     double squares = 0;
     for (uint64_t i = 0; i < count; i++) {
-        const double number = (double)whole(gradient[i], scale);
+        const double number = (double)to_fixed_point(gradient[i], scale);
         squares += number * number;
     }
     const double length = sqrt(squares) * LENGTH_SLACK;
@@ -29,10 +29,10 @@ void gm_clip_add(int64_t *sums, const float *gradient, uint64_t count, double cl
         length <= GM_CLIP_UNIT ? one : (int64_t)floor(GM_CLIP_UNIT / length * (double)one);
     for (uint64_t i = 0; i < count; i++)
         /* Division rounds towards 0, so the norm never exceeds the limit. */
-        sums[i] += whole(gradient[i], scale) * ratio / one;
+        sums[i] += to_fixed_point(gradient[i], scale) * ratio / one;
 }
 
-float gm_clip_value(int64_t sum, double clip)
+float gm_clip_sum_to_float(int64_t sum, double clip)
 {
     return (float)((double)sum * (clip / GM_CLIP_UNIT));
 }

@@ -11,6 +11,6 @@ enum { GM_CLIP_UNIT = 1 << 20 };
    GM_CLIP_UNIT, and then clipped to that L2 norm. Values that are not finite count as 0. */
 void gm_clip_add(int64_t *sums, const float *gradient, uint64_t count, double clip);
 /* Converts an integer sum back to the gradient's scale. */
-float gm_clip_value(int64_t sum, double clip);
+float gm_clip_sum_to_float(int64_t sum, double clip);
 
 #endif

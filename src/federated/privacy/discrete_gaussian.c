@@ -5,7 +5,7 @@
 
 __extension__ typedef unsigned __int128 wide;
 
-static wide below(struct gm_stream *stream, wide limit)
+static wide uniform_below(struct gm_stream *stream, wide limit)
 {
     wide mask = limit - 1;
     for (int shift = 1; shift < 128; shift *= 2)
@@ -22,26 +22,26 @@ static wide below(struct gm_stream *stream, wide limit)
 
 uint64_t gm_uniform_draw(struct gm_stream *stream, uint64_t limit)
 {
-    return (uint64_t)below(stream, limit);
+    return (uint64_t)uniform_below(stream, limit);
 }
 
 /* Returns true with probability exp(-top / bottom), where top is at most bottom. It makes one
    random draw for each term of the exponential's alternating series. */
-static bool decays_once(struct gm_stream *stream, wide top, wide bottom)
+static bool bernoulli_exp_fraction(struct gm_stream *stream, wide top, wide bottom)
 {
     unsigned term = 1;
-    while (below(stream, bottom * term) < top)
+    while (uniform_below(stream, bottom * term) < top)
         term++;
     return term % 2 == 1;
 }
 
-static bool decays(struct gm_stream *stream, wide top, wide bottom)
+static bool bernoulli_exp(struct gm_stream *stream, wide top, wide bottom)
 {
     for (; top > bottom; top -= bottom) {
-        if (!decays_once(stream, 1, 1))
+        if (!bernoulli_exp_fraction(stream, 1, 1))
             return false;
     }
-    return decays_once(stream, top, bottom);
+    return bernoulli_exp_fraction(stream, top, bottom);
 }
 
 /* Draws from the discrete Laplace distribution, with probability proportional to exp(-|x| /
@@ -50,9 +50,9 @@ static int64_t laplace_draw(struct gm_stream *stream, uint64_t scale)
 {
     for (;;) {
         uint64_t size = gm_uniform_draw(stream, scale);
-        if (!decays_once(stream, size, scale))
+        if (!bernoulli_exp_fraction(stream, size, scale))
             continue;
-        while (decays_once(stream, 1, 1))
+        while (bernoulli_exp_fraction(stream, 1, 1))
             size += scale;
         const bool negative = gm_stream_u64(stream) & 1;
         if (negative && size == 0) /* Reject -0, or zero would be drawn twice as often. */
@@ -68,7 +68,7 @@ int64_t gm_discrete_gaussian_draw(struct gm_stream *stream, uint64_t deviation)
         const int64_t value = laplace_draw(stream, deviation);
         const uint64_t size = value < 0 ? (uint64_t)-value : (uint64_t)value;
         const wide apart = size > deviation ? size - deviation : deviation - size;
-        if (decays(stream, apart * apart, (wide)2 * deviation * deviation))
+        if (bernoulli_exp(stream, apart * apart, (wide)2 * deviation * deviation))
             return value;
     }
 }

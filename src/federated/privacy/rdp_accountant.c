@@ -69,12 +69,12 @@ double gm_rdp_epsilon(const struct gm_rdp *budget, double delta, double limit)
     return fmax(least, 0);
 }
 
-double gm_rdp_factor(double epsilon)
+double gm_rdp_exp_epsilon(double epsilon)
 {
     return ceil(100 * exp(epsilon)) / 100;
 }
 
-uint64_t gm_rdp_slots(uint64_t expected, uint64_t people, double *lost)
+uint64_t gm_rdp_padded_batch_size(uint64_t expected, uint64_t people, double *lost)
 {
     const double mean = (double)expected;
     for (uint64_t slots = expected + 1; slots < people; slots++) {

@@ -30,10 +30,10 @@ void gm_rdp_add(struct gm_rdp *budget, const struct gm_rdp_step *step);
 double gm_rdp_epsilon(const struct gm_rdp *budget, double delta, double limit);
 
 /* Returns e^epsilon, rounded up to hundredths for display. */
-double gm_rdp_factor(double epsilon);
+double gm_rdp_exp_epsilon(double epsilon);
 
 /* Returns the fixed batch size that a Poisson sample with the mean `expected` almost never exceeds.
  *lost gets the probability that it does. */
-uint64_t gm_rdp_slots(uint64_t expected, uint64_t people, double *lost);
+uint64_t gm_rdp_padded_batch_size(uint64_t expected, uint64_t people, double *lost);
 
 #endif

@@ -18,15 +18,16 @@
    A round therefore reveals at most one sum, of two thirds of the sites or more. Version 1 has only
    the last rule, so a broker can unmask a site (tests/federated/test_sum_attack.c).
 
-   These functions are pure. `sum` comes from gm_secagg_bind. A site's `shares` and `help` are the
-   tensors of job/secagg.h, and are zeros if it did not respond. */
+   These functions are pure. `sum` comes from gm_secagg_round_derive. A site's `shares` and `help`
+   are the tensors of job/secagg.h, and are zeros if it did not respond. */
 #ifndef GM_FEDERATED_PRIVACY_SECAGG_H
 #define GM_FEDERATED_PRIVACY_SECAGG_H
 
 #include "job/secagg.h"
 #include "trust/stream.h"
 
-bool gm_secagg_came(const struct gm_task_secagg *sum, const uint8_t *shares, uint32_t site);
+bool gm_secagg_site_responded(const struct gm_task_secagg *sum, const uint8_t *shares,
+                              uint32_t site);
 
 /* Masks `numbers`, and writes the sealed Shamir shares of the masks' seeds. `seed` must be secret
    to the site, and never used for another result. Returns false if a site's key is not valid. */
@@ -37,9 +38,9 @@ bool gm_secagg_mask(const struct gm_task_secagg *sum, const struct gm_key *key,
 /* Writes to `help` this site's shares of the seeds that are needed to unmask the sum. Shares that
    were tampered with are left out. Returns GM_REFUSED if too few sites responded, or too few of
    their sealed shares belong to this round. */
-enum gm_status gm_secagg_help(const struct gm_task_secagg *sum, const struct gm_key *key,
-                              const uint8_t *const *shares, uint8_t *help,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_secagg_shares_reveal(const struct gm_task_secagg *sum, const struct gm_key *key,
+                                       const uint8_t *const *shares, uint8_t *help,
+                                       struct gm_error *err) GM_MUST_USE;
 
 /* Removes the masks from `numbers`, the sum of the responding sites' masked results. Returns false
    if too few sites helped, or if one revealed a wrong share. Decrypts `help` in place. */
@@ -48,8 +49,8 @@ bool gm_secagg_unmask(const struct gm_task_secagg *sum, const uint8_t *const *sh
 
 /* Returns the value of one fixed-point unit in this task, chosen so that the sum over all sites
    fits in 32 bits. */
-double gm_secagg_unit(const struct gm_task *task);
+double gm_secagg_fixed_point_unit(const struct gm_task *task);
 /* Converts a value to fixed point, clamped so that the sum over `sites` cannot overflow. */
-uint32_t gm_secagg_whole(double value, double unit, uint32_t sites);
+uint32_t gm_secagg_to_fixed_point(double value, double unit, uint32_t sites);
 
 #endif

@@ -28,8 +28,8 @@ static enum gm_status common_hash(const struct gm_task *task, struct gm_hash *ou
     return status;
 }
 
-enum gm_status gm_secagg_bind(const struct gm_task *task, struct gm_task_secagg *out,
-                              struct gm_error *err)
+enum gm_status gm_secagg_round_derive(const struct gm_task *task, struct gm_task_secagg *out,
+                                      struct gm_error *err)
 {
     *out = task->sum;
     if (out->version == GM_SECAGG_V1 || common_hash(task, &out->round) == GM_OK)
@@ -40,9 +40,9 @@ enum gm_status gm_secagg_bind(const struct gm_task *task, struct gm_task_secagg 
 /* Derives a version 2 secret from the cipher half of the two sites' shared pair. The seed half is
    not safe to use: a site with the same key in version 1 reveals it for any round that the broker
    names. */
-static bool derive(const struct gm_task_secagg *sum, const struct gm_key *key, const char *use,
-                   uint32_t from, uint32_t to, const uint8_t detail[static GM_HASH_SIZE],
-                   struct gm_pair *out)
+static bool pair_secret_derive(const struct gm_task_secagg *sum, const struct gm_key *key,
+                               const char *use, uint32_t from, uint32_t to,
+                               const uint8_t detail[static GM_HASH_SIZE], struct gm_pair *out)
 {
     const uint8_t positions[2] = {(uint8_t)from, (uint8_t)to};
     struct gm_blake3 hasher;
@@ -66,8 +66,8 @@ bool gm_secagg_mask_seed(const struct gm_task_secagg *sum, const struct gm_key *
     const uint32_t high = peer < sum->own ? sum->own : peer;
     if (sum->version == GM_SECAGG_V1)
         return gm_pair_make(out, key, &sum->keys[peer], &sum->round);
-    return derive(sum, key, "gradmill 2026-12-26 secure aggregation mask 2", low, high,
-                  sum->round.bytes, out);
+    return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation mask 2", low, high,
+                              sum->round.bytes, out);
 }
 
 bool gm_secagg_seal_key(const struct gm_task_secagg *sum, const struct gm_key *key, uint32_t from,
@@ -77,19 +77,20 @@ bool gm_secagg_seal_key(const struct gm_task_secagg *sum, const struct gm_key *k
     memcpy(purpose.bytes, print, GM_HASH_SIZE);
     if (sum->version == GM_SECAGG_V1)
         return gm_pair_make(out, key, &sum->keys[from == sum->own ? to : from], &purpose);
-    return derive(sum, key, "gradmill 2026-12-26 secure aggregation seal 2", from, to, print, out);
+    return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation seal 2", from, to,
+                              print, out);
 }
 
 bool gm_secagg_view_pad(const struct gm_task_secagg *sum, const struct gm_key *key, uint32_t from,
                         uint32_t to, const struct gm_hash *view, struct gm_pair *out)
 {
-    return derive(sum, key, "gradmill 2026-12-26 secure aggregation pad 2", from, to, view->bytes,
-                  out);
+    return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation pad 2", from, to,
+                              view->bytes, out);
 }
 
 bool gm_secagg_view_seed(const struct gm_task_secagg *sum, const struct gm_key *key,
                          const struct gm_hash *view, struct gm_pair *out)
 {
-    return derive(sum, key, "gradmill 2026-12-26 secure aggregation lock 2", sum->own, sum->own,
-                  view->bytes, out);
+    return pair_secret_derive(sum, key, "gradmill 2026-12-26 secure aggregation lock 2", sum->own,
+                              sum->own, view->bytes, out);
 }

@@ -12,8 +12,8 @@
    must be the same at all sites: their keys in order, program, weights, seed and settings. Sites
    that were told different things get unrelated secrets, so their masks do not cancel and their
    shares do not decrypt. */
-enum gm_status gm_secagg_bind(const struct gm_task *task, struct gm_task_secagg *out,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_secagg_round_derive(const struct gm_task *task, struct gm_task_secagg *out,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* Sets out->seed to the seed of the pairwise mask that this site shares with `peer`. */
 bool gm_secagg_mask_seed(const struct gm_task_secagg *sum, const struct gm_key *key, uint32_t peer,

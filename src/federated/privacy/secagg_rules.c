@@ -92,7 +92,8 @@ enum gm_status gm_site_secagg_check(const struct gm_site_dataset *set,
 
 /* Finds an earlier unmasking of this round. All of a site's datasets share one key, so every budget
    log is searched. */
-static const struct gm_spending *help_find(const struct gm_site *site, const struct gm_hash *name)
+static const struct gm_spending *unmasking_find(const struct gm_site *site,
+                                                const struct gm_hash *name)
 {
     const struct gm_spending *found = NULL;
     for (size_t i = 0; i < site->budget_count && found == NULL; i++)
@@ -109,21 +110,21 @@ static enum gm_status rollback_check(struct gm_site *site, struct gm_error *err)
     for (size_t i = 0; i < site->set_count; i++) {
         const struct gm_site_policy *policy = &site->sets[i].policy;
         if (policy->peer_count > 0 && policy->witness != NULL &&
-            gm_budget_log_witnessed(gm_site_ledger(site, policy->budget), policy->witness,
-                                    policy->checkpoint, err) == GM_UNTRUSTED)
+            gm_budget_log_witness_check(gm_site_budget_log_find(site, policy->budget),
+                                        policy->witness, policy->checkpoint, err) == GM_UNTRUSTED)
             return GM_UNTRUSTED;
     }
     return GM_OK;
 }
 
 /* Logs the unmasking, unless another task of this round was unmasked. The caller holds the lock. */
-static enum gm_status help_add(struct gm_site *site, const struct gm_site_dataset *set,
-                               const struct gm_spending *help, struct gm_error *err)
+static enum gm_status unmasking_add(struct gm_site *site, const struct gm_site_dataset *set,
+                                    const struct gm_spending *help, struct gm_error *err)
 {
     GM_TRY(rollback_check(site, err));
-    const struct gm_spending *before = help_find(site, &help->step);
+    const struct gm_spending *before = unmasking_find(site, &help->step);
     if (before == NULL)
-        return gm_budget_log_add(gm_site_ledger(site, set->policy.budget), help, 1, err);
+        return gm_budget_log_add(gm_site_budget_log_find(site, set->policy.budget), help, 1, err);
     if (gm_hash_equal(&before->set, &help->set))
         return GM_OK;
     return gm_error_set(
@@ -133,9 +134,9 @@ static enum gm_status help_add(struct gm_site *site, const struct gm_site_datase
         set->card.name);
 }
 
-enum gm_status gm_site_help_note(struct gm_site *site, const struct gm_site_dataset *set,
-                                 const struct gm_task *task, const struct gm_hash *round,
-                                 struct gm_error *err)
+enum gm_status gm_site_unmasking_record(struct gm_site *site, const struct gm_site_dataset *set,
+                                        const struct gm_task *task, const struct gm_hash *round,
+                                        struct gm_error *err)
 {
     /* This entry costs no privacy budget. */
     struct gm_spending help = {.unix_s = gm_clock_unix_s()};
@@ -146,7 +147,7 @@ enum gm_status gm_site_help_note(struct gm_site *site, const struct gm_site_data
     if (gm_task_hash(task, &help.set) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     (void)pthread_mutex_lock(&site->lock);
-    const enum gm_status status = help_add(site, set, &help, err);
+    const enum gm_status status = unmasking_add(site, set, &help, err);
     (void)pthread_mutex_unlock(&site->lock);
     return status;
 }

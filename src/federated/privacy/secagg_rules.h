@@ -13,11 +13,11 @@ enum gm_status gm_site_secagg_check(const struct gm_site_dataset *set,
                                     struct gm_error *err) GM_MUST_USE;
 
 /* Records in the dataset's budget log that the site reveals its shares for this task in `round`
-   (gm_secagg_bind). Returns GM_REFUSED if the site's key has done so for a different task of that
-   round, with any dataset that the folder has ever had. */
-enum gm_status gm_site_help_note(struct gm_site *site, const struct gm_site_dataset *set,
-                                 const struct gm_task *task, const struct gm_hash *round,
-                                 struct gm_error *err) GM_MUST_USE;
+   (gm_secagg_round_derive). Returns GM_REFUSED if the site's key has done so for a different task
+   of that round, with any dataset that the folder has ever had. */
+enum gm_status gm_site_unmasking_record(struct gm_site *site, const struct gm_site_dataset *set,
+                                        const struct gm_task *task, const struct gm_hash *round,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* Counts this site plus the distinct other sites among the policy's peers. */
 uint32_t gm_site_federation_size(const struct gm_site_policy *policy,

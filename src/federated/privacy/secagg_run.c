@@ -76,28 +76,29 @@ static enum gm_status output_put(const struct sum_run *run, void *data, struct g
     return gm_site_output_put(run->place, &tensor, out, err);
 }
 
-static enum gm_status help_make(struct gm_site *site, const struct gm_site_dataset *set,
-                                struct sum_run *run, uint8_t *help, struct gm_error *err)
+static enum gm_status revealed_shares_make(struct gm_site *site, const struct gm_site_dataset *set,
+                                           struct sum_run *run, uint8_t *help, struct gm_error *err)
 {
     struct gm_task_secagg sum;
     GM_TRY(gm_site_policy_check(set, run->task, err));
-    GM_TRY(gm_secagg_bind(run->task, &sum, err));
+    GM_TRY(gm_secagg_round_derive(run->task, &sum, err));
     GM_TRY(rows_read(run, 0, 1, run->shares, err));
-    GM_TRY(gm_secagg_help(&sum, &site->key, (const uint8_t *const *)run->shares, help, err));
-    GM_TRY(gm_site_help_note(site, set, run->task, &sum.round, err));
+    GM_TRY(
+        gm_secagg_shares_reveal(&sum, &site->key, (const uint8_t *const *)run->shares, help, err));
+    GM_TRY(gm_site_unmasking_record(site, set, run->task, &sum.round, err));
     return gm_site_witness_await(site, set, run->place->device, err);
 }
 
-static enum gm_status help_put(struct gm_site *site, const struct gm_site_dataset *set,
-                               struct sum_run *run, struct gm_task_result *out,
-                               struct gm_error *err)
+static enum gm_status revealed_shares_output(struct gm_site *site,
+                                             const struct gm_site_dataset *set, struct sum_run *run,
+                                             struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_task_secagg *sum = &run->task->sum;
     uint8_t *help =
         gm_mem_new(gm_secagg_help_rows(sum->count, sum->version), gm_secagg_help_bytes(sum->count));
     enum gm_status status = help != NULL ? GM_OK : gm_error_no_memory_for(err, "the private data");
     if (status == GM_OK && set != NULL)
-        status = help_make(site, set, run, help, err);
+        status = revealed_shares_make(site, set, run, help, err);
     if (status == GM_OK)
         status = output_put(run, help, out, err);
     gm_mem_free(help);
@@ -126,7 +127,7 @@ static enum gm_status sum_read(struct sum_run *run, uint32_t *people, struct gm_
     enum gm_status status = one != NULL ? GM_OK : gm_error_no_memory_for(err, "the private data");
     *people = 0;
     for (uint32_t i = 0; i < sum->count && status == GM_OK; i++) {
-        if (!gm_secagg_came(sum, run->shares[i], i))
+        if (!gm_secagg_site_responded(sum, run->shares[i], i))
             continue;
         status = numbers_add(run, i * each, one, err);
         *people += run->task->iterations;
@@ -140,7 +141,7 @@ static enum gm_status sum_read(struct sum_run *run, uint32_t *people, struct gm_
 static enum gm_status sum_put(struct sum_run *run, struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_task_secagg *sum = &run->task->sum;
-    const double unit = gm_secagg_unit(run->task);
+    const double unit = gm_secagg_fixed_point_unit(run->task);
     float loss = 0;
     uint32_t people;
     for (uint32_t i = GM_OUTPUT_GRADIENTS; i < run->program->output_count; i++)
@@ -176,7 +177,7 @@ static enum gm_status sum_do(struct gm_site *site, const struct gm_site_dataset 
     out->outputs = gm_mem_new(run->program->output_count, sizeof *out->outputs);
     if (out->outputs == NULL)
         return gm_error_no_memory_for(err, "the private data");
-    GM_TRY(run->task->sum.part == GM_SECAGG_HELP ? help_put(site, set, run, out, err)
+    GM_TRY(run->task->sum.part == GM_SECAGG_HELP ? revealed_shares_output(site, set, run, out, err)
                                                  : sum_put(run, out, err));
     GM_TRY(gm_task_inputs_root(run->task, run->program, &out->inputs_root));
     out->flops = gm_program_flops(run->program);

@@ -70,7 +70,7 @@ bool gm_secagg_view_lock(const struct gm_task_secagg *sum, const struct gm_key *
     return valid;
 }
 
-static bool has_helped(const struct gm_task_secagg *sum, const uint8_t *help)
+static bool has_revealed_shares(const struct gm_task_secagg *sum, const uint8_t *help)
 {
     static const uint8_t zeros[SECRET];
     return memcmp(help + pad_at(sum, 0), zeros, SECRET) != 0;
@@ -82,7 +82,7 @@ bool gm_secagg_view_unlock(const struct gm_task_secagg *sum, uint8_t *const *hel
     uint8_t numbers[GM_SECAGG_SITES_MAX], shares[GM_SECAGG_SITES_MAX * SECRET], key[SECRET];
     uint32_t count = 0;
     for (uint32_t i = 0; i < sum->count; i++) {
-        if (has_helped(sum, help[i]))
+        if (has_revealed_shares(sum, help[i]))
             numbers[count++] = (uint8_t)(i + 1);
     }
     if (count < least)

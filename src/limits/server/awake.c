@@ -65,14 +65,14 @@ static void retry_defer(struct retry *retry)
 
 /* Handles the D-Bus signal PrepareForSleep. Any user can send it, and sd-bus does not check a
    sender's well-known name, so it only makes the thread ask logind whether a sleep is coming. */
-static int sleep_heard(void *message, void *link, void *error)
+static int sleep_signal_handle(void *message, void *link, void *error)
 {
     (void)message, (void)error;
     ((struct link *)link)->signalled = true;
     return 0;
 }
 
-static int owner_heard(void *message, void *link, void *error)
+static int logind_restart_handle(void *message, void *link, void *error)
 {
     const char *sender = gm_sdbus()->sd_bus_message_get_sender(message);
     (void)error;
@@ -99,8 +99,8 @@ static bool link_open(struct link *link)
     const struct gm_sdbus *sd = gm_sdbus();
     void *bus = link->bus = gm_sdbus_system_open(), *reply = NULL;
     const char *can = "";
-    if (bus == NULL || sd->sd_bus_add_match(bus, NULL, sleep_rule, sleep_heard, link) < 0 ||
-        sd->sd_bus_add_match(bus, NULL, owner_rule, owner_heard, link) < 0)
+    if (bus == NULL || sd->sd_bus_add_match(bus, NULL, sleep_rule, sleep_signal_handle, link) < 0 ||
+        sd->sd_bus_add_match(bus, NULL, owner_rule, logind_restart_handle, link) < 0)
         return false;
     /* If logind cannot tell, the machine is taken to be one that may sleep. */
     if (sd->sd_bus_call_method(bus, GM_LOGIND, "CanSuspend", NULL, &reply, "") >= 0)
@@ -112,7 +112,7 @@ static bool link_open(struct link *link)
 }
 
 /* Handles the D-Bus signals that have arrived. Returns false if the connection must be reopened. */
-static bool link_listen(struct link *link)
+static bool link_signals_process(struct link *link)
 {
     const struct gm_sdbus *sd = gm_sdbus();
     for (;;) {
@@ -172,11 +172,11 @@ static void link_step(struct link *link, bool may_block, bool block, bool delay)
 {
     if (link->bus == NULL && now_ms() < link->retry.due_ms)
         return;
-    if ((link->bus != NULL || link_open(link)) && link_listen(link)) {
+    if ((link->bus != NULL || link_open(link)) && link_signals_process(link)) {
         link_inhibit(link, may_block, block, delay);
         /* Signals that arrived during those calls are already off the socket and would not wake the
            thread, so handle them now. */
-        if (link_listen(link))
+        if (link_signals_process(link))
             return;
     }
     link_close(link);
@@ -247,7 +247,7 @@ struct gm_awake *gm_awake_open(bool may_block, const struct gm_log *log)
     }
     awake->may_block = may_block;
     awake->log = log;
-    gm_awake_want(awake, false, false);
+    gm_awake_inhibitors_set(awake, false, false);
     return awake;
 }
 
@@ -265,7 +265,7 @@ void gm_awake_close(struct gm_awake *awake)
         awake_free(awake);
 }
 
-void gm_awake_want(struct gm_awake *awake, bool block, bool delay)
+void gm_awake_inhibitors_set(struct gm_awake *awake, bool block, bool delay)
 {
     (void)pthread_mutex_lock(&awake->lock);
     thread_start(awake);
@@ -276,7 +276,7 @@ void gm_awake_want(struct gm_awake *awake, bool block, bool delay)
     (void)pthread_mutex_unlock(&awake->lock);
 }
 
-bool gm_awake_sleeps(struct gm_awake *awake)
+bool gm_awake_sleep_is_announced(struct gm_awake *awake)
 {
     (void)pthread_mutex_lock(&awake->lock);
     const bool sleeps = awake->sleeps;
@@ -284,7 +284,7 @@ bool gm_awake_sleeps(struct gm_awake *awake)
     return sleeps;
 }
 
-void gm_awake_gap(struct gm_awake *awake, char out[static GM_AWAKE_GAP_SIZE])
+void gm_awake_failure_text(struct gm_awake *awake, char out[static GM_AWAKE_GAP_SIZE])
 {
     (void)pthread_mutex_lock(&awake->lock);
     (void)snprintf(out, GM_AWAKE_GAP_SIZE, "%s", awake->gap ? refusal : "");

@@ -21,10 +21,10 @@ void gm_awake_close(struct gm_awake *awake); /* `awake` may be NULL. */
 
 /* With `block`, the machine is kept from sleeping. With `delay`, a sleep that is forced waits for
    as long as the system allows, or until `delay` is false. */
-void gm_awake_want(struct gm_awake *awake, bool block, bool delay);
+void gm_awake_inhibitors_set(struct gm_awake *awake, bool block, bool delay);
 /* Whether the system has announced a sleep, and has not yet woken from it. */
-bool gm_awake_sleeps(struct gm_awake *awake);
+bool gm_awake_sleep_is_announced(struct gm_awake *awake);
 /* Writes why the worker cannot block sleep on a machine that may sleep, or else an empty text. */
-void gm_awake_gap(struct gm_awake *awake, char out[static GM_AWAKE_GAP_SIZE]);
+void gm_awake_failure_text(struct gm_awake *awake, char out[static GM_AWAKE_GAP_SIZE]);
 
 #endif

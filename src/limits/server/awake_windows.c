@@ -19,11 +19,11 @@ struct gm_awake {
     bool may_block;
     const struct gm_log *log;
     struct gm_power *power;
-    pthread_mutex_t lock; /* The lock serializes the calls of gm_power_hold. */
+    pthread_mutex_t lock; /* The lock serializes the calls of gm_power_inhibit. */
     atomic_bool delay, sleeps, refused;
 };
 
-static void power_heard(void *ctx, enum gm_power_event event)
+static void power_event_handle(void *ctx, enum gm_power_event event)
 {
     struct gm_awake *awake = ctx;
     const bool ends = event == GM_POWER_SESSION_ENDS;
@@ -46,7 +46,7 @@ struct gm_awake *gm_awake_open(bool may_block, const struct gm_log *log)
     }
     awake->may_block = may_block;
     awake->log = log;
-    awake->power = gm_power_open(GM_AWAKE_WHO " has a training task", power_heard, awake);
+    awake->power = gm_power_open(GM_AWAKE_WHO " has a training task", power_event_handle, awake);
     atomic_store(&awake->refused, may_block && awake->power == NULL);
     return awake;
 }
@@ -61,25 +61,25 @@ void gm_awake_close(struct gm_awake *awake)
     gm_mem_free(awake);
 }
 
-void gm_awake_want(struct gm_awake *awake, bool block, bool delay)
+void gm_awake_inhibitors_set(struct gm_awake *awake, bool block, bool delay)
 {
     atomic_store(&awake->delay, delay);
     if (awake->power == NULL)
         return;
     (void)pthread_mutex_lock(&awake->lock);
     const bool blocks = block && awake->may_block;
-    const bool granted = gm_power_hold(awake->power, delay, blocks);
+    const bool granted = gm_power_inhibit(awake->power, delay, blocks);
     if (blocks)
         atomic_store(&awake->refused, !granted);
     (void)pthread_mutex_unlock(&awake->lock);
 }
 
-bool gm_awake_sleeps(struct gm_awake *awake)
+bool gm_awake_sleep_is_announced(struct gm_awake *awake)
 {
     return atomic_load(&awake->sleeps);
 }
 
-void gm_awake_gap(struct gm_awake *awake, char out[static GM_AWAKE_GAP_SIZE])
+void gm_awake_failure_text(struct gm_awake *awake, char out[static GM_AWAKE_GAP_SIZE])
 {
     (void)snprintf(out, GM_AWAKE_GAP_SIZE, "%s",
                    atomic_load(&awake->refused)

@@ -7,7 +7,8 @@
 enum { TEXT_BYTES = 64 };
 
 /* Returns whether a power supply's sysfs file holds just this word. */
-static bool says(const char *folder, const char *supply, const char *file, const char *word)
+static bool supply_file_equals(const char *folder, const char *supply, const char *file,
+                               const char *word)
 {
     char path[GM_READ_PATH_SIZE];
     struct gm_buf text;
@@ -35,11 +36,11 @@ enum gm_limits_answer gm_battery_read(const char *root)
         const char *name = supplies.names[i];
         if (name[0] == '.' || strlen(name) > TEXT_BYTES)
             continue;
-        if (says(folder, name, "type", "Battery"))
-            empties = empties || (says(folder, name, "status", "Discharging") &&
-                                  !says(folder, name, "scope", "Device"));
+        if (supply_file_equals(folder, name, "type", "Battery"))
+            empties = empties || (supply_file_equals(folder, name, "status", "Discharging") &&
+                                  !supply_file_equals(folder, name, "scope", "Device"));
         else
-            plugged = plugged || says(folder, name, "online", "1");
+            plugged = plugged || supply_file_equals(folder, name, "online", "1");
     }
     gm_names_fini(&supplies);
     return empties && !plugged ? GM_LIMITS_YES : GM_LIMITS_NO;

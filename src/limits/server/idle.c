@@ -18,7 +18,7 @@ bool gm_idle_is_fresh(uint64_t written_unix_s, uint64_t unix_s)
     return written_unix_s <= unix_s + STALE_S && written_unix_s + STALE_S >= unix_s;
 }
 
-static void time_raise(uint64_t *last_s, uint64_t at_s)
+static void latest_time_update(uint64_t *last_s, uint64_t at_s)
 {
     if (at_s > *last_s)
         *last_s = at_s;
@@ -27,7 +27,7 @@ static void time_raise(uint64_t *last_s, uint64_t at_s)
 /* Reads the file in which the service of idle_detect, a program that watches desktops, posts when
    it last wrote and when somebody was last active. Any user could post that file, so its owner is
    checked. */
-static bool detector_read(const char *root, uint64_t unix_s, uint64_t *last_s)
+static bool idle_detect_read(const char *root, uint64_t unix_s, uint64_t *last_s)
 {
     char path[GM_READ_PATH_SIZE];
     struct gm_poster poster;
@@ -37,7 +37,7 @@ static bool detector_read(const char *root, uint64_t unix_s, uint64_t *last_s)
         !(poster.is_us || poster.is_system) || times[1] <= 0 ||
         !gm_idle_is_fresh((uint64_t)times[0], unix_s))
         return false;
-    time_raise(last_s, (uint64_t)times[1]);
+    latest_time_update(last_s, (uint64_t)times[1]);
     return true;
 }
 
@@ -77,7 +77,7 @@ static bool reports_read(const char *root, const struct gm_logind *logind, uint6
             !report_counts(logind, &poster, reported))
             continue;
         whole = true;
-        time_raise(last_s, unix_s > report.quiet_s ? unix_s - report.quiet_s : 0);
+        latest_time_update(last_s, unix_s > report.quiet_s ? unix_s - report.quiet_s : 0);
     }
     gm_names_fini(&entries);
     for (uint32_t i = 0; i < logind->session_count; i++)
@@ -104,7 +104,7 @@ static void terminals_read(const char *root, const char *folder, const char *nam
         if (gm_path_info(path, &info, NULL) != GM_OK)
             continue;
         *found = true;
-        time_raise(last_s, info.accessed_unix_s | (TTY_GRAIN_S - 1));
+        latest_time_update(last_s, info.accessed_unix_s | (TTY_GRAIN_S - 1));
     }
     gm_names_fini(&entries);
 }
@@ -153,12 +153,12 @@ bool gm_wsl_read(const char *root)
     return found || gm_path_exists(path);
 }
 
-static enum gm_limits_answer input_find(const char *root, const struct gm_logind *logind,
-                                        uint64_t unix_s, uint64_t *last_s)
+static enum gm_limits_answer last_input_find(const char *root, const struct gm_logind *logind,
+                                             uint64_t unix_s, uint64_t *last_s)
 {
     bool terminals = false;
     const bool reported = reports_read(root, logind, unix_s, last_s);
-    if (detector_read(root, unix_s, last_s))
+    if (idle_detect_read(root, unix_s, last_s))
         return GM_LIMITS_YES;
     terminals_read(root, "/dev/pts", "", &terminals, last_s);
     terminals_read(root, "/dev", "tty", &terminals, last_s);
@@ -166,7 +166,7 @@ static enum gm_limits_answer input_find(const char *root, const struct gm_logind
         return GM_LIMITS_YES;
     /* logind's idle hint is trusted only when it says idle, since some desktops never set it. */
     if (logind->idle) {
-        time_raise(last_s, logind->idle_since_unix_s);
+        latest_time_update(last_s, logind->idle_since_unix_s);
         return GM_LIMITS_YES;
     }
     for (uint32_t i = 0; i < logind->session_count; i++) {
@@ -185,12 +185,12 @@ enum gm_limits_answer gm_idle_read(const char *root, struct gm_logind *logind, u
         gm_logind_ask(logind, unix_s);
     else
         logind = &none;
-    const enum gm_limits_answer answer = input_find(root, logind, unix_s, &last_s);
+    const enum gm_limits_answer answer = last_input_find(root, logind, unix_s, &last_s);
     /* A locked session or a login screen counts as idle since the last input that was seen before
        it, or else since the first check. */
     for (uint32_t i = 0; i < logind->session_count; i++) {
         if (!logind->sessions[i].in_use)
-            time_raise(&last_s, logind->input_unix_s != 0 ? logind->input_unix_s : unix_s);
+            latest_time_update(&last_s, logind->input_unix_s != 0 ? logind->input_unix_s : unix_s);
     }
     logind->input_unix_s = answer == GM_LIMITS_YES && last_s < unix_s ? last_s : unix_s;
     if (answer == GM_LIMITS_YES)

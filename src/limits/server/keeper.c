@@ -67,7 +67,7 @@ static void sensors_read(const struct gm_keeper *keeper, struct watched *device,
     gm_sensors_read(device->sensors, now_ns, &device->reading);
     if (keeper->config.yields_gpus && device->gpu)
         device->rival =
-            gm_rival_on_gpu(&device->watch, &device->reading, now_ms, device->rival_name);
+            gm_rival_find_on_gpu(&device->watch, &device->reading, now_ms, device->rival_name);
 }
 
 static void devices_read(struct gm_keeper *keeper, const struct gm_limits_event *event,
@@ -84,7 +84,8 @@ static void devices_read(struct gm_keeper *keeper, const struct gm_limits_event 
             config->device_look != NULL && config->device_look(config->ctx, i, device->failure);
         if (!needed)
             continue;
-        if (!device->closed || !gm_limits_waits_anyway(&device->state, event, &keeper->readings)) {
+        if (!device->closed ||
+            !gm_limits_stops_without_sensors(&device->state, event, &keeper->readings)) {
             sensors_read(keeper, device, now_ns);
         } else {
             device->read_ms = 0;
@@ -116,7 +117,7 @@ static struct gm_limits_readings readings_of(const struct gm_keeper *keeper,
     return readings;
 }
 
-static void sight_take(struct gm_keeper *keeper, const struct gm_limits_event *event)
+static void readings_take(struct gm_keeper *keeper, const struct gm_limits_event *event)
 {
     const struct gm_limits *limits = &keeper->config.limits;
     struct gm_limits_readings *readings = &keeper->readings;
@@ -129,10 +130,11 @@ static void sight_take(struct gm_keeper *keeper, const struct gm_limits_event *e
     keeper->config.look(keeper->config.ctx, readings);
     if (limits->mains || (!limits->allows_sleep && readings->leased_ms != 0))
         readings->battery = gm_presence_battery_read(keeper->presence);
-    readings->sleeps = gm_awake_sleeps(keeper->awake);
+    readings->sleeps = gm_awake_sleep_is_announced(keeper->awake);
     if (keeper->config.yields_to != NULL && readings->now_ms - keeper->named_ms >= NAMED_EVERY_MS) {
         keeper->named_ms = readings->now_ms;
-        readings->rival = gm_rival_named(root, keeper->config.yields_to, readings->rival_name);
+        readings->rival =
+            gm_rival_find_by_name(root, keeper->config.yields_to, readings->rival_name);
     }
     devices_read(keeper, event, now_ns);
 }
@@ -178,13 +180,14 @@ static struct gm_limits_order orders_join(const struct gm_limits_order *orders, 
 
 /* Takes readings, applies the event to one device or to ALL_DEVICES, and delivers the resulting
    orders. The caller holds the lock. */
-static void step(struct gm_keeper *keeper, uint32_t addressee, struct gm_limits_event event)
+static void limits_evaluate(struct gm_keeper *keeper, uint32_t addressee,
+                            struct gm_limits_event event)
 {
     const struct gm_limits_event look = {.kind = GM_LIMITS_LOOK};
     const uint32_t count = keeper->device_count > 0 ? keeper->device_count : 1;
     struct gm_limits_order orders[GM_DEVICES_MAX];
     /* A pause for one device must not keep the sensors of the others from being read. */
-    sight_take(keeper, event.kind == GM_LIMITS_RESUME ? &event : &look);
+    readings_take(keeper, event.kind == GM_LIMITS_RESUME ? &event : &look);
     for (uint32_t i = 0; i < count; i++) {
         struct watched *device = &keeper->devices[i];
         const struct gm_limits_readings readings = readings_of(keeper, device);
@@ -203,7 +206,7 @@ static void step(struct gm_keeper *keeper, uint32_t addressee, struct gm_limits_
         if (keeper->config.device_order != NULL)
             keeper->config.device_order(keeper->config.ctx, i, &orders[i], &device->reading);
     }
-    gm_awake_want(keeper->awake, whole.awake, keeper->readings.leased_ms != 0);
+    gm_awake_inhibitors_set(keeper->awake, whole.awake, keeper->readings.leased_ms != 0);
     keeper->order = whole;
 }
 
@@ -216,7 +219,7 @@ static void *keeper_main(void *arg)
         gm_clock_deadline(&until, keeper->order.still ? LOOK_STILL_MS : LOOK_MS);
         (void)pthread_cond_timedwait(&keeper->wake, &keeper->lock, &until);
         if (!keeper->closing)
-            step(keeper, ALL_DEVICES, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
+            limits_evaluate(keeper, ALL_DEVICES, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
     }
     (void)pthread_mutex_unlock(&keeper->lock);
     return NULL;
@@ -253,7 +256,7 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
     keeper->devices[0] = (struct watched){.rival = GM_LIMITS_NO, .state.limits = config->limits};
     keeper->readings.rival = GM_LIMITS_NO;
     keeper->readings.in_wsl = gm_presence_is_in_wsl(keeper->presence);
-    step(keeper, ALL_DEVICES, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
+    limits_evaluate(keeper, ALL_DEVICES, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
     if (pthread_create(&keeper->thread, NULL, keeper_main, keeper) != 0) {
         keeper_free(keeper);
         return gm_error_set(err, GM_NO_MEMORY, "no thread for the owner's limits");
@@ -292,7 +295,7 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
 void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_limits_event event)
 {
     (void)pthread_mutex_lock(&keeper->lock);
-    step(keeper, device, event);
+    limits_evaluate(keeper, device, event);
     (void)pthread_mutex_unlock(&keeper->lock);
 }
 
@@ -336,7 +339,8 @@ uint64_t gm_keeper_pause_end_s(struct gm_keeper *keeper, uint32_t device)
     return end_s;
 }
 
-const char *gm_keeper_blind_limit(const struct gm_device_info *device, bool temperature, bool power)
+const char *gm_keeper_limit_without_sensor(const struct gm_device_info *device, bool temperature,
+                                           bool power)
 {
     struct gm_sensors *sensors;
     struct gm_sensors_reading reading = {0};
@@ -353,9 +357,9 @@ const char *gm_keeper_blind_limit(const struct gm_device_info *device, bool temp
                                                    : NULL;
 }
 
-void gm_keeper_sleep_gap(struct gm_keeper *keeper, char out[static GM_AWAKE_GAP_SIZE])
+void gm_keeper_awake_failure_text(struct gm_keeper *keeper, char out[static GM_AWAKE_GAP_SIZE])
 {
-    gm_awake_gap(keeper->awake, out);
+    gm_awake_failure_text(keeper->awake, out);
 }
 
 void gm_keeper_stop(struct gm_keeper *keeper)

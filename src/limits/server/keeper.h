@@ -62,13 +62,13 @@ struct gm_sensors_reading gm_keeper_device_read(struct gm_keeper *keeper, uint32
 /* Copies the latest order for the whole worker. */
 void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out);
 /* Writes why the machine cannot be kept awake, or else an empty text. */
-void gm_keeper_sleep_gap(struct gm_keeper *keeper, char out[static GM_AWAKE_GAP_SIZE]);
+void gm_keeper_awake_failure_text(struct gm_keeper *keeper, char out[static GM_AWAKE_GAP_SIZE]);
 void gm_keeper_stop(struct gm_keeper *keeper); /* `keeper` may be NULL. */
 
 /* Returns the command-line option of a requested temperature or power limit whose sensor the device
    lacks now, or NULL if it lacks none. */
-const char *gm_keeper_blind_limit(const struct gm_device_info *device, bool temperature,
-                                  bool power);
+const char *gm_keeper_limit_without_sensor(const struct gm_device_info *device, bool temperature,
+                                           bool power);
 /* Returns the Unix time at which a device's pause ends, 0 if it is not paused, and UINT64_MAX if
    the pause lasts until RESUME. Device 0 is valid even before gm_keeper_watch is called. */
 uint64_t gm_keeper_pause_end_s(struct gm_keeper *keeper, uint32_t device);

@@ -8,8 +8,8 @@ enum { RETRY_S = 10 };
 #define SESSION GM_LOGIND_NAME ".Session"
 
 /* Returns whether a property of the session equals one of `words`, a NULL-terminated list. */
-static bool session_is(void *bus, const char *path, const char *property, const char *const *words,
-                       bool *failed)
+static bool session_property_matches(void *bus, const char *path, const char *property,
+                                     const char *const *words, bool *failed)
 {
     const struct gm_sdbus *sd = gm_sdbus();
     void *reply = NULL;
@@ -32,11 +32,11 @@ static bool session_add(struct gm_logind *logind, const char *path, uint32_t use
     static const char *const active[] = {"active", NULL};
     bool failed = false;
     int locked = 0;
-    const bool graphical = session_is(logind->bus, path, "Type", desktops, &failed);
+    const bool graphical = session_property_matches(logind->bus, path, "Type", desktops, &failed);
     if (!graphical && !seated)
         return !failed;
-    const bool open = session_is(logind->bus, path, "State", active, &failed) &&
-                      !session_is(logind->bus, path, "Class", screens, &failed);
+    const bool open = session_property_matches(logind->bus, path, "State", active, &failed) &&
+                      !session_property_matches(logind->bus, path, "Class", screens, &failed);
     if (failed || logind->session_count == GM_LOGIND_SESSIONS_MAX ||
         gm_sdbus()->sd_bus_get_property_trivial(logind->bus, GM_LOGIND_NAME, path, SESSION,
                                                 "LockedHint", NULL, 'b', &locked) < 0)

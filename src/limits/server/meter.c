@@ -35,7 +35,7 @@ struct gm_meter {
 };
 
 /* Adds the traffic since the last call to the month's totals. The caller holds the lock. */
-static void count(struct gm_meter *meter)
+static void month_totals_update(struct gm_meter *meter)
 {
     const struct sample before = meter->counted;
     struct sample *now = &meter->counted;
@@ -93,7 +93,7 @@ static void *meter_main(void *arg)
         if (!meter->closing)
             (void)pthread_cond_timedwait(&meter->wake, &meter->lock, &until);
         closing = meter->closing;
-        count(meter);
+        month_totals_update(meter);
         rates_note(meter);
         const struct gm_traffic_month month = meter->reading.month;
         (void)pthread_mutex_unlock(&meter->lock);
@@ -108,7 +108,7 @@ static enum gm_status month_load(struct gm_meter *meter, struct gm_error *err)
     const enum gm_status status = gm_numbers_file_read(meter->path, numbers, 3, err);
     if (status == GM_OK)
         meter->reading.month = (struct gm_traffic_month){numbers[0], numbers[1], numbers[2]};
-    count(meter);
+    month_totals_update(meter);
     for (size_t i = 0; i < RATE_LOOKS; i++)
         meter->looks[i] = meter->counted;
     const bool lost = status != GM_OK && status != GM_NOT_FOUND;
@@ -157,7 +157,7 @@ enum gm_status gm_meter_start(const struct gm_meter_config *config, struct gm_me
 struct gm_meter_reading gm_meter_read(struct gm_meter *meter)
 {
     (void)pthread_mutex_lock(&meter->lock);
-    count(meter);
+    month_totals_update(meter);
     const struct gm_meter_reading reading = meter->reading;
     (void)pthread_mutex_unlock(&meter->lock);
     return reading;

@@ -19,7 +19,8 @@ const char gm_programs_of_desktop[] =
     "compiz,gamescope,gamescope-wl";
 
 /* Reads the beginning of /proc/PID/NAME into `out`, and fills the rest with at least two zeros. */
-static bool start_read(const char *proc, uint32_t pid, const char *name, char *out, size_t size)
+static bool proc_file_head_read(const char *proc, uint32_t pid, const char *name, char *out,
+                                size_t size)
 {
     char path[PATH_SIZE];
     struct gm_file *file;
@@ -35,8 +36,8 @@ static bool start_read(const char *proc, uint32_t pid, const char *name, char *o
 /* This fails for zombies and kernel threads, whose cmdline is empty. */
 bool gm_program_names_read(const char *proc, uint32_t pid, struct gm_program_names *out)
 {
-    if (!start_read(proc, pid, "cmdline", out->arguments, sizeof out->arguments) ||
-        !start_read(proc, pid, "comm", out->comm, sizeof out->comm))
+    if (!proc_file_head_read(proc, pid, "cmdline", out->arguments, sizeof out->arguments) ||
+        !proc_file_head_read(proc, pid, "comm", out->comm, sizeof out->comm))
         return false;
     out->comm[strcspn(out->comm, "\n")] = '\0';
     out->file = gm_program_file_name(out->arguments);

@@ -100,8 +100,8 @@ static bool is_wanted(void *ctx, const struct gm_program_names *process)
     return process_is_among(process, wanted->names, wanted->found);
 }
 
-enum gm_limits_answer gm_rival_named(const char *root, const char *names,
-                                     char name[static GM_LIMITS_NAME_SIZE])
+enum gm_limits_answer gm_rival_find_by_name(const char *root, const char *names,
+                                            char name[static GM_LIMITS_NAME_SIZE])
 {
     name[0] = '\0';
     const enum gm_limits_answer answer =
@@ -147,9 +147,9 @@ static bool use_describe(const char *proc, const struct gm_sensors_program *prog
     return !is_worker(&process);
 }
 
-enum gm_limits_answer gm_rival_on_gpu(struct gm_rival_watch *watch,
-                                      const struct gm_sensors_reading *reading, uint64_t now_ms,
-                                      char name[static GM_LIMITS_NAME_SIZE])
+enum gm_limits_answer gm_rival_find_on_gpu(struct gm_rival_watch *watch,
+                                           const struct gm_sensors_reading *reading,
+                                           uint64_t now_ms, char name[static GM_LIMITS_NAME_SIZE])
 {
     struct gm_sensors_programs programs;
     struct gm_yield_use uses[GM_SENSORS_PROGRAMS_MAX + 1];

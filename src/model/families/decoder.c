@@ -36,7 +36,7 @@ static bool shares_keys(const struct gm_decoder *c, unsigned layer)
     return layer + c->num_kv_shared_layers >= c->num_hidden_layers;
 }
 
-unsigned gm_decoder_keys_layer(const struct gm_decoder *c, unsigned layer)
+unsigned gm_decoder_kv_source_layer(const struct gm_decoder *c, unsigned layer)
 {
     for (unsigned i = layer + 1; i-- > 0;) {
         if (!shares_keys(c, i) && c->types[i] == c->types[layer])
@@ -196,7 +196,7 @@ enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
     model->tokens = true;
     model->vocab = (uint32_t)c->vocab_size;
     model->positions = (uint32_t)c->max_position_embeddings;
-    model->kept_positions = (uint32_t)gm_rotary_steady_positions(&c->rope, model->positions);
+    model->kept_positions = (uint32_t)gm_rotary_cacheable_positions(&c->rope, model->positions);
     model->seq_default_max = c->seq_within_window ? (uint32_t)c->sliding_window : 0;
     model->loss = GM_LOSS_CROSS_ENTROPY;
     model->shared_count = (uint32_t)c->num_kv_shared_layers;
@@ -243,12 +243,12 @@ gm_value gm_decoder_linear(const struct gm_net *net, gm_value x, bool bias, unsi
     return gm_net_linear(net, x, layer_param(net, layer, name, "weight"), true, b);
 }
 
-static gm_value times(const struct pass *p, gm_value x, double multiplier)
+static gm_value scale_unless_default(const struct pass *p, gm_value x, double multiplier)
 {
     return multiplier == 0 ? x : gm_net_scale(p->net, x, multiplier);
 }
 
-static gm_value norm_by(const struct pass *p, gm_value x, gm_value w)
+static gm_value norm_with_weight(const struct pass *p, gm_value x, gm_value w)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(p->net->builder, w);
     if (p->c->norms_plus_one && desc != NULL)
@@ -259,7 +259,7 @@ static gm_value norm_by(const struct pass *p, gm_value x, gm_value w)
 /* Applies the layer's RMS norm of this name, or nothing if `name` is NULL. */
 static gm_value norm(const struct pass *p, gm_value x, unsigned layer, const char *name)
 {
-    return name == NULL ? x : norm_by(p, x, layer_param(p->net, layer, name, "weight"));
+    return name == NULL ? x : norm_with_weight(p, x, layer_param(p->net, layer, name, "weight"));
 }
 
 static gm_value heads_split(const struct pass *p, gm_value x, uint64_t heads, uint64_t size)
@@ -276,12 +276,12 @@ static gm_value heads_join(const struct pass *p, gm_value x, uint64_t cols)
 static gm_value heads_norm(const struct pass *p, gm_value x, uint64_t heads, uint64_t size,
                            gm_value w)
 {
-    return heads_join(p, norm_by(p, heads_split(p, x, heads, size), w), heads * size);
+    return heads_join(p, norm_with_weight(p, heads_split(p, x, heads, size), w), heads * size);
 }
 
 /* Prepares queries or keys (B, T, heads * D) for attention, by applying their norm and RoPE. */
-static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, unsigned layer,
-                           const char *norm_name, const struct gm_rotary_tables tables[2])
+static gm_value qk_norm_and_rope(const struct pass *p, gm_value x, uint64_t heads, unsigned layer,
+                                 const char *norm_name, const struct gm_rotary_tables tables[2])
 {
     const struct gm_decoder *c = p->c;
     const uint64_t size = heads_of(c, layer).size;
@@ -295,7 +295,8 @@ static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, uns
 }
 
 /* Computes a layer's keys and values from x, or takes them from its fused QKV projection. */
-static struct gm_kept keys_make(const struct pass *p, gm_value x, gm_value fused, unsigned layer)
+static struct gm_kept keys_and_values_make(const struct pass *p, gm_value x, gm_value fused,
+                                           unsigned layer)
 {
     const struct gm_net *net = p->net;
     const struct gm_decoder *c = p->c;
@@ -304,7 +305,7 @@ static struct gm_kept keys_make(const struct pass *p, gm_value x, gm_value fused
     struct gm_kept out;
     out.v = c->fused ? gm_net_cols(net, fused, q_cols, cols)
                      : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.k_proj");
-    out.k = positioned(p, out.v, h.kv_count, layer, c->names->k_norm, p->tables);
+    out.k = qk_norm_and_rope(p, out.v, h.kv_count, layer, c->names->k_norm, p->tables);
     if (has_v_proj(c, layer))
         out.v = c->fused ? gm_net_cols(net, fused, q_cols + cols, cols)
                          : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.v_proj");
@@ -328,13 +329,13 @@ static gm_value attention(struct pass *p, gm_value x, unsigned layer)
         q = heads_join(p, gm_net_cols(net, both, 0, h.size), q_cols);
         gate = heads_join(p, gm_net_cols(net, both, h.size, h.size), q_cols);
     }
-    q = positioned(p, q, h.count, layer, c->names->q_norm, p->query_tables);
+    q = qk_norm_and_rope(p, q, h.count, layer, c->names->q_norm, p->query_tables);
     struct gm_kept *keys = &p->last[c->types[layer]];
     if (!shares_keys(c, layer))
-        *keys = keys_make(p, x, first, layer);
+        *keys = keys_and_values_make(p, x, first, layer);
     const double scale =
         c->attention_multiplier != 0 ? c->attention_multiplier : 1.0 / sqrt((double)h.size);
-    gm_value o = gm_net_attention(net, gm_decoder_keys_layer(c, layer), q, keys->k, keys->v,
+    gm_value o = gm_net_attention(net, gm_decoder_kv_source_layer(c, layer), q, keys->k, keys->v,
                                   h.count, h.kv_count, scale, p->first_keys[c->types[layer]],
                                   c->types[layer] == GM_LAYER_SLIDING ? c->sliding_window : 0);
     if (c->attention_gate != 0)
@@ -370,10 +371,11 @@ static gm_value feed_forward(const struct pass *p, gm_value x, gm_value normal, 
         return mlp(p, normal, layer);
     if (p->c->experts->beside) {
         const gm_value dense = norm(p, mlp(p, normal, layer), layer, branch_norms[0]);
-        const gm_value y = gm_decoder_experts(net, x, norm(p, x, layer, branch_norms[1]), layer);
+        const gm_value y =
+            gm_decoder_experts_forward(net, x, norm(p, x, layer, branch_norms[1]), layer);
         return gm_net_add(net, dense, norm(p, y, layer, branch_norms[2]));
     }
-    const gm_value y = gm_decoder_experts(net, normal, normal, layer);
+    const gm_value y = gm_decoder_experts_forward(net, normal, normal, layer);
     if (p->c->shared_expert_intermediate_size == 0)
         return y;
     gm_value shared[2];
@@ -418,9 +420,11 @@ static gm_value layer_forward(struct pass *p, gm_value x, unsigned layer)
     gm_value y = norm(p, x, layer, names[0]);
     y = c->types[layer] == GM_LAYER_MIXER ? c->mixer->forward(p->net, y, layer)
                                           : attention(p, y, layer);
-    x = gm_net_add(p->net, x, times(p, norm(p, y, layer, names[1]), c->residual_multiplier));
+    x = gm_net_add(p->net, x,
+                   scale_unless_default(p, norm(p, y, layer, names[1]), c->residual_multiplier));
     y = feed_forward(p, x, norm(p, x, layer, names[2]), layer);
-    x = gm_net_add(p->net, x, times(p, norm(p, y, layer, names[3]), c->residual_multiplier));
+    x = gm_net_add(p->net, x,
+                   scale_unless_default(p, norm(p, y, layer, names[3]), c->residual_multiplier));
     if (c->hidden_size_per_layer_input != 0)
         x = gm_net_add(p->net, x, layer_input_branch(p, x, layer));
     return c->layer_scalar ? layer_scaled(p->net, x, layer) : x;
@@ -485,14 +489,14 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
     struct pass p = {.net = net, .c = c, .batch = desc->dims[0], .seq = desc->dims[1]};
     pass_prepare(&p);
     gm_value x = gm_net_tokens(net, ids, c->has_padding ? &c->padding : NULL); /* (B, T, C) */
-    x = times(&p, x, c->embedding_multiplier);
+    x = scale_unless_default(&p, x, c->embedding_multiplier);
     if (c->hidden_size_per_layer_input != 0)
         p.layer_inputs = layer_inputs_make(&p, ids, x);
     for (unsigned layer = 0; layer < c->num_hidden_layers; layer++)
         x = layer_forward(&p, x, layer);
     x = gm_net_head_rows(net, x);
-    x = norm_by(&p, x,
-                gm_net_param(net, "%s%s.weight", net->model->family->prefix, c->names->final_norm));
+    x = norm_with_weight(
+        &p, x, gm_net_param(net, "%s%s.weight", net->model->family->prefix, c->names->final_norm));
     /* Scale the head's input instead of the logits. It is smaller, and the memory planner can
        compute the logits in chunks only if they go straight into the loss. */
     if (c->logits_scaling != 0)

@@ -203,7 +203,7 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids);
 
 /* Returns the layer whose keys and values this layer uses, or GM_MODEL_LAYERS_MAX if there is
    none. */
-unsigned gm_decoder_keys_layer(const struct gm_decoder *c, unsigned layer);
+unsigned gm_decoder_kv_source_layer(const struct gm_decoder *c, unsigned layer);
 
 /* ---- decoder_experts.c ---- */
 
@@ -215,7 +215,8 @@ enum gm_status gm_decoder_experts_add(struct gm_model *model, unsigned layer,
                                       struct gm_error *err) GM_MUST_USE;
 /* Builds a mixture-of-experts block. The router's input is `seen`, and the experts' input is `x`.
    Both are (B, T, C), like the result. */
-gm_value gm_decoder_experts(const struct gm_net *net, gm_value seen, gm_value x, unsigned layer);
+gm_value gm_decoder_experts_forward(const struct gm_net *net, gm_value seen, gm_value x,
+                                    unsigned layer);
 
 /* For use by mixers, these declare and apply the linear layer "<prefix>layers.<layer>.<name>",
    whose weight is stored as (out, in). */

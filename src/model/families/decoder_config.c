@@ -12,7 +12,7 @@ struct source {
     char at[GM_JSON_PATH_CHARS];
 };
 
-static const char *at(struct source *s, const char *field)
+static const char *field_path(struct source *s, const char *field)
 {
     return gm_json_path(s->at, s->path, field);
 }
@@ -27,21 +27,21 @@ static enum gm_status sizes_check(struct source *s, struct gm_decoder *c, struct
                           : c->max_position_embeddings == 0 ? "max_position_embeddings"
                                                             : NULL;
     if (missing != NULL)
-        return gm_json_fail(s->doc, at(s, missing), GM_INVALID, err, "is missing");
+        return gm_json_fail(s->doc, field_path(s, missing), GM_INVALID, err, "is missing");
     if (c->num_key_value_heads == 0)
         c->num_key_value_heads = c->num_attention_heads;
     if (c->num_attention_heads % c->num_key_value_heads != 0)
-        return gm_json_fail(s->doc, at(s, "num_key_value_heads"), GM_INVALID, err,
+        return gm_json_fail(s->doc, field_path(s, "num_key_value_heads"), GM_INVALID, err,
                             "%" PRIu64 " does not divide num_attention_heads, %" PRIu64,
                             c->num_key_value_heads, c->num_attention_heads);
     if (c->head_dim == 0 && c->hidden_size % c->num_attention_heads != 0)
-        return gm_json_fail(s->doc, at(s, "hidden_size"), GM_INVALID, err,
+        return gm_json_fail(s->doc, field_path(s, "hidden_size"), GM_INVALID, err,
                             "%" PRIu64 " is not a multiple of num_attention_heads, %" PRIu64,
                             c->hidden_size, c->num_attention_heads);
     if (c->head_dim == 0)
         c->head_dim = c->hidden_size / c->num_attention_heads;
     if (c->head_dim % 2 != 0)
-        return gm_json_fail(s->doc, at(s, "head_dim"), GM_INVALID, err,
+        return gm_json_fail(s->doc, field_path(s, "head_dim"), GM_INVALID, err,
                             "%" PRIu64 " is odd, and rotary positions turn pairs", c->head_dim);
     c->full_head_dim = c->head_dim;
     c->full_kv_heads = c->num_key_value_heads;
@@ -54,7 +54,7 @@ static enum gm_status rope_read(struct source *s, const struct gm_decoder *c, co
                                 const char *field, struct gm_rotary *rope, struct gm_error *err)
 {
     return gm_rotary_read(
-        s->doc, json_is_null(node) ? NULL : node, node == NULL ? s->path : at(s, field),
+        s->doc, json_is_null(node) ? NULL : node, node == NULL ? s->path : field_path(s, field),
         rope == &c->rope ? c->full_head_dim : c->head_dim, c->max_position_embeddings, rope, err);
 }
 
@@ -84,7 +84,7 @@ static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct 
     if (typed == 0)
         GM_TRY(rope_read(s, c, all, "rope_parameters", &c->rope, err));
     else if (typed < json_object_size(all))
-        return gm_json_fail(s->doc, at(s, "rope_parameters"), GM_INVALID, err,
+        return gm_json_fail(s->doc, field_path(s, "rope_parameters"), GM_INVALID, err,
                             "expected nothing beside \"full_attention\" and \"sliding_attention\"");
     GM_TRY(rope_read(s, c, full, "rope_parameters.full_attention", &c->rope, err));
     return rope_read(s, c, sliding, "rope_parameters.sliding_attention", &c->sliding_rope, err);
@@ -98,7 +98,7 @@ static enum gm_status no_rope_read(struct source *s, struct gm_decoder *c, struc
     const uint64_t interval = c->no_rope_layer_interval;
     size_t count = 0;
     if (c->no_rope_layers != NULL)
-        GM_TRY(gm_json_read_u64s(s->doc, c->no_rope_layers, at(s, "no_rope_layers"),
+        GM_TRY(gm_json_read_u64s(s->doc, c->no_rope_layers, field_path(s, "no_rope_layers"),
                                  c->num_hidden_layers, GM_MODEL_LAYERS_MAX, 0, 1, has, &count,
                                  err));
     for (size_t i = 0; i < c->num_hidden_layers; i++)
@@ -123,7 +123,7 @@ static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct 
     if (c->mixer == NULL && c->sliding_window == 0 && c->sliding_rope.rope_theta == 0)
         return GM_OK; /* All layers use full attention. */
     if (c->layer_types != NULL && json_array_size(c->layer_types) < c->num_hidden_layers)
-        return gm_json_fail(s->doc, at(s, "layer_types"), GM_INVALID, err,
+        return gm_json_fail(s->doc, field_path(s, "layer_types"), GM_INVALID, err,
                             "expected an array with a type for each of the %" PRIu64 " layers",
                             c->num_hidden_layers);
     for (size_t i = 0; i < c->num_hidden_layers; i++) {
@@ -132,7 +132,7 @@ static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct 
             name != NULL ? strcmp(name, "full_attention") == 0 : is_full_by_default(c, i);
         if (c->layer_types != NULL && (name == NULL || (!full && strcmp(name, other) != 0)))
             return gm_json_fail(
-                s->doc, at(s, "layer_types"), GM_UNSUPPORTED, err,
+                s->doc, field_path(s, "layer_types"), GM_UNSUPPORTED, err,
                 "the type of layer %zu is not supported (expected full_attention|%s)", i, other);
         c->types[i] = full ? GM_LAYER_FULL : c->mixer != NULL ? GM_LAYER_MIXER : GM_LAYER_SLIDING;
     }
@@ -146,7 +146,7 @@ static enum gm_status mlp_only_read(struct source *s, struct gm_decoder *c, stru
     uint64_t listed[GM_MODEL_LAYERS_MAX];
     size_t count = 0;
     if (c->mlp_only_layers != NULL)
-        GM_TRY(gm_json_read_u64s(s->doc, c->mlp_only_layers, at(s, "mlp_only_layers"), 0,
+        GM_TRY(gm_json_read_u64s(s->doc, c->mlp_only_layers, field_path(s, "mlp_only_layers"), 0,
                                  GM_MODEL_LAYERS_MAX, 0, GM_MODEL_LAYERS_MAX - 1, listed, &count,
                                  err));
     for (size_t i = 0; i < c->num_hidden_layers; i++)
@@ -160,7 +160,7 @@ static enum gm_status mlp_only_read(struct source *s, struct gm_decoder *c, stru
 
 /* Sets the value to 0 if the field is null, which for these fields means "none" rather than the
    default. */
-static void none_take(const struct source *s, const char *field, uint64_t *value)
+static void null_field_clear(const struct source *s, const char *field, uint64_t *value)
 {
     if (json_is_null(json_object_get(s->object, field)))
         *value = 0;
@@ -168,7 +168,7 @@ static void none_take(const struct source *s, const char *field, uint64_t *value
 
 /* Reads "pad_token_id". A negative id counts from the vocabulary's end, and an id outside the
    vocabulary means no padding token. */
-static void padding_take(const struct source *s, struct gm_decoder *c)
+static void pad_token_read(const struct source *s, struct gm_decoder *c)
 {
     const json_t *value = json_object_get(s->object, "pad_token_id");
     const json_int_t vocab = (json_int_t)c->vocab_size;
@@ -209,14 +209,14 @@ enum gm_status gm_decoder_parse_as(const struct gm_decoder_kind *kind, const str
     c->rms_norm_eps = c->rms_norm_eps != 0 ? c->rms_norm_eps : 1e-6;
     c->initializer_range = 0.02;
     GM_TRY(fields_read(&s, kind, c, err));
-    none_take(&s, "num_key_value_heads", &c->num_key_value_heads);
-    none_take(&s, "sliding_window", &c->sliding_window);
-    none_take(&s, "hidden_size_per_layer_input", &c->hidden_size_per_layer_input);
+    null_field_clear(&s, "num_key_value_heads", &c->num_key_value_heads);
+    null_field_clear(&s, "sliding_window", &c->sliding_window);
+    null_field_clear(&s, "hidden_size_per_layer_input", &c->hidden_size_per_layer_input);
     if (!c->use_sliding_window)
         c->sliding_window = 0;
     c->qkv_bias = c->qkv_bias || c->attention_bias;
     GM_TRY(sizes_check(&s, c, err));
-    padding_take(&s, c);
+    pad_token_read(&s, c);
     GM_TRY(no_rope_read(&s, c, err));
     GM_TRY(types_read(&s, c, err));
     GM_TRY(mlp_only_read(&s, c, err));
@@ -226,9 +226,9 @@ enum gm_status gm_decoder_parse_as(const struct gm_decoder_kind *kind, const str
     GM_TRY(gm_decoder_experts_check(doc, s.path, c, err));
     c->mlp_only_layers = c->rope_scaling = c->rope_parameters = c->no_rope_layers = c->layer_types =
         NULL;
-    GM_TRY(
-        gm_dropout_check(doc, at(&s, "attention_dropout"), c->attention_dropout, dropout_off, err));
-    GM_TRY(gm_dropout_check(doc, at(&s, "resid_pdrop"), c->resid_pdrop, dropout_off, err));
-    GM_TRY(gm_dropout_check(doc, at(&s, "embd_pdrop"), c->embd_pdrop, dropout_off, err));
+    GM_TRY(gm_dropout_check(doc, field_path(&s, "attention_dropout"), c->attention_dropout,
+                            dropout_off, err));
+    GM_TRY(gm_dropout_check(doc, field_path(&s, "resid_pdrop"), c->resid_pdrop, dropout_off, err));
+    GM_TRY(gm_dropout_check(doc, field_path(&s, "embd_pdrop"), c->embd_pdrop, dropout_off, err));
     return kind->finish != NULL ? kind->finish(doc, s.path, c, err) : GM_OK;
 }

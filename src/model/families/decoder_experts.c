@@ -74,7 +74,8 @@ static gm_value weights_scale(const struct gm_net *net, unsigned layer, gm_value
     return gm_net_mul(net, weights, gm_net_reshape(net, scales, desc.rank, desc.dims));
 }
 
-gm_value gm_decoder_experts(const struct gm_net *net, gm_value seen, gm_value x, unsigned layer)
+gm_value gm_decoder_experts_forward(const struct gm_net *net, gm_value seen, gm_value x,
+                                    unsigned layer)
 {
     const struct gm_decoder *c = net->model->config;
     const struct gm_experts *names = c->experts;

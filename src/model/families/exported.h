@@ -75,6 +75,6 @@ struct gm_exported_outputs gm_exported_build(const struct gm_model *model,
 
 /* Validates a graph that has just been read by building its gradient program, and records the
    limits that its nodes put on the fields. Only this family's own code calls it. */
-enum gm_status gm_exported_try(struct gm_exported *graph, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_exported_validate(struct gm_exported *graph, struct gm_error *err) GM_MUST_USE;
 
 #endif

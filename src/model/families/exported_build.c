@@ -72,14 +72,15 @@ static gm_value fill_add(struct build *b, float value, uint32_t rank, const uint
     return gm_builder_node(b->builder, GM_OP_FILL, 0, NULL, &attr, rank, dims);
 }
 
-static gm_value pair_add(struct build *b, enum gm_op op, gm_value left, gm_value right)
+static gm_value binary_op_add(struct build *b, enum gm_op op, gm_value left, gm_value right)
 {
     return gm_builder_node(b->builder, op, 2, (gm_value[]){left, right}, NULL, 0, NULL);
 }
 
 /* ---- fields ---- */
 
-static gm_value field_cut(struct build *b, const struct gm_exported_field *field, gm_value rows)
+static gm_value field_slice_add(struct build *b, const struct gm_exported_field *field,
+                                gm_value rows)
 {
     const uint64_t width = b->graph->arrays[field->array].dims[1], all = b->batch * width;
     const uint64_t columns[] = {field->first, gm_tensor_count(&field->desc)};
@@ -110,7 +111,7 @@ static void fields_add(struct build *b, struct gm_exported_field *noted)
     for (uint32_t i = 0; i < b->graph->field_count; i++) {
         const struct gm_exported_field *field = &b->graph->fields[i];
         b->slots[b->slot_count++] =
-            (struct slot){.value = field_cut(b, field, arrays[field->array]),
+            (struct slot){.value = field_slice_add(b, field, arrays[field->array]),
                           .field = noted != NULL ? &noted[i] : NULL};
     }
 }
@@ -118,7 +119,7 @@ static void fields_add(struct build *b, struct gm_exported_field *noted)
 /* Records the largest id or class that this node accepts from a sample's field, so that data can be
    checked beforehand. A bad id would otherwise stop the job at the step that meets it, without
    saying where it is. */
-static void limit_note(const struct call *call)
+static void field_limit_record(const struct call *call)
 {
     const enum gm_op op = call->desc->op;
     if (op != GM_OP_EMBEDDING && op != GM_OP_CROSS_ENTROPY && op != GM_OP_TOKEN_LOSSES)
@@ -135,7 +136,7 @@ static void limit_note(const struct call *call)
 
 /* Evaluates a number that may depend on the batch size. It is a constant, [a, b] for a + b * batch,
    or [a, b, c, d] for (a + b * batch) / (c + d * batch). Returns NaN for anything else. */
-static double number_of(const json_t *value, uint64_t batch)
+static double batch_formula_evaluate(const json_t *value, uint64_t batch)
 {
     const size_t count = json_array_size(value);
     double terms[] = {0, 0, 1, 0};
@@ -151,7 +152,7 @@ static double number_of(const json_t *value, uint64_t batch)
 static enum gm_status number_read(const struct build *b, const json_t *value,
                                   enum gm_attr_kind kind, uint64_t *out, struct gm_error *err)
 {
-    const double number = number_of(value, b->batch);
+    const double number = batch_formula_evaluate(value, b->batch);
     if (kind == GM_ATTR_F32 ? !(fabs(number) <= 0x1.fffffep127)
                             : !(number >= 0 && number <= 0x1p48 && number == floor(number)))
         return gm_error_set(err, GM_INVALID, "an attribute or dimension gives %g, expected %s",
@@ -233,7 +234,8 @@ static enum gm_status dropout_add(struct build *b, const json_t *node, uint64_t 
     const gm_value draws =
         gm_builder_node(b->builder, GM_OP_RANDOM_UNIFORM, 1, &b->seed, range, x->rank, x->dims);
     const gm_value factor = fill_add(b, 1 / (1 - p), x->rank, x->dims);
-    out->value = pair_add(b, GM_OP_MUL, out->value, pair_add(b, GM_OP_RELU_GRAD, draws, factor));
+    out->value =
+        binary_op_add(b, GM_OP_MUL, out->value, binary_op_add(b, GM_OP_RELU_GRAD, draws, factor));
     return GM_OK;
 }
 
@@ -268,7 +270,7 @@ static enum gm_status node_add(struct build *b, size_t index, struct slot *out,
     const struct gm_op_call checked = {call.input_count, call.shapes, call.attrs, call.dim_count,
                                        call.dims};
     GM_TRY(gm_op_infer(call.desc, &checked, results, err));
-    limit_note(&call);
+    field_limit_record(&call);
     const enum gm_op op = call.desc->op;
     out->value = gm_builder_node(b->builder, op, call.input_count, call.inputs, call.attrs,
                                  call.dim_count, call.dims);
@@ -297,7 +299,7 @@ static gm_value output_find(struct build *b, const char *name, uint64_t number, 
 static gm_value samples_count(struct build *b)
 {
     const gm_value zeros = fill_add(b, 0, 1, &b->batch);
-    return pair_add(b, GM_OP_MSE, zeros, zeros) + 1;
+    return binary_op_add(b, GM_OP_MSE, zeros, zeros) + 1;
 }
 
 static struct gm_exported_outputs outputs_find(struct build *b)
@@ -397,7 +399,7 @@ static void trial_build(struct build *b, struct gm_exported *graph, gm_value *va
     gm_autodiff(b->builder, loss, graph->trained_count, values, values + graph->tensor_count);
 }
 
-enum gm_status gm_exported_try(struct gm_exported *graph, struct gm_error *err)
+enum gm_status gm_exported_validate(struct gm_exported *graph, struct gm_error *err)
 {
     struct build b = build_begin(graph, gm_builder_new(), TRIAL_BATCH, true);
     gm_value *values = gm_mem_new(graph->tensor_count + graph->trained_count, sizeof *values);

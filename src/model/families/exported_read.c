@@ -229,7 +229,7 @@ static enum gm_status exported_parse(const struct gm_json *doc, bool dropout_off
                                   .dropout_off = dropout_off};
     GM_TRY(weights_read(doc, &parts, graph, err));
     GM_TRY(fields_read(doc, &parts, graph, err));
-    const enum gm_status status = gm_exported_try(graph, err);
+    const enum gm_status status = gm_exported_validate(graph, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", doc->name);
 }
 

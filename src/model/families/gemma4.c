@@ -138,7 +138,7 @@ static enum gm_status layers_read(const struct gm_json *doc, const char *path, s
     c->embedding_multiplier = sqrt((double)c->hidden_size);
     c->experts = g->enable_moe_block ? &experts : NULL;
     for (unsigned i = 0; i < c->num_hidden_layers; i++) {
-        if (gm_decoder_keys_layer(c, i) == GM_MODEL_LAYERS_MAX)
+        if (gm_decoder_kv_source_layer(c, i) == GM_MODEL_LAYERS_MAX)
             return gm_json_fail(doc, gm_json_path(at, path, "num_kv_shared_layers"), GM_INVALID,
                                 err, "leaves layer %u no earlier layer of its type to share", i);
     }

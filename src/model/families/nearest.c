@@ -35,7 +35,7 @@ static bool has_experts(const json_t *text)
     return false;
 }
 
-static bool writes_text(const json_t *root)
+static bool is_text_generator(const json_t *root)
 {
     const char *class =
         json_string_value(json_array_get(json_object_get(root, "architectures"), 0));
@@ -56,7 +56,7 @@ static const char *nearest_find(const json_t *root, const char *type)
     }
     if (experts)
         return "Qwen3-30B-A3B";
-    return writes_text(root) ? "Qwen3" : NULL;
+    return is_text_generator(root) ? "Qwen3" : NULL;
 }
 
 enum gm_status gm_model_type_refuse(const struct gm_json *doc, const char *path,

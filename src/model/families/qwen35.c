@@ -89,7 +89,8 @@ static gm_value heads_norm(const struct delta *d, gm_value x, uint64_t heads, ui
 
 /* Takes the queries or keys from column `start` on, and L2-normalizes each head to length * x /
    sqrt(|x|^2 + 1e-6). */
-static gm_value with_length(const struct delta *d, gm_value qkv, uint64_t start, double length)
+static gm_value heads_l2_normalize(const struct delta *d, gm_value qkv, uint64_t start,
+                                   double length)
 {
     const uint64_t size = d->c->linear_key_head_dim;
     const gm_value x = gm_net_cols(d->net, qkv, start, key_cols(d->c));
@@ -135,8 +136,8 @@ static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned lay
         gm_net_mix(net, GM_OP_CAUSAL_CONV, 1, 3 + goes_on,
                    (gm_value[]){mixed, param(&d, "conv1d.weight"), offsets, past.k}, NULL);
     const gm_value qkv = gm_net_activation(net, c->decoder.hidden_act, conv);
-    const gm_value q = with_length(&d, qkv, 0, 1 / sqrt((double)c->linear_key_head_dim));
-    const gm_value k = with_length(&d, qkv, key_cols(c), 1);
+    const gm_value q = heads_l2_normalize(&d, qkv, 0, 1 / sqrt((double)c->linear_key_head_dim));
+    const gm_value k = heads_l2_normalize(&d, qkv, key_cols(c), 1);
     const gm_value v = gm_net_cols(net, qkv, 2 * key_cols(c), value_cols(c));
     const gm_value gates = gates_of(&d, x);
     const gm_value o = gm_net_mix(net, GM_OP_DELTA_RULE, 4, 5 + goes_on,
@@ -192,7 +193,7 @@ static const struct gm_field outer_fields[] = {
     GM_IGNORED("hidden_size"), /* Trainers leave this copy for DeepSpeed. */
 };
 
-static void default_take(uint64_t *value, uint64_t absent)
+static void default_if_zero(uint64_t *value, uint64_t absent)
 {
     *value = *value != 0 ? *value : absent;
 }
@@ -202,11 +203,11 @@ static enum gm_status config_finish(const struct gm_json *doc, const char *path,
 {
     struct qwen35 *c = (struct qwen35 *)decoder;
     char at[GM_JSON_PATH_CHARS];
-    default_take(&c->linear_conv_kernel_dim, 4);
-    default_take(&c->linear_key_head_dim, 128);
-    default_take(&c->linear_value_head_dim, 128);
-    default_take(&c->linear_num_key_heads, 16);
-    default_take(&c->linear_num_value_heads, 32);
+    default_if_zero(&c->linear_conv_kernel_dim, 4);
+    default_if_zero(&c->linear_key_head_dim, 128);
+    default_if_zero(&c->linear_value_head_dim, 128);
+    default_if_zero(&c->linear_num_key_heads, 16);
+    default_if_zero(&c->linear_num_value_heads, 32);
     if (c->linear_num_value_heads % c->linear_num_key_heads == 0)
         return GM_OK;
     return gm_json_fail(doc, gm_json_path(at, path, "linear_num_key_heads"), GM_INVALID, err,

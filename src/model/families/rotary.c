@@ -3,7 +3,7 @@
 /* This limits a row's multiples of the original context length, since each needs a node. */
 enum { QUERY_LENGTHS_MAX = 1024 };
 
-uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions)
+uint64_t gm_rotary_cacheable_positions(const struct gm_rotary *rotary, uint64_t positions)
 {
     const uint64_t original = rotary->original_max_position_embeddings;
     return rotary->type == GM_ROTARY_LONGROPE && original < positions ? original : positions;
@@ -85,7 +85,8 @@ static struct gm_rotary_tables tables_by_pair(const struct gm_net *net, gm_value
 }
 
 /* Keeps the first `turned` columns of a table, and fills the others with the constant `rest`. */
-static gm_value columns_stop(const struct gm_net *net, gm_value table, uint64_t turned, double rest)
+static gm_value trailing_columns_fill(const struct gm_net *net, gm_value table, uint64_t turned,
+                                      double rest)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, table);
     if (desc == NULL || desc->dims[1] == turned)
@@ -104,8 +105,8 @@ static struct gm_rotary_tables tables_proportional(const struct gm_net *net, gm_
     const double factor = r->factor != 0 ? r->factor : 1;
     struct gm_rotary_tables tables =
         tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
-    tables.cos = columns_stop(net, tables.cos, turned, 1);
-    tables.sin = columns_stop(net, tables.sin, turned, 0);
+    tables.cos = trailing_columns_fill(net, tables.cos, turned, 1);
+    tables.sin = trailing_columns_fill(net, tables.sin, turned, 0);
     return tables;
 }
 
@@ -130,7 +131,7 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
     const uint64_t longest = net->longest != 0 ? net->longest : seq;
     /* Generation never uses LongRoPE's long factors, since it stays within the model's
        kept_positions whatever its padding. */
-    const bool beyond = net->now == NULL && gm_rotary_steady_positions(r, longest) < longest;
+    const bool beyond = net->now == NULL && gm_rotary_cacheable_positions(r, longest) < longest;
     return tables_by_pair(net, positions, r, r->divisors[beyond]);
 }
 
@@ -174,8 +175,8 @@ struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
 
 /* Applies RoPE to x (B, T, n). Packed rows each have their own positions, so they are rotated as
    one long row. */
-static gm_value rotated(const struct gm_net *net, const struct gm_rotary_tables *tables, gm_value x,
-                        const uint64_t dims[3])
+static gm_value rope_apply(const struct gm_net *net, const struct gm_rotary_tables *tables,
+                           gm_value x, const uint64_t dims[3])
 {
     const bool one_row = net->offsets != GM_VALUE_NONE && dims[0] > 1;
     if (one_row)
@@ -194,11 +195,11 @@ gm_value gm_rotary_apply(const struct gm_net *net, const struct gm_rotary_tables
     const uint64_t batch = desc->dims[0], seq = desc->dims[1], heads = desc->dims[2] / head_dim;
     const uint64_t dim = tables->dim, front[3] = {batch, seq, heads * dim};
     if (dim == head_dim)
-        return rotated(net, tables, x, front);
+        return rope_apply(net, tables, x, front);
     x = gm_net_reshape(net, x, 4, (uint64_t[]){batch, seq, heads, head_dim});
     gm_value parts[2];
     parts[0] =
-        rotated(net, tables, gm_net_reshape(net, gm_net_cols(net, x, 0, dim), 3, front), front);
+        rope_apply(net, tables, gm_net_reshape(net, gm_net_cols(net, x, 0, dim), 3, front), front);
     parts[0] = gm_net_reshape(net, parts[0], 4, (uint64_t[]){batch, seq, heads, dim});
     parts[1] = gm_net_cols(net, x, dim, head_dim - dim);
     x = gm_net_node(net, GM_OP_CONCAT_COLS, 2, parts, NULL);

@@ -46,7 +46,7 @@ enum gm_status gm_rotary_read(const struct gm_json *doc, const json_t *node, con
 
 /* Returns the longest sequence, at most `positions`, for which adding tokens does not change the
    rotation angles of earlier ones. */
-uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions);
+uint64_t gm_rotary_cacheable_positions(const struct gm_rotary *rotary, uint64_t positions);
 
 /* Returns the scale for queries whose position is `lengths` times the original context length. */
 double gm_rotary_query_factor(const struct gm_rotary *rotary, uint64_t lengths);

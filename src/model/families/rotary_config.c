@@ -72,7 +72,7 @@ double gm_rotary_query_factor(const struct gm_rotary *rotary, uint64_t lengths)
 }
 
 /* Returns the reciprocal of a pair's frequency before any scaling. */
-static float power(const struct gm_rotary *r, uint64_t pair)
+static float inverse_frequency(const struct gm_rotary *r, uint64_t pair)
 {
     return gm_f32_pow((float)r->rope_theta, (float)(2 * pair) / (float)r->dim);
 }
@@ -96,7 +96,8 @@ static void yarn_fill(struct gm_rotary *r, bool truncate)
     high += low == high ? 0.001 : 0;
     for (uint64_t i = 0; i < r->dim / 2; i++) {
         const double ramp = fmin(fmax(((double)i - low) / (high - low), 0), 1);
-        r->divisors[0][i] = (float)((double)power(r, i) / (1 - ramp + (ramp / r->factor)));
+        r->divisors[0][i] =
+            (float)((double)inverse_frequency(r, i) / (1 - ramp + (ramp / r->factor)));
     }
     const double growth = 0.1 * ln(r->factor);
     if (r->attention_factor == 0)
@@ -112,7 +113,7 @@ static enum gm_status factors_read(const struct gm_json *doc, const json_t *list
     for (uint64_t i = 0; good && i < r->dim / 2; i++) {
         const double factor = json_number_value(json_array_get(list, i));
         good = factor >= 1e-6 && factor <= 1e6;
-        divisors[i] = good ? (float)factor * power(r, i) : 0;
+        divisors[i] = good ? (float)factor * inverse_frequency(r, i) : 0;
     }
     if (good)
         return GM_OK;
@@ -138,7 +139,7 @@ static enum gm_status longrope_fill(const struct gm_json *doc, const char *path,
 }
 
 /* Returns the first field that this type of RoPE needs but lacks, or NULL. */
-static const char *missing_find(const struct gm_rotary *r)
+static const char *missing_field_find(const struct gm_rotary *r)
 {
     if (r->llama_4_scaling_beta != 0 && r->original_max_position_embeddings == 0)
         return "original_max_position_embeddings";
@@ -159,7 +160,7 @@ static enum gm_status scaling_check(const struct gm_json *doc, const char *path,
                                     const struct gm_rotary *r, struct gm_error *err)
 {
     char at[GM_JSON_PATH_CHARS];
-    const char *missing = missing_find(r);
+    const char *missing = missing_field_find(r);
     if (missing != NULL)
         return gm_json_fail(doc, gm_json_path(at, path, missing), GM_INVALID, err, "is missing");
     if (r->type == GM_ROTARY_DEFAULT && r->factor > 1)
@@ -178,8 +179,8 @@ static enum gm_status scaling_check(const struct gm_json *doc, const char *path,
     return GM_OK;
 }
 
-static enum gm_status dim_take(const struct gm_json *doc, const char *path, uint64_t head_dim,
-                               bool partial, struct gm_rotary *r, struct gm_error *err)
+static enum gm_status rotary_dim_set(const struct gm_json *doc, const char *path, uint64_t head_dim,
+                                     bool partial, struct gm_rotary *r, struct gm_error *err)
 {
     char at[GM_JSON_PATH_CHARS];
     const double share = r->partial_rotary_factor != 0 ? r->partial_rotary_factor : 1;
@@ -210,14 +211,14 @@ enum gm_status gm_rotary_read(const struct gm_json *doc, const json_t *node, con
 {
     const bool partial = rotary->partial_rotary_factor != 0;
     if (node == NULL)
-        return dim_take(doc, path, head_dim, partial, rotary, err);
+        return rotary_dim_set(doc, path, head_dim, partial, rotary, err);
     struct reading reading = {.r = *rotary, .truncate = true};
     struct gm_rotary *r = &reading.r;
     GM_TRY(gm_json_read(doc, node, path, fields, r->scales_queries ? FIELDS : USUAL_FIELDS,
                         &reading, err));
     if (r->type == TYPE_SU || (r->type == GM_ROTARY_YARN && r->phi3))
         r->type = GM_ROTARY_LONGROPE;
-    GM_TRY(dim_take(doc, path, head_dim, partial, r, err));
+    GM_TRY(rotary_dim_set(doc, path, head_dim, partial, r, err));
     if (r->outer_original != 0)
         r->original_max_position_embeddings = r->outer_original;
     GM_TRY(scaling_check(doc, path, r, err));

@@ -144,11 +144,11 @@ static const char *kinds_text(char *text, size_t size, const struct gm_model *ba
 {
     char kind[GM_PARAM_NAME_MAX + 1];
     text[0] = '\0';
-    for (uint32_t k = 0; gm_adapter_kind(base, k, kind); k++) {
+    for (uint32_t k = 0; gm_adapter_linear_name_at(base, k, kind); k++) {
         const size_t used = strlen(text);
         bool has = false;
         for (uint32_t i = 0; i < base->param_count && !has; i++)
-            has = gm_adapter_names(&base->params[i], kind);
+            has = gm_adapter_module_matches(&base->params[i], kind);
         if (has)
             (void)snprintf(text + used, size - used, "%s%s", used > 0 ? "|" : "", kind);
     }
@@ -157,9 +157,9 @@ static const char *kinds_text(char *text, size_t size, const struct gm_model *ba
 
 /* Marks the parameters whose layers the list `names` selects. With `pairs`, only layers that can
    take LoRA matrices match. */
-static enum gm_status names_choose(const struct gm_job *job, const struct gm_model *base,
-                                   const json_t *names, bool pairs, bool *chosen,
-                                   struct gm_error *err)
+static enum gm_status named_layers_select(const struct gm_job *job, const struct gm_model *base,
+                                          const json_t *names, bool pairs, bool *chosen,
+                                          struct gm_error *err)
 {
     char kinds[256];
     const char *path = pairs ? "adapter.modules" : "adapter.modules_to_save";
@@ -173,8 +173,9 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
         const struct gm_param *param;
         bool found = false;
         for (uint32_t i = 0; name != NULL && (param = gm_adapter_target(base, i)) != NULL; i++) {
-            if (gm_adapter_names(param, name) &&
-                (!pairs || gm_adapter_fits(base, param) || gm_adapter_is_end(base, param)))
+            if (gm_adapter_module_matches(param, name) &&
+                (!pairs || gm_adapter_fits(base, param) ||
+                 gm_adapter_is_embeddings_or_head(base, param)))
                 chosen[i] = found = true;
         }
         if (!found)
@@ -217,7 +218,7 @@ static enum gm_status modules_choose(struct gm_job *job, const struct gm_model *
     if (base->has_experts)
         experts_warn(job);
     if (job->adapter.modules != NULL)
-        return names_choose(job, base, job->adapter.modules, true, beside, err);
+        return named_layers_select(job, base, job->adapter.modules, true, beside, err);
     for (uint32_t i = 0; i < base->param_count; i++)
         beside[i] = gm_adapter_fits(base, &base->params[i]);
     return GM_OK;
@@ -225,8 +226,8 @@ static enum gm_status modules_choose(struct gm_job *job, const struct gm_model *
 
 /* Selects the layers of "modules_to_save". As in PEFT, a layer that is trained in full gets no LoRA
    matrices. */
-static enum gm_status copies_choose(const struct gm_job *job, const struct gm_model *base,
-                                    struct gm_adapter *adapter, struct gm_error *err)
+static enum gm_status modules_to_save_select(const struct gm_job *job, const struct gm_model *base,
+                                             struct gm_adapter *adapter, struct gm_error *err)
 {
     const json_t *names = option_get(job, "modules_to_save");
     const json_t *tying = option_get(job, "ensure_weight_tying");
@@ -234,7 +235,7 @@ static enum gm_status copies_choose(const struct gm_job *job, const struct gm_mo
         return gm_json_fail(job->doc, "adapter.ensure_weight_tying", GM_INVALID, err,
                             "expected true or false");
     if (names != NULL && !json_is_null(names))
-        GM_TRY(names_choose(job, base, names, false, adapter->saved, err));
+        GM_TRY(named_layers_select(job, base, names, false, adapter->saved, err));
     if (json_is_true(tying))
         gm_adapter_tie(adapter, base);
     bool any = false;
@@ -259,7 +260,7 @@ static enum gm_status layers_choose(const struct gm_job *job, const struct gm_mo
                              base->kept_count + base->shared_count - 1, layers, &count, err));
     for (uint32_t i = 0; i < base->param_count; i++) {
         /* The embeddings and the head belong to no layer, so they stay selected. */
-        bool wanted = gm_adapter_is_end(base, &base->params[i]);
+        bool wanted = gm_adapter_is_embeddings_or_head(base, &base->params[i]);
         for (size_t l = 0; l < count; l++)
             wanted = wanted || in_layer(&base->params[i], layers[l]);
         beside[i] = beside[i] && wanted;
@@ -278,7 +279,7 @@ static enum gm_status adapter_choose(struct gm_job *job, const struct gm_model *
     if (status == GM_OK)
         status = layers_choose(job, base, out->beside, err);
     if (status == GM_OK)
-        status = copies_choose(job, base, out, err);
+        status = modules_to_save_select(job, base, out, err);
     if (status != GM_OK)
         gm_adapter_fini(out);
     return status;

@@ -20,7 +20,7 @@ static const char train_defaults[] = "{\"clip_norm\": 1, \"dropout\": 0, \"optim
 
 /* Returns the default learning rate, which is ten times higher for adapters than for full models.
    The rates of the objectives other than supervised training are TRL's. */
-static double rate_of(const struct gm_job *job)
+static double default_learning_rate(const struct gm_job *job)
 {
     if (job->objective != GM_OBJECTIVE_SUPERVISED)
         return job->adapter.wanted ? 1e-5 : 1e-6;
@@ -37,7 +37,7 @@ static bool default_add(json_t *object, const char *name, json_t *value)
 
 /* Adds the defaults that depend on other settings. The default learning rates are for AdamW, so a
    job with SGD must give its own. */
-static bool train_complete(const struct gm_job *job, json_t *train)
+static bool train_defaults_add(const struct gm_job *job, json_t *train)
 {
     json_t *optimizer = json_object_get(train, "optimizer");
     const char *name = json_string_value(json_object_get(optimizer, "name"));
@@ -53,7 +53,7 @@ static bool train_complete(const struct gm_job *job, json_t *train)
                        json_integer((prompts + shards - 1) / shards * shards * group)) &&
            default_add(json_object_get(train, "schedule"), "name", json_string("linear")) &&
            ((name != NULL && strcmp(name, "adamw") != 0) ||
-            default_add(optimizer, "lr", json_real(rate_of(job))));
+            default_add(optimizer, "lr", json_real(default_learning_rate(job))));
 }
 
 enum gm_status gm_job_base_begin(const struct gm_job *job, struct gm_error *err)
@@ -95,7 +95,7 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
             done = json_object_update_missing(kept[i], added[i]) == 0;
         json_decref(added[i]);
     }
-    if (!done || !train_complete(job, kept[1]))
+    if (!done || !train_defaults_add(job, kept[1]))
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
     *data = kept[0];
     *train = kept[1];

@@ -40,7 +40,8 @@ static enum gm_status private_parse(struct gm_job *job, const json_t *object, st
     return GM_OK;
 }
 
-static enum gm_status share_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
+static enum gm_status validation_share_parse(struct gm_job *job, const json_t *object,
+                                             struct gm_error *err)
 {
     struct share {
         double share;
@@ -79,7 +80,7 @@ static enum gm_status validation_parse(struct gm_job *job, const json_t *value,
 {
     const char *path = json_string_value(value);
     if (json_is_object(value))
-        return share_parse(job, value, err);
+        return validation_share_parse(job, value, err);
     if (json_is_array(value))
         GM_TRY(patterns_parse(job, value, "data.validation", &path, err));
     if (path == NULL)

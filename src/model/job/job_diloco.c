@@ -45,8 +45,8 @@ struct gm_update_config gm_job_inner_update(const struct gm_job *job)
     return update;
 }
 
-static enum gm_status multiple_check(const struct gm_job *job, const char *path, uint64_t count,
-                                     struct gm_error *err)
+static enum gm_status replicas_divide_check(const struct gm_job *job, const char *path,
+                                            uint64_t count, struct gm_error *err)
 {
     const uint64_t replicas = job->train.diloco.outer.replicas;
     if (count % replicas == 0)
@@ -73,14 +73,14 @@ enum gm_status gm_job_diloco_check(const struct gm_job *job, struct gm_error *er
                             "for bit; write \"precision\": \"bf16\" instead of \"profile\"",
                             gm_profile_name(job->profile));
     if (!job->data.batched)
-        GM_TRY(multiple_check(job, "train.batch", train->batch, err));
+        GM_TRY(replicas_divide_check(job, "train.batch", train->batch, err));
     if (job->second_first != 0 &&
         (train->shards % replicas != 0 || job->second_first % (train->shards / replicas) != 0))
         return gm_json_fail(job->doc, "profile", GM_INVALID, err,
                             "a replica runs under one profile; write how many of the %" PRIu64
                             " replicas each has, or the same multiple of both numbers",
                             replicas);
-    GM_TRY(multiple_check(job, "train.shards", train->shards, err));
+    GM_TRY(replicas_divide_check(job, "train.shards", train->shards, err));
     if (train->shards / replicas > REPLICA_SHARDS_MAX)
         return gm_json_fail(job->doc, "train.shards", GM_LIMIT, err,
                             "a replica can have %d shards; write at most %" PRIu64,

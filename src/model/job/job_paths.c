@@ -25,7 +25,7 @@ static const struct {
 
 /* Returns whether every backslash in the path escapes a bracket. Brackets are the only glob
    characters that Windows allows in file names. */
-static bool only_escapes(const char *path)
+static bool backslashes_are_escapes(const char *path)
 {
     while ((path = strchr(path, '\\')) != NULL && (path[1] == '[' || path[1] == ']'))
         path++;
@@ -45,7 +45,7 @@ static enum gm_status value_import(const struct gm_json *doc, const char *field,
     gm_path_import(path);
     if (memchr(written, '\\', gm_path_root_length(written)) != NULL)
         status = json_string_set(value, path) == 0 ? GM_OK : gm_error_no_memory(err);
-    else if (strcmp(path, written) != 0 && !only_escapes(written))
+    else if (strcmp(path, written) != 0 && !backslashes_are_escapes(written))
         status = gm_json_fail(doc, field, GM_INVALID, err,
                               "a job separates folders with slashes on every system; write "
                               "\"%.200s\"",

@@ -15,8 +15,8 @@ static struct gm_field share_field(enum gm_profile profile, size_t offset)
 
 /* Parses a "profile" such as { "tensor25/2": 6, "tensor24/2": 2 }, which says how many shards of
    each step run under each profile. Both profiles must have the same version. */
-static enum gm_status shares_parse(struct gm_job *job, const json_t *shares, const json_t *train,
-                                   struct gm_error *err)
+static enum gm_status profile_shares_parse(struct gm_job *job, const json_t *shares,
+                                           const json_t *train, struct gm_error *err)
 {
     struct {
         uint64_t first, second;
@@ -70,7 +70,7 @@ enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_prof
     job->profile = given->precision == GM_JOB_PRECISION_ABSENT
                        ? given->profile
                        : precisions[given->precision].profile;
-    return given->shares == NULL ? GM_OK : shares_parse(job, given->shares, train, err);
+    return given->shares == NULL ? GM_OK : profile_shares_parse(job, given->shares, train, err);
 }
 
 enum gm_status gm_job_int8_check(const struct gm_job *job, struct gm_error *err)

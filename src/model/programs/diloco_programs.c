@@ -48,7 +48,7 @@ static gm_value node2(struct draft *draft, enum gm_op op, gm_value a, gm_value b
     return gm_builder_node(draft->builder, op, 2, (gm_value[]){a, b}, NULL, 0, NULL);
 }
 
-static gm_value filled(struct draft *draft, float value, uint64_t count)
+static gm_value constant_vector(struct draft *draft, float value, uint64_t count)
 {
     const uint64_t attr = gm_attr_from_f32(value);
     return gm_builder_node(draft->builder, GM_OP_FILL, 0, NULL, &attr, 1, &count);
@@ -82,13 +82,13 @@ static gm_value params_input(struct draft *draft, const char *prefix)
     return first;
 }
 
-static void kept_name(char name[16], uint32_t age)
+static void past_update_name(char name[16], uint32_t age)
 {
     (void)snprintf(name, 16, "update.%u", age);
 }
 
 /* Returns how many u32 words the parameters [first, end) take in a packed update. */
-static uint64_t words_of(const struct gm_model *model, uint32_t first, uint32_t end)
+static uint64_t packed_word_count(const struct gm_model *model, uint32_t first, uint32_t end)
 {
     uint64_t words = 0;
     for (uint32_t i = first; i < end; i++)
@@ -98,7 +98,7 @@ static uint64_t words_of(const struct gm_model *model, uint32_t first, uint32_t 
 
 static uint64_t update_words(const struct gm_model *model)
 {
-    return words_of(model, 0, model->param_count);
+    return packed_word_count(model, 0, model->param_count);
 }
 
 /* Returns how many int4 elements these packed words hold, including padding. */
@@ -109,8 +109,8 @@ static uint64_t elements_in(uint64_t words)
 
 /* Adds a packed update to a weight. Workers and the outer step both use this, since they must
    arrive at the same weights. */
-static gm_value weight_move(struct draft *draft, uint32_t i, gm_value weight, gm_value packed,
-                            uint64_t start)
+static gm_value weight_update_apply(struct draft *draft, uint32_t i, gm_value weight,
+                                    gm_value packed, uint64_t start)
 {
     const struct gm_tensor_desc *desc = &draft->model->params[i].desc;
     return node2(draft, GM_OP_ADD, weight,
@@ -134,7 +134,7 @@ enum gm_status gm_diloco_outer_init_program(const struct gm_model *model, bool p
     gm_train_zeros_output(model, draft.builder, "b.");
     for (uint32_t age = 0; age < GM_OUTER_UPDATES_KEPT; age++) {
         char name[16];
-        kept_name(name, age);
+        past_update_name(name, age);
         gm_builder_output(draft.builder, name, zero_words(&draft, update_words(model)));
     }
     return draft_finish(&draft, out, err);
@@ -148,7 +148,7 @@ enum gm_status gm_diloco_inner_init_program(const struct gm_model *model, enum g
     for (uint32_t s = 0; s < gm_optimizer_state_count(kind); s++)
         gm_train_zeros_output(model, draft.builder, gm_optimizer_state_prefix(kind, s));
     gm_builder_output(draft.builder, "steps", zero_words(&draft, 1));
-    gm_builder_output(draft.builder, "loss_sum", filled(&draft, 0, 1));
+    gm_builder_output(draft.builder, "loss_sum", constant_vector(&draft, 0, 1));
     return draft_finish(&draft, out, err);
 }
 
@@ -178,9 +178,9 @@ enum gm_status gm_diloco_apply_program(const struct gm_model *model, struct gm_p
     const gm_value params = params_input(&draft, "");
     const gm_value update = vector_input(&draft, "update", GM_DTYPE_U32, update_words(model));
     uint64_t start = 0;
-    for (uint32_t i = 0; i < model->param_count; start += words_of(model, i, i + 1), i++)
+    for (uint32_t i = 0; i < model->param_count; start += packed_word_count(model, i, i + 1), i++)
         gm_builder_output(draft.builder, model->params[i].name,
-                          weight_move(&draft, i, params + i, update, start));
+                          weight_update_apply(&draft, i, params + i, update, start));
     return draft_finish(&draft, out, err);
 }
 
@@ -213,7 +213,7 @@ static bool span_next(const struct gm_model *model, struct span *span)
 {
     *span = (struct span){span->end, span->end, span->start + span->words, 0};
     for (; span->end < model->param_count; span->end++) {
-        const uint64_t words = span->words + words_of(model, span->end, span->end + 1);
+        const uint64_t words = span->words + packed_word_count(model, span->end, span->end + 1);
         if (span->words > 0 && elements_in(words) > SPAN_COUNT_MAX)
             break;
         span->words = words;
@@ -235,7 +235,7 @@ static void outer_input(struct outer *outer)
     for (int group = 0; group < GROUPS; group++)
         outer->state[group] = params_input(draft, prefixes[group]);
     for (uint32_t age = 0; age < GM_OUTER_UPDATES_KEPT; age++) {
-        kept_name(name, age);
+        past_update_name(name, age);
         outer->kept[age] = vector_input(draft, name, GM_DTYPE_U32, words);
     }
     for (uint32_t k = 0; k < outer->replicas; k++) {
@@ -252,11 +252,11 @@ static gm_value median(struct draft *draft, gm_value *values, uint32_t count)
 {
     const uint64_t percent = 50;
     const gm_value inputs[2] = {gm_columns_join(draft->builder, values, count),
-                                filled(draft, 1, count)};
+                                constant_vector(draft, 1, count)};
     return gm_builder_node(draft->builder, GM_OP_MIDDLE, 2, inputs, &percent, 0, NULL);
 }
 
-static gm_value update_squares(struct draft *draft, gm_value update)
+static gm_value update_squared_norm(struct draft *draft, gm_value update)
 {
     uint32_t count = 0;
     for (struct span span = {0}; span_next(draft->model, &span);)
@@ -265,16 +265,16 @@ static gm_value update_squares(struct draft *draft, gm_value update)
     return node1(draft, GM_OP_SUM, parts_join(draft, count), 0);
 }
 
-static void clips_find(struct outer *outer)
+static void clip_factors_compute(struct outer *outer)
 {
     struct draft *draft = &outer->draft;
     gm_value squares[GM_OUTER_REPLICAS_MAX + 1];
     for (uint32_t k = 0; k < outer->replicas; k++)
-        outer->clips[k] = squares[k] = update_squares(draft, outer->updates[k]);
+        outer->clips[k] = squares[k] = update_squared_norm(draft, outer->updates[k]);
     /* With an even number of replicas, an extra zero makes the lower median the middle element. */
-    squares[outer->replicas] = filled(draft, 0, 1);
+    squares[outer->replicas] = constant_vector(draft, 0, 1);
     const gm_value middle = median(draft, squares, outer->replicas | 1);
-    const gm_value most = node2(draft, GM_OP_ADD, middle, filled(draft, SQUARES_FLOOR, 1));
+    const gm_value most = node2(draft, GM_OP_ADD, middle, constant_vector(draft, SQUARES_FLOOR, 1));
     for (uint32_t k = 0; k < outer->replicas; k++)
         outer->clips[k] =
             node1(draft, GM_OP_CLIP_FACTOR, node2(draft, GM_OP_DIV, outer->clips[k], most),
@@ -313,7 +313,7 @@ static void param_step(struct outer *outer, uint32_t i, gm_value gradient)
     const gm_value owed = node2(draft, GM_OP_SUB, outer->state[ERROR] + i, step);
     draft->parts[i] = node1(draft, GM_OP_PACK_INT4, owed, 0);
     const gm_value before = outer->state[WEIGHT] + i;
-    const gm_value after = weight_move(draft, i, before, draft->parts[i], 0);
+    const gm_value after = weight_update_apply(draft, i, before, draft->parts[i], 0);
     outer->next[WEIGHT * count + i] = after;
     outer->next[ERROR * count + i] =
         node2(draft, GM_OP_SUB, owed, node2(draft, GM_OP_SUB, after, before));
@@ -330,7 +330,7 @@ static void params_step(struct outer *outer)
                   gm_attr_from_f32(1.0f / (float)outer->replicas));
         for (uint32_t i = span.first; i < span.end; i++) {
             const struct gm_tensor_desc *desc = &model->params[i].desc;
-            const uint64_t columns[2] = {elements_in(words_of(model, span.first, i)),
+            const uint64_t columns[2] = {elements_in(packed_word_count(model, span.first, i)),
                                          gm_tensor_count(desc)};
             gm_value own =
                 columns[1] == elements_in(span.words)
@@ -346,7 +346,8 @@ static void params_step(struct outer *outer)
 static gm_value mean_loss(struct outer *outer)
 {
     struct draft *draft = &outer->draft;
-    const gm_value least = filled(draft, 0, 1), most = filled(draft, GM_OUTER_LOSS_MAX, 1);
+    const gm_value least = constant_vector(draft, 0, 1),
+                   most = constant_vector(draft, GM_OUTER_LOSS_MAX, 1);
     gm_value losses[GM_OUTER_REPLICAS_MAX];
     for (uint32_t k = 0; k < outer->replicas; k++)
         losses[k] = median(draft, (gm_value[]){least, outer->losses[k], most}, 3);
@@ -366,7 +367,7 @@ static void outer_output(struct outer *outer)
         gm_builder_output(draft->builder, name, outer->next[i]);
     }
     for (uint32_t age = 0; age < GM_OUTER_UPDATES_KEPT; age++) {
-        kept_name(name, age);
+        past_update_name(name, age);
         gm_builder_output(draft->builder, name,
                           age == 0 ? parts_join(draft, count)
                                    : node1(draft, GM_OP_COPY, outer->kept[age - 1], 0));
@@ -389,7 +390,7 @@ enum gm_status gm_diloco_outer_program(const struct gm_model *model,
     } else {
         outer.squares = outer.next + (size_t)GROUPS * model->param_count;
         outer_input(&outer);
-        clips_find(&outer);
+        clip_factors_compute(&outer);
         params_step(&outer);
         outer_output(&outer);
     }

@@ -35,8 +35,8 @@ static gm_value column(struct gm_builder *builder, gm_value x, uint64_t index)
 
 /* Returns the reference model's values: `params`, with a frozen input in place of each trained
    parameter. The caller frees the array. */
-static gm_value *copy_input(const struct gm_dpo *dpo, const struct gm_model *model,
-                            struct gm_builder *builder, const gm_value *params)
+static gm_value *reference_params_input(const struct gm_dpo *dpo, const struct gm_model *model,
+                                        struct gm_builder *builder, const gm_value *params)
 {
     gm_value *copy = gm_mem_new(gm_model_value_count(model), sizeof *copy);
     if (copy == NULL) {
@@ -82,8 +82,9 @@ static gm_value token_losses(const struct gm_model *model, struct gm_builder *bu
 
 /* Returns log p - log p_reference for each token. Subtracting two long sums instead would lose
    precision. */
-static gm_value gains_build(const struct gm_model *model, struct gm_builder *builder,
-                            const gm_value *params, const gm_value *copy, const struct batch *batch)
+static gm_value log_ratios_build(const struct gm_model *model, struct gm_builder *builder,
+                                 const gm_value *params, const gm_value *copy,
+                                 const struct batch *batch)
 {
     if (batch->data.x == GM_VALUE_NONE)
         return GM_VALUE_NONE;
@@ -121,11 +122,12 @@ struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *
                                struct gm_builder *builder, const gm_value *params, uint64_t pairs,
                                uint64_t seq)
 {
-    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
+    gm_value *copy =
+        dpo->reference_copy ? reference_params_input(dpo, model, builder, params) : NULL;
     struct batch batch = {.pairs = pairs};
     batch.data.x = sequences_input(builder, "x", pairs, seq);
     batch.data.targets = sequences_input(builder, "y", pairs, seq);
-    gm_value gains = gains_build(model, builder, params, copy, &batch);
+    gm_value gains = log_ratios_build(model, builder, params, copy, &batch);
     gm_mem_free(copy);
     gains = reshaped(builder, gains, 3, (uint64_t[]){1, 2 * pairs, seq});
     return loss_build(dpo, builder, node(builder, GM_OP_SUM_CHANNELS, gains, GM_VALUE_NONE),
@@ -136,9 +138,10 @@ struct gm_dpo_loss gm_dpo_loss_packed(const struct gm_dpo *dpo, const struct gm_
                                       struct gm_builder *builder, const gm_value *params,
                                       const struct gm_packed_shape *shape)
 {
-    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
+    gm_value *copy =
+        dpo->reference_copy ? reference_params_input(dpo, model, builder, params) : NULL;
     const struct batch batch = {shape, gm_packed_inputs_add(builder, shape), shape->pairs};
-    gm_value gains = gains_build(model, builder, params, copy, &batch);
+    gm_value gains = log_ratios_build(model, builder, params, copy, &batch);
     gm_mem_free(copy);
     gains = reshaped(builder, gains, 2, (uint64_t[]){gm_packed_head_tokens(shape), 1});
     /* Sum the tokens of each sequence with the embedding's gradient, which adds up the rows that

@@ -14,7 +14,7 @@ static gm_value node2(struct gm_builder *builder, enum gm_op op, gm_value a, gm_
     return gm_builder_node(builder, op, 2, (gm_value[]){a, b}, NULL, 0, NULL);
 }
 
-static gm_value filled(struct gm_builder *builder, float value, uint64_t count)
+static gm_value constant_vector(struct gm_builder *builder, float value, uint64_t count)
 {
     const uint64_t attr = gm_attr_from_f32(value);
     return gm_builder_node(builder, GM_OP_FILL, 0, NULL, &attr, 1, &count);
@@ -80,13 +80,13 @@ static gm_value mean_loss(struct gm_builder *builder, const struct gm_model *mod
 
 /* Clamps x to [-GM_JUDGE_MOST, GM_JUDGE_MOST] by taking the median of the three. NaN sorts last,
    and so gives the upper bound. */
-static gm_value bounded(struct gm_builder *builder, gm_value x)
+static gm_value loss_change_clamp(struct gm_builder *builder, gm_value x)
 {
-    const gm_value three[3] = {x, filled(builder, -GM_JUDGE_MOST, 1),
-                               filled(builder, GM_JUDGE_MOST, 1)};
+    const gm_value three[3] = {x, constant_vector(builder, -GM_JUDGE_MOST, 1),
+                               constant_vector(builder, GM_JUDGE_MOST, 1)};
     const uint64_t median = 50;
     const gm_value both[2] = {gm_builder_node(builder, GM_OP_CONCAT_COLS, 3, three, NULL, 0, NULL),
-                              filled(builder, 1, 3)};
+                              constant_vector(builder, 1, 3)};
     return gm_builder_node(builder, GM_OP_MIDDLE, 2, both, &median, 0, NULL);
 }
 
@@ -108,7 +108,7 @@ gm_value gm_aggregate_judge(struct gm_builder *builder, const struct gm_model *m
             moved[p] = node2(builder, GM_OP_SUB, params[p], own);
         }
         const gm_value after = mean_loss(builder, model, moved, x, y);
-        harm[i] = bounded(builder, node2(builder, GM_OP_SUB, after, before));
+        harm[i] = loss_change_clamp(builder, node2(builder, GM_OP_SUB, after, before));
     }
     gm_mem_free(moved);
     const gm_value all = gm_columns_join(builder, harm, results->count);

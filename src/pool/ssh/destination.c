@@ -14,7 +14,7 @@
 /* These are the option letters of ssh(1): SWITCHES take no value, and VALUED take one. */
 static const char SWITCHES[] = "1246AaCfGgKkMNnqsTtVvXxYy", VALUED[] = "BbcDEeFIiJLlmOoPpQRSWw";
 
-static bool begins(const char *text, const char *start)
+static bool starts_with(const char *text, const char *start)
 {
     return strncmp(text, start, strlen(start)) == 0;
 }
@@ -37,7 +37,7 @@ bool gm_ssh_name_is_plain(const char *name)
            strlen(name) < GM_SSH_NAME_CHARS;
 }
 
-static bool is_jump(const char *value)
+static bool is_valid_jump_host_list(const char *value)
 {
     char hops[GM_SSH_NAME_CHARS];
     (void)snprintf(hops, sizeof hops, "%s", value);
@@ -50,7 +50,7 @@ static bool is_jump(const char *value)
 
 /* Returns whether `value` is a safe path for a key file. ssh would expand % and $ in it, and quotes
    and backslashes would need escaping in a value of --ssh. */
-static bool is_key(const char *value)
+static bool is_valid_key_path(const char *value)
 {
     char plain[GM_SSH_NAME_CHARS];
     (void)snprintf(plain, sizeof plain, "%s", value);
@@ -67,15 +67,15 @@ static bool is_port(const char *value)
 static bool login_has_port(const char *login)
 {
     const char *colon = strrchr(login, ':');
-    return begins(login, URI) && is_port(colon + 1);
+    return starts_with(login, URI) && is_port(colon + 1);
 }
 
 /* Parses a login and its optional folder. In an ssh:// URI the folder is the path; after any other
    login it follows a colon, as it does for scp. */
-static enum gm_status login_take(struct gm_ssh_destination *out, const char *word,
-                                 struct gm_error *err)
+static enum gm_status login_parse(struct gm_ssh_destination *out, const char *word,
+                                  struct gm_error *err)
 {
-    const bool is_uri = begins(word, URI);
+    const bool is_uri = starts_with(word, URI);
     const char *end = is_uri ? strchr(word + strlen(URI), '/') : strstr(word, ":/");
     const size_t length = end != NULL ? (size_t)(end - word) : strlen(word);
     const char *folder = end != NULL ? end + !is_uri : "/";
@@ -105,7 +105,7 @@ struct command {
     struct gm_ssh_destination *out;
 };
 
-static void ignore(struct command *command, const char *option, const char *value)
+static void ignored_option_note(struct command *command, const char *option, const char *value)
 {
     char *ignored = command->out->ignored;
     gm_text_append(ignored, GM_SSH_NAME_CHARS, "%s%s%s%s", ignored[0] != '\0' ? " " : "", option,
@@ -119,7 +119,7 @@ static enum gm_status word_next(struct command *command, struct gm_error *err)
     const char *at = command->rest + strspn(command->rest, BLANKS);
     size_t length = 0;
     char quote = '\0';
-    while (begins(at, "\\\n"))
+    while (starts_with(at, "\\\n"))
         at += 1 + strspn(at + 1, BLANKS);
     command->has_word = *at != '\0';
     for (; *at != '\0' && (quote != '\0' || strchr(BLANKS, *at) == NULL); at++) {
@@ -130,7 +130,7 @@ static enum gm_status word_next(struct command *command, struct gm_error *err)
         else if (quote == '\0' && strchr(";&|<>()`", *at) != NULL)
             return gm_error_set(err, GM_USAGE, "expected one ssh command, without a shell's %c",
                                 *at);
-        else if (quote != '\'' && begins(at, "\\\n"))
+        else if (quote != '\'' && starts_with(at, "\\\n"))
             at++;
         else if (*at == '\\' && at[1] != '\0' &&
                  (quote == '\0' || (quote == '"' && strchr("\"\\$`", at[1]) != NULL)))
@@ -145,20 +145,21 @@ static enum gm_status word_next(struct command *command, struct gm_error *err)
 
 /* Stores the value of -p, -l, -i or -J, and notes any other option as ignored. As in ssh, the first
    value of a field wins, and the login may have given it already. */
-static enum gm_status field_take(struct command *command, char letter, const char *value,
-                                 struct gm_error *err)
+static enum gm_status option_value_store(struct command *command, char letter, const char *value,
+                                         struct gm_error *err)
 {
     struct gm_ssh_destination *out = command->out;
     const char option[] = {'-', letter, '\0'};
-    const char *below_home = letter == 'i' && begins(value, "$HOME/") ? strchr(value, '/') : NULL;
+    const char *below_home =
+        letter == 'i' && starts_with(value, "$HOME/") ? strchr(value, '/') : NULL;
     const struct {
         char letter, *field;
         bool (*is_valid)(const char *);
         bool is_given;
     } fields[] = {{'p', out->port, is_port, login_has_port(out->login)},
                   {'l', out->user, gm_ssh_name_is_plain, strchr(out->login, '@') != NULL},
-                  {'i', out->key, is_key, false},
-                  {'J', out->jump, is_jump, false}};
+                  {'i', out->key, is_valid_key_path, false},
+                  {'J', out->jump, is_valid_jump_host_list, false}};
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         if (fields[i].letter != letter || fields[i].is_given || fields[i].field[0] != '\0')
             continue;
@@ -168,14 +169,14 @@ static enum gm_status field_take(struct command *command, char letter, const cha
                    ? GM_OK
                    : gm_error_set(err, GM_USAGE, "%s cannot be \"%.100s\"", option, value);
     }
-    ignore(command, option, value);
+    ignored_option_note(command, option, value);
     return GM_OK;
 }
 
 /* Parses one option with its value. -o Port, User, IdentityFile and ProxyJump are other spellings
    of -p, -l, -i and -J. */
-static enum gm_status option_take(struct command *command, char letter, const char *value,
-                                  struct gm_error *err)
+static enum gm_status valued_option_parse(struct command *command, char letter, const char *value,
+                                          struct gm_error *err)
 {
     static const char *const settings[] = {"port", "user", "identityfile", "proxyjump"};
     const char *setting = value + strspn(value, BLANKS);
@@ -190,48 +191,48 @@ static enum gm_status option_take(struct command *command, char letter, const ch
                             letter, (int)length, setting);
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
         if (strcmp(name, settings[i]) == 0)
-            return field_take(command, "pliJ"[i],
-                              setting + length + strspn(setting + length, BLANKS "="), err);
+            return option_value_store(command, "pliJ"[i],
+                                      setting + length + strspn(setting + length, BLANKS "="), err);
     }
-    return field_take(command, letter, value, err);
+    return option_value_store(command, letter, value, err);
 }
 
 /* Parses the current word as one or more short options, such as -p, -p22 or -NfL. */
-static enum gm_status options_take(struct command *command, struct gm_error *err)
+static enum gm_status short_options_parse(struct command *command, struct gm_error *err)
 {
     const char *at = command->word + 1;
     for (; *at != '\0' && strchr(SWITCHES, *at) != NULL; at++)
-        ignore(command, (const char[]){'-', *at, '\0'}, "");
+        ignored_option_note(command, (const char[]){'-', *at, '\0'}, "");
     const char letter = *at;
     if (letter == '\0')
         return GM_OK;
     if (strchr(VALUED, letter) == NULL)
         return gm_error_set(err, GM_USAGE, "ssh has no option %.100s", command->word);
     if (at[1] != '\0')
-        return option_take(command, letter, at + 1, err);
+        return valued_option_parse(command, letter, at + 1, err);
     GM_TRY(word_next(command, err));
-    return command->has_word ? option_take(command, letter, command->word, err)
+    return command->has_word ? valued_option_parse(command, letter, command->word, err)
                              : gm_error_set(err, GM_USAGE, "-%c lacks its value", letter);
 }
 
 /* Parses the arguments of an ssh command. Options may come before and after the login. The first
    other word after the login begins a remote command, which is ignored. */
-static enum gm_status command_take(struct command *command, struct gm_error *err)
+static enum gm_status ssh_command_parse(struct command *command, struct gm_error *err)
 {
     const char *word = command->word, *login = command->out->login;
     for (bool takes_options = true;;) {
         GM_TRY(word_next(command, err));
         if (!command->has_word)
-            return login[0] != '\0' ? GM_OK : login_take(command->out, "", err);
+            return login[0] != '\0' ? GM_OK : login_parse(command->out, "", err);
         if (takes_options && strcmp(word, "--") == 0) {
             takes_options = false;
         } else if (takes_options && word[0] == '-') {
-            GM_TRY(options_take(command, err));
+            GM_TRY(short_options_parse(command, err));
         } else if (login[0] == '\0') {
-            GM_TRY(login_take(command->out, word, err));
+            GM_TRY(login_parse(command->out, word, err));
         } else {
             takes_options = false;
-            ignore(command, word, "");
+            ignored_option_note(command, word, "");
         }
     }
 }
@@ -241,10 +242,10 @@ enum gm_status gm_ssh_destination_parse(const char *text, struct gm_ssh_destinat
 {
     /* Text copied from a web page may include the shell's "$" prompt. */
     const char *start = text + strspn(text, BLANKS "$");
-    const bool is_command = begins(start, "ssh ") && strlen(text) < GM_SSH_TEXT_CHARS;
+    const bool is_command = starts_with(start, "ssh ") && strlen(text) < GM_SSH_TEXT_CHARS;
     struct command command = {.rest = is_command ? start + strlen("ssh ") : NULL, .out = out};
     *out = (struct gm_ssh_destination){.login = ""};
-    if ((is_command ? command_take(&command, err) : login_take(out, text, err)) != GM_OK) {
+    if ((is_command ? ssh_command_parse(&command, err) : login_parse(out, text, err)) != GM_OK) {
         (void)gm_error_at(err, GM_USAGE, "--ssh \"%.100s\"", text);
         if (err != NULL)
             gm_plain_text(err->text);
@@ -258,8 +259,8 @@ enum gm_status gm_ssh_destination_parse(const char *text, struct gm_ssh_destinat
 
 /* ---- formatting a destination ---- */
 
-size_t gm_ssh_destination_words(const struct gm_ssh_destination *destination,
-                                const char *out[static GM_SSH_DESTINATION_WORDS])
+size_t gm_ssh_destination_argv(const struct gm_ssh_destination *destination,
+                               const char *out[static GM_SSH_DESTINATION_WORDS])
 {
     const char *const options[][2] = {{"-p", destination->port},
                                       {"-l", destination->user},
@@ -281,8 +282,8 @@ const char *gm_ssh_destination_text(const struct gm_ssh_destination *destination
                                     char out[static GM_SSH_TEXT_CHARS])
 {
     const char *words[GM_SSH_DESTINATION_WORDS];
-    const size_t count = gm_ssh_destination_words(destination, words) - 2;
-    const bool has_colon = destination->folder[0] != '\0' && !begins(destination->login, URI);
+    const size_t count = gm_ssh_destination_argv(destination, words) - 2;
+    const bool has_colon = destination->folder[0] != '\0' && !starts_with(destination->login, URI);
     (void)snprintf(out, GM_SSH_TEXT_CHARS, "%s", count > 0 ? "ssh " : "");
     for (size_t i = 0; i < count; i++) {
         const char *quote = strpbrk(words[i], " ;&|<>()") != NULL ? "\"" : "";

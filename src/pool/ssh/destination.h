@@ -33,8 +33,8 @@ enum gm_status gm_ssh_destination_parse(const char *text, struct gm_ssh_destinat
                                         struct gm_error *err) GM_MUST_USE;
 /* Writes the final arguments of an ssh command that logs in to the destination, and returns their
    number. */
-size_t gm_ssh_destination_words(const struct gm_ssh_destination *destination,
-                                const char *out[static GM_SSH_DESTINATION_WORDS]);
+size_t gm_ssh_destination_argv(const struct gm_ssh_destination *destination,
+                               const char *out[static GM_SSH_DESTINATION_WORDS]);
 /* Formats the destination as a value of --ssh that parses back to it with nothing ignored, and
    returns `out`. A user can paste the text between single quotes. */
 const char *gm_ssh_destination_text(const struct gm_ssh_destination *destination,

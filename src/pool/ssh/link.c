@@ -29,7 +29,7 @@ static enum gm_status stop_check(const struct gm_ssh_link *link, struct gm_error
     return atomic_load(link->stop) ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
 }
 
-static void said_keep(void *link, const char *line)
+static void last_line_keep(void *link, const char *line)
 {
     (void)snprintf(((struct gm_ssh_link *)link)->said, GM_ERROR_TEXT_SIZE, "%s", line);
 }
@@ -69,8 +69,8 @@ enum gm_status gm_ssh_command_finish(struct gm_ssh_link *link, struct gm_ssh_pro
 }
 
 /* Runs ssh with the arguments `words` and no input, and sets `code` to its exit code. */
-static enum gm_status words_run(struct gm_ssh_link *link, const char *const *words,
-                                gm_ssh_line_fn *take, int *code, struct gm_error *err)
+static enum gm_status ssh_run(struct gm_ssh_link *link, const char *const *words,
+                              gm_ssh_line_fn *take, int *code, struct gm_error *err)
 {
     struct gm_ssh_process process = {.is_open = false};
     GM_TRY(gm_ssh_process_start(&process, words, false, err));
@@ -87,7 +87,7 @@ enum gm_status gm_ssh_name_check(const char *argument, struct gm_error *err)
     return gm_ssh_destination_parse(argument, &destination, err);
 }
 
-const char *gm_ssh_argument_anchor(const char *argument, char out[static GM_SSH_TEXT_CHARS])
+const char *gm_ssh_argument_make_absolute(const char *argument, char out[static GM_SSH_TEXT_CHARS])
 {
     struct gm_ssh_destination destination;
     char path[GM_PATH_MAX];
@@ -104,7 +104,7 @@ const char *gm_ssh_argument_anchor(const char *argument, char out[static GM_SSH_
 }
 
 /* Parses one line of the configuration that `ssh -G` prints. */
-static void setting_take(void *ctx, const char *line)
+static void config_line_parse(void *ctx, const char *line)
 {
     struct gm_ssh_link *link = ctx;
     char word[32];
@@ -116,12 +116,12 @@ static void setting_take(void *ctx, const char *line)
     link->has_remote_command |= strcmp(word, "remotecommand") == 0;
     link->has_control_path |= strcmp(word, "controlpath") == 0;
     link->can_fork |= strcmp(word, "forkafterauthentication") == 0;
-    said_keep(link, line);
+    last_line_keep(link, line);
 }
 
 /* Chooses the path of the master's control socket. It must be short enough for a Unix socket, and
    free of % and $, which ssh would expand. */
-static enum gm_status socket_name(struct gm_ssh_link *link, struct gm_error *err)
+static enum gm_status socket_path_make(struct gm_ssh_link *link, struct gm_error *err)
 {
     GM_TRY(gm_scratch_make(&link->folder, err));
     link->socket = gm_path_join(link->folder, "ssh");
@@ -143,14 +143,14 @@ enum gm_status gm_ssh_link_open(struct gm_ssh_link *link, const char *argument,
     int code;
     link->name = link->destination.name;
     GM_TRY(gm_ssh_destination_parse(argument, &link->destination, err));
-    (void)gm_ssh_destination_words(&link->destination, words + 3);
-    GM_TRY(words_run(link, words, setting_take, &code, err));
+    (void)gm_ssh_destination_argv(&link->destination, words + 3);
+    GM_TRY(ssh_run(link, words, config_line_parse, &code, err));
     if (code == GM_CHILD_CANNOT_START)
         return gm_error_set(err, GM_NOT_FOUND,
                             "--ssh needs the program ssh (Debian and Ubuntu: openssh-client)");
     if (code != 0)
         return gm_error_set(err, GM_USAGE, "ssh: %s", link->said);
-    return socket_name(link, err);
+    return socket_path_make(link, err);
 }
 
 void gm_ssh_link_close(struct gm_ssh_link *link)
@@ -194,7 +194,7 @@ static enum gm_status master_start(struct gm_ssh_link *link, bool prompts, struc
         words[count++] = "-oForkAfterAuthentication=no";
     if (!prompts)
         words[count++] = "-oBatchMode=yes";
-    (void)gm_ssh_destination_words(&link->destination, words + count);
+    (void)gm_ssh_destination_argv(&link->destination, words + count);
     return gm_ssh_process_start(&link->master, words, prompts, err);
 }
 
@@ -210,7 +210,7 @@ struct login {
 /* Returns whether ssh's line reports a failed login. Such lines are not shown, since our error
    message repeats them. The line for a wrong password is not repeated, but it would overwrite the
    next prompt, which ssh has written straight to the terminal. */
-static bool is_refusal(const char *line)
+static bool is_login_failure_line(const char *line)
 {
     return strstr(line, "ssh: ") == line || strstr(line, "Permission denied") != NULL ||
            strstr(line, "Host key verification failed") != NULL;
@@ -253,11 +253,12 @@ static void login_advise(const struct login *login, char out[static GM_ERROR_TEX
 static void login_line_take(void *ctx, const char *line)
 {
     struct login *login = ctx;
-    if (login->show != NULL && !is_refusal(line) && login->shown_count++ < SHOWN_LINES_MAX)
+    if (login->show != NULL && !is_login_failure_line(line) &&
+        login->shown_count++ < SHOWN_LINES_MAX)
         login->show(login->ctx, line);
     if (login->failure != GM_PEER)
         return;
-    said_keep(login->link, line);
+    last_line_keep(login->link, line);
     changed_key_note(login, line);
     if (strstr(line, "Host key verification failed") != NULL)
         login->failure = GM_UNTRUSTED;
@@ -308,7 +309,7 @@ void gm_ssh_logout(struct gm_ssh_link *link)
 
 enum gm_status gm_ssh_link_check(struct gm_ssh_link *link, struct gm_error *err)
 {
-    if (gm_ssh_process_step(&link->master, 0, said_keep, link))
+    if (gm_ssh_process_step(&link->master, 0, last_line_keep, link))
         return GM_OK;
     return gm_error_set(err, GM_PEER, "the connection is lost%s%s",
                         link->said[0] != '\0' ? ": " : "", link->said);
@@ -332,7 +333,7 @@ enum gm_status gm_ssh_forward(struct gm_ssh_link *link, uint32_t port, const cha
     int code;
     (void)snprintf(tunnel, sizeof tunnel, "127.0.0.1:%u:%s", port, target);
     const char *const words[] = {THROUGH_MASTER(link), "-O", "forward", "-R", tunnel, "host", NULL};
-    GM_TRY(words_run(link, words, line_ignore, &code, err));
+    GM_TRY(ssh_run(link, words, line_ignore, &code, err));
     GM_TRY(gm_ssh_link_check(link, err));
     link->said[0] = '\0';
     link->tunnel_port = code == 0 ? port : 0;

@@ -34,7 +34,7 @@ struct gm_ssh_link {
 enum gm_status gm_ssh_name_check(const char *argument, struct gm_error *err) GM_MUST_USE;
 /* Returns a value of --ssh that does not depend on the current folder. That is `argument` itself,
    unless it names a key file by a relative path. */
-const char *gm_ssh_argument_anchor(const char *argument, char out[static GM_SSH_TEXT_CHARS]);
+const char *gm_ssh_argument_make_absolute(const char *argument, char out[static GM_SSH_TEXT_CHARS]);
 
 /* Reads ssh's configuration for a value of --ssh, without connecting. Call gm_ssh_link_close
    afterwards, even if this fails. */

@@ -39,8 +39,8 @@ void gm_remote_line_take(void *ctx, const char *line)
    in single quotes, which mean the same in sh, fish and csh, any of which may be the login shell.
    The folder is spelled in octal escapes, so that none of these shells sees its characters. The
    first echo ends any unfinished line that the login has printed. */
-static enum gm_status code_start(struct gm_remote *remote, const char *code,
-                                 struct gm_ssh_process *out, struct gm_error *err)
+static enum gm_status shell_code_start(struct gm_remote *remote, const char *code,
+                                       struct gm_ssh_process *out, struct gm_error *err)
 {
     char command[COMMAND_CHARS] =
         "sh -c 'echo; echo gradmill: begun; cd && umask 077 || exit; p=$(printf \"";
@@ -63,9 +63,9 @@ static enum gm_status code_start(struct gm_remote *remote, const char *code,
 
 /* Feeds a remote command its input and waits for it. Returns GM_OK if the command has ended by
    itself, even with a failure; `reader->done` tells whether it succeeded. */
-static enum gm_status code_finish(struct gm_remote *remote, struct gm_ssh_process *process,
-                                  struct gm_bytes input, struct gm_remote_reader *reader,
-                                  struct gm_error *err)
+static enum gm_status shell_code_finish(struct gm_remote *remote, struct gm_ssh_process *process,
+                                        struct gm_bytes input, struct gm_remote_reader *reader,
+                                        struct gm_error *err)
 {
     reader->has_begun = reader->done = false;
     reader->last[0] = '\0';
@@ -81,12 +81,13 @@ static enum gm_status code_finish(struct gm_remote *remote, struct gm_ssh_proces
     return GM_OK;
 }
 
-static enum gm_status code_run(struct gm_remote *remote, const char *code, struct gm_bytes input,
-                               struct gm_remote_reader *reader, struct gm_error *err)
+static enum gm_status shell_code_run(struct gm_remote *remote, const char *code,
+                                     struct gm_bytes input, struct gm_remote_reader *reader,
+                                     struct gm_error *err)
 {
     struct gm_ssh_process process = {.is_open = false};
-    GM_TRY(code_start(remote, code, &process, err));
-    return code_finish(remote, &process, input, reader, err);
+    GM_TRY(shell_code_start(remote, code, &process, err));
+    return shell_code_finish(remote, &process, input, reader, err);
 }
 
 const char *gm_remote_root(const struct gm_remote *remote, char out[static GM_REMOTE_ROOT_CHARS])
@@ -97,13 +98,13 @@ const char *gm_remote_root(const struct gm_remote *remote, char out[static GM_RE
     return out;
 }
 
-static const char *last_of(const struct gm_remote_reader *reader)
+static const char *last_output_line(const struct gm_remote_reader *reader)
 {
     return reader->last[0] != '\0' ? reader->last : "the command has ended without a word";
 }
 
-static enum gm_status greeting_judge(const struct gm_remote *remote,
-                                     const struct gm_remote_reader *reader, struct gm_error *err)
+static enum gm_status greeting_status(const struct gm_remote *remote,
+                                      const struct gm_remote_reader *reader, struct gm_error *err)
 {
     char root[GM_REMOTE_ROOT_CHARS];
     (void)gm_remote_root(remote, root);
@@ -114,12 +115,12 @@ static enum gm_status greeting_judge(const struct gm_remote *remote,
                             "this login does not run the command that it is given, so it cannot "
                             "copy a file (%.200s). `ssh HOST echo ok` must print ok, which a "
                             "proxied login or a start-up file that starts another shell prevents",
-                            last_of(reader));
+                            last_output_line(reader));
     if (strstr(reader->last, "No space left") != NULL ||
         strstr(reader->last, "quota exceeded") != NULL)
         return gm_error_set(err, GM_NO_SPACE, "the disk of %s is full", root);
     return gm_error_set(err, GM_UNSUPPORTED, "a script cannot be stored and run in %s: %.200s",
-                        root, last_of(reader));
+                        root, last_output_line(reader));
 }
 
 /* The first command has no input, because a login whose start-up file starts another shell would
@@ -130,13 +131,14 @@ enum gm_status gm_remote_greet(struct gm_remote *remote, struct gm_remote_reader
     char code[CODE_CHARS];
     (void)snprintf(code, sizeof code, "grep -qs %s \"$f/host.sh\" && exec sh \"$f/host.sh\" greet",
                    gm_remote_script_version);
-    GM_TRY(code_run(remote, code, (struct gm_bytes){0}, reader, err));
+    GM_TRY(shell_code_run(remote, code, (struct gm_bytes){0}, reader, err));
     if (reader->has_begun && !reader->done && reader->last[0] == '\0')
-        GM_TRY(code_run(remote,
-                        "mkdir -p \"$f\" && cat >\"$f/new.sh\" && mv \"$f/new.sh\" \"$f/host.sh\" "
-                        "&& exec sh \"$f/host.sh\" greet",
-                        gm_remote_script, reader, err));
-    return greeting_judge(remote, reader, err);
+        GM_TRY(shell_code_run(
+            remote,
+            "mkdir -p \"$f\" && cat >\"$f/new.sh\" && mv \"$f/new.sh\" \"$f/host.sh\" "
+            "&& exec sh \"$f/host.sh\" greet",
+            gm_remote_script, reader, err));
+    return greeting_status(remote, reader, err);
 }
 
 enum gm_status gm_remote_start(struct gm_remote *remote, const char *words,
@@ -146,7 +148,7 @@ enum gm_status gm_remote_start(struct gm_remote *remote, const char *words,
     assert(strspn(words, GM_REMOTE_PLAIN " ") == strlen(words));
     (void)snprintf(code, sizeof code, "exec sh \"$f/host.sh\" %s", words);
     (void)snprintf(lines, sizeof lines, "%s\n", remote->variables);
-    GM_TRY(code_start(remote, code, out, err));
+    GM_TRY(shell_code_start(remote, code, out, err));
     /* The write's result is ignored: a new pipe has room for the variables, and a process that has
        ended is noticed later. */
     (void)!gm_child_write(&out->child, (struct gm_bytes){(const uint8_t *)lines, strlen(lines)});
@@ -158,6 +160,6 @@ enum gm_status gm_remote_run(struct gm_remote *remote, const char *words, struct
 {
     struct gm_ssh_process process = {.is_open = false};
     GM_TRY(gm_remote_start(remote, words, &process, err));
-    GM_TRY(code_finish(remote, &process, input, reader, err));
-    return reader->done ? GM_OK : gm_error_set(err, GM_UNAVAILABLE, "%s", last_of(reader));
+    GM_TRY(shell_code_finish(remote, &process, input, reader, err));
+    return reader->done ? GM_OK : gm_error_set(err, GM_UNAVAILABLE, "%s", last_output_line(reader));
 }

@@ -4,8 +4,8 @@
 
 /* Adds up the bytes that the challenged tiles read from each input. The broker has neither the
    training state nor the gradients, so the answer must reveal those bytes too. */
-static enum gm_status inputs_add(const struct gm_answer_shape *shape, uint64_t *opened_bytes,
-                                 struct gm_error *err)
+static enum gm_status opened_input_bytes_add(const struct gm_answer_shape *shape,
+                                             uint64_t *opened_bytes, struct gm_error *err)
 {
     const struct gm_program *program = shape->view.program;
     for (uint32_t i = 0; i < shape->tiles.count; i++) {
@@ -32,7 +32,7 @@ static enum gm_status shape_cost(const struct gm_answer_shape *shape, struct gm_
     uint64_t *opened_bytes = gm_mem_new(program->input_count, sizeof *opened_bytes);
     if (opened_bytes == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = inputs_add(shape, opened_bytes, err);
+    const enum gm_status status = opened_input_bytes_add(shape, opened_bytes, err);
     cost->size_bytes = gm_answer_size(shape) + (uint64_t)program->input_count * GM_HASH_SIZE;
     for (uint32_t i = 0; i < shape->needs.count; i++)
         cost->hashed_bytes += shape->needs.needs[i].layout.data_bytes;

@@ -62,7 +62,8 @@ static uint64_t chunks_keep(struct opener *o, const uint8_t *chunks, uint64_t co
     return count;
 }
 
-static uint64_t chunks_fold(struct opener *o, const uint8_t *chunks, uint64_t count, uint64_t limit)
+static uint64_t chunks_hash_into_sibling(struct opener *o, const uint8_t *chunks, uint64_t count,
+                                         uint64_t limit)
 {
     struct gm_blake3_tree *tree = &o->work->tree;
     if (o->sibling_end <= o->chunk) {
@@ -91,8 +92,9 @@ static void chunks_take(struct opener *o, const uint8_t *chunks, uint64_t count)
     while (count > 0) {
         const uint64_t needed =
             o->run < runs->count ? runs->runs[o->run].first : o->need->layout.tile_count;
-        const uint64_t taken = o->chunk >= needed ? chunks_keep(o, chunks, count)
-                                                  : chunks_fold(o, chunks, count, needed);
+        const uint64_t taken = o->chunk >= needed
+                                   ? chunks_keep(o, chunks, count)
+                                   : chunks_hash_into_sibling(o, chunks, count, needed);
         o->chunk += taken;
         chunks += taken * GM_TILE_BYTES;
         count -= taken;
@@ -136,13 +138,13 @@ static void bytes_take(struct opener *o, struct gm_bytes bytes)
 
 /* ---- the callbacks that receive tensors piece by piece ---- */
 
-static bool wants(void *ctx, uint64_t iteration, gm_value value)
+static bool is_value_needed(void *ctx, uint64_t iteration, gm_value value)
 {
     const struct opening *opening = ctx;
     return gm_audit_need_find(opening->needs, iteration, value) != NULL;
 }
 
-static bool comes_next(const struct opener *o, const struct gm_tap_piece *piece)
+static bool is_expected_piece(const struct opener *o, const struct gm_tap_piece *piece)
 {
     const struct gm_tile_layout *layout = &o->need->layout;
     const uint64_t size_bytes = piece->bytes.size_bytes;
@@ -152,13 +154,14 @@ static bool comes_next(const struct opener *o, const struct gm_tap_piece *piece)
             size_bytes % (GM_TILE_SIDE * layout->row_size_bytes) == 0);
 }
 
-static enum gm_status take(void *ctx, const struct gm_tap_piece *piece, struct gm_error *err)
+static enum gm_status piece_consume(void *ctx, const struct gm_tap_piece *piece,
+                                    struct gm_error *err)
 {
     const struct opening *opening = ctx;
     const struct gm_audit_need *need =
         gm_audit_need_find(opening->needs, piece->iteration, piece->value);
     struct opener *o = need != NULL ? &opening->openers[need - opening->needs->needs] : NULL;
-    if (o == NULL || !comes_next(o, piece))
+    if (o == NULL || !is_expected_piece(o, piece))
         return gm_error_set(err, GM_INVALID,
                             "audit: unexpected piece of value %" PRIu32 " at byte %" PRIu64,
                             piece->value, piece->offset_bytes);
@@ -233,7 +236,7 @@ void gm_answer_close(struct gm_audit_needs *needs)
     }
 }
 
-enum gm_status gm_answer_chunk_values(const struct gm_program *program, struct gm_audit_value at,
+enum gm_status gm_answer_chunk_hashes(const struct gm_program *program, struct gm_audit_value at,
                                       const struct gm_audit_values *values, uint8_t *cvs,
                                       struct gm_error *err)
 {

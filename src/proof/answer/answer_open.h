@@ -14,7 +14,7 @@ void gm_answer_close(struct gm_audit_needs *needs);
 
 /* Writes the BLAKE3 chaining value (32 bytes) of each chunk of a committed tensor to `cvs`. The
    tensor must have at least two chunks. */
-enum gm_status gm_answer_chunk_values(const struct gm_program *program, struct gm_audit_value at,
+enum gm_status gm_answer_chunk_hashes(const struct gm_program *program, struct gm_audit_value at,
                                       const struct gm_audit_values *values, uint8_t *cvs,
                                       struct gm_error *err) GM_MUST_USE;
 

@@ -42,8 +42,8 @@ static enum gm_status cost_find(const struct question *q, uint32_t part, uint64_
    states. So of a `large` one only these parts must keep to a tile's limits. All stages are opened:
    the worker writes its states when it knows the draw, and would put its lie into one that is not.
    The parts get equal shares of the steps, so the first mostly shows that these will not last. */
-static enum gm_status parts_fit(const struct question *q, bool large, bool *out,
-                                struct gm_error *err)
+static enum gm_status sum_stages_fit(const struct question *q, bool large, bool *out,
+                                     struct gm_error *err)
 {
     const struct gm_cone_stages stages =
         gm_cone_stages(q->program, q->value, q->tile->chunk, q->tile->strip);
@@ -73,7 +73,7 @@ enum gm_status gm_audit_tile_classify(const struct gm_program *program,
                        whole.leaf_bytes <= GM_AUDIT_SUM_OPEN_MAX;
     bool allowed = whole.fits;
     if (large || (whole.fits && limits.bounded))
-        GM_TRY(parts_fit(&q, large, &allowed, err));
+        GM_TRY(sum_stages_fit(&q, large, &allowed, err));
     *out = !allowed ? GM_AUDIT_TILE_TOO_EXPENSIVE
            : large  ? GM_AUDIT_TILE_LARGE_SUM
                     : GM_AUDIT_TILE_PLAIN;

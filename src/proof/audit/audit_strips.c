@@ -5,7 +5,7 @@
 #include "proof/audit/audit_view.h"
 #include "proof/cone/cone.h"
 
-static bool exists(const struct gm_program *program, const struct gm_audit_tile *chunk)
+static bool chunk_exists(const struct gm_program *program, const struct gm_audit_tile *chunk)
 {
     if (chunk->node >= program->node_count)
         return false;
@@ -45,7 +45,7 @@ enum gm_status gm_audit_strips(const struct gm_program *program, const struct gm
                                struct gm_error *err)
 {
     *out = (struct gm_audit_tiles){0};
-    if (!exists(program, chunk))
+    if (!chunk_exists(program, chunk))
         return gm_error_set(err, GM_INVALID, "audit: the trace has no such chunk");
     const gm_value value = program->nodes[chunk->node].output_first + chunk->output;
     const uint32_t count = gm_cone_strips(program, value, chunk->chunk);

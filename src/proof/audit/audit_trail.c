@@ -41,7 +41,7 @@ bool gm_audit_is_of_logits(const struct gm_audit_view *view, gm_value value)
 /* Marks the values that depend on data which only this task has. Input tensors that the task names
    by hash are shared with other tasks, but inputs carried over from an earlier iteration are
    computed by this one. */
-static void find_own(struct trail *t)
+static void task_specific_values_mark(struct trail *t)
 {
     const struct gm_program *program = t->view->program;
     for (uint32_t i = 0; i < program->input_count; i++)
@@ -73,7 +73,7 @@ static enum gm_status list_add(struct trail *t, uint64_t iteration, gm_value val
 
 /* Puts an operand on the trail. It may be computed in this iteration, or carried over from an
    earlier one. An input that the task itself names needs no audit. */
-static enum gm_status want(struct trail *t, gm_value value, struct gm_error *err)
+static enum gm_status operand_mark(struct trail *t, gm_value value, struct gm_error *err)
 {
     const struct gm_audit_origin origin = gm_audit_origin_of(t->view, t->iteration, value);
     if (!origin.is_record)
@@ -87,7 +87,7 @@ static enum gm_status want(struct trail *t, gm_value value, struct gm_error *err
 /* Chooses which term of a sum to follow. A sum is trivial to compute only if both terms are, so one
    is enough. The term with this task's own data is preferred, and then the older one, from which
    the other was usually computed. */
-static gm_value term_of(const struct trail *t, const struct gm_node *sum)
+static gm_value sum_term_choose(const struct trail *t, const struct gm_node *sum)
 {
     gm_value a = sum->inputs[0], b = sum->inputs[1];
     if (t->own[a] != t->own[b])
@@ -95,20 +95,21 @@ static gm_value term_of(const struct trail *t, const struct gm_node *sum)
     return a < b ? a : b;
 }
 
-static enum gm_status follow(struct trail *t, const struct gm_node *node, struct gm_error *err)
+static enum gm_status operands_follow(struct trail *t, const struct gm_node *node,
+                                      struct gm_error *err)
 {
     if (!t->wide && (node->op == GM_OP_ADD || node->op == GM_OP_SUB))
-        return want(t, term_of(t, node), err);
+        return operand_mark(t, sum_term_choose(t, node), err);
     for (uint32_t i = 0; i < node->input_count; i++) {
         if (t->wide || !gm_audit_is_of_logits(t->view, node->inputs[i]))
-            GM_TRY(want(t, node->inputs[i], err));
+            GM_TRY(operand_mark(t, node->inputs[i], err));
     }
     return GM_OK;
 }
 
 /* Follows the trail backwards through the current iteration, from the values marked in `wanted`.
    Values of earlier iterations are only added to the list, to be followed later. */
-static enum gm_status walk_back(struct trail *t, struct gm_error *err)
+static enum gm_status iteration_walk_back(struct trail *t, struct gm_error *err)
 {
     const struct gm_program *program = t->view->program;
     for (uint32_t n = program->node_count; n-- > 0;) {
@@ -127,14 +128,14 @@ static enum gm_status walk_back(struct trail *t, struct gm_error *err)
             if (gm_audit_committed(program, n, j) && !unread_loss)
                 GM_TRY(list_add(t, t->iteration, node->output_first + j, err));
         }
-        GM_TRY(follow(t, node, err));
+        GM_TRY(operands_follow(t, node, err));
     }
     return GM_OK;
 }
 
 /* Moves to the latest earlier iteration that has values in the list, and marks them as wanted.
    Returns false if there is none. */
-static bool go_back(struct trail *t)
+static bool earlier_iteration_enter(struct trail *t)
 {
     uint64_t next = UINT64_MAX;
     for (uint32_t i = 0; i < t->count; i++) {
@@ -165,14 +166,14 @@ static enum gm_status trail_find(struct trail t, const struct gm_audit_tile *fro
     if (t.own == NULL || t.wanted == NULL || t.list == NULL) {
         status = gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory");
     } else {
-        find_own(&t);
+        task_specific_values_mark(&t);
         for (uint32_t i = 0; i < from_count; i++) {
             t.iteration = from[i].iteration;
             t.wanted[program->nodes[from[i].node].output_first + from[i].output] = true;
         }
         do
-            status = walk_back(&t, err);
-        while (status == GM_OK && go_back(&t));
+            status = iteration_walk_back(&t, err);
+        while (status == GM_OK && earlier_iteration_enter(&t));
     }
     gm_mem_free(t.own);
     gm_mem_free(t.wanted);
@@ -193,7 +194,7 @@ enum gm_status gm_audit_trail(const struct gm_audit_view *view, uint64_t iterati
                       count, err);
 }
 
-static int compare(const void *one, const void *other)
+static int audit_value_compare(const void *one, const void *other)
 {
     const struct gm_audit_value *a = one;
     const struct gm_audit_value *b = other;
@@ -209,6 +210,6 @@ enum gm_status gm_audit_outputs_trail(const struct gm_audit_view *view,
 {
     const struct trail t = {.view = view, .wide = true, .count_max = GM_AUDIT_OUTPUTS_TRAIL_MAX};
     GM_TRY(trail_find(t, tiles, tile_count, out, count, err));
-    qsort(*out, *count, sizeof **out, compare);
+    qsort(*out, *count, sizeof **out, audit_value_compare);
     return GM_OK;
 }

@@ -31,19 +31,19 @@ struct box {
     struct range rows; /* the tokens in those chunks */
 };
 
-static uint64_t size(struct range range)
+static uint64_t range_size(struct range range)
 {
     return range.end - range.first;
 }
 
-static struct range range_of(uint64_t first, uint64_t count, uint64_t unit)
+static struct range covering_range(uint64_t first, uint64_t count, uint64_t unit)
 {
     return (struct range){first / unit, (first + count - 1) / unit + 1};
 }
 
 static uint64_t chunk_of(struct gm_delta z, uint64_t row)
 {
-    return row / z.t_count * gm_delta_chunks(z) + row % z.t_count / GM_DELTA_CHUNK;
+    return row / z.t_count * gm_delta_chunk_count(z) + row % z.t_count / GM_DELTA_CHUNK;
 }
 
 static void set_chunks(struct box *box, uint64_t first, uint64_t last)
@@ -57,19 +57,20 @@ static void set_chunks(struct box *box, uint64_t first, uint64_t last)
    `dim` columns each. */
 static struct box box_of_tokens(const struct gm_part *part, const struct gm_region *w, uint64_t dim)
 {
-    struct box box = {.z = gm_delta_of(part->node, part->inputs),
-                      .heads = range_of(w->col_first, w->col_count, dim),
+    struct box box = {.z = gm_delta_dims_get(part->node, part->inputs),
+                      .heads = covering_range(w->col_first, w->col_count, dim),
                       .lines = {0, dim}};
     set_chunks(&box, chunk_of(box.z, w->row_first),
                chunk_of(box.z, w->row_first + w->row_count - 1));
-    if (size(box.heads) == 1)
+    if (range_size(box.heads) == 1)
         box.lines = (struct range){w->col_first % dim, w->col_first % dim + w->col_count};
     return box;
 }
 
 static struct range key_heads_of(const struct box *box)
 {
-    return range_of(box->heads.first, size(box->heads), box->z.heads / box->z.key_heads);
+    return covering_range(box->heads.first, range_size(box->heads),
+                          box->z.heads / box->z.key_heads);
 }
 
 /* ---- operands ---- */
@@ -82,32 +83,34 @@ static const struct gm_tensor_desc *slot_desc(const struct gm_part *part, uint32
 
 /* Starts a rule by giving every cropped tensor one row per token of the box. Tensors of states are
    reshaped later, when they are selected. */
-static void begin(struct gm_part *part, const struct box *box, gm_part_compute *compute)
+static void cropped_tensors_init(struct gm_part *part, const struct box *box,
+                                 gm_part_compute *compute)
 {
     part->compute = compute;
     part->small.input_count = part->node->input_count + part->desc->output_count;
     for (uint32_t slot = 0; slot < part->small.input_count; slot++) {
         const struct gm_tensor_desc *desc = slot_desc(part, slot);
-        gm_part_shape(part, slot, 2,
-                      (uint64_t[]){size(box->rows), desc->rank > 2 ? gm_tensor_cols(desc) : 1});
+        gm_part_shape(
+            part, slot, 2,
+            (uint64_t[]){range_size(box->rows), desc->rank > 2 ? gm_tensor_cols(desc) : 1});
     }
 }
 
 /* Selects the box's tokens of a tensor as an operand, from column lines.first of the first head to
    column lines.end of the last. */
-static void take(struct gm_part *part, const struct box *box, uint32_t slot, struct range heads,
-                 uint64_t dim, struct range lines)
+static void operand_columns_select(struct gm_part *part, const struct box *box, uint32_t slot,
+                                   struct range heads, uint64_t dim, struct range lines)
 {
     const uint64_t first = heads.first * dim + lines.first, end = (heads.end - 1) * dim + lines.end;
     gm_part_operand(part, slot,
-                    (struct gm_region){box->rows.first, size(box->rows), first, end - first}, 0,
-                    first);
+                    (struct gm_region){box->rows.first, range_size(box->rows), first, end - first},
+                    0, first);
 }
 
 static void take_heads(struct gm_part *part, const struct box *box, uint32_t slot,
                        struct range heads, uint64_t dim)
 {
-    take(part, box, slot, heads, dim, (struct range){0, dim});
+    operand_columns_select(part, box, slot, heads, dim, (struct range){0, dim});
 }
 
 static void take_gates(struct gm_part *part, const struct box *box)
@@ -129,30 +132,31 @@ static void take_states(struct gm_part *part, const struct box *box, uint32_t sl
                         struct range numbers, struct range rows, struct range cols)
 {
     const uint64_t dim = box->z.key_dim, all = box->z.heads * dim;
-    const uint64_t step = size(numbers) > CHUNKS_APART_MAX ? size(numbers) : 1;
-    shape_states(part, box, slot, size(numbers));
+    const uint64_t step = range_size(numbers) > CHUNKS_APART_MAX ? range_size(numbers) : 1;
+    shape_states(part, box, slot, range_size(numbers));
     for (uint64_t n = numbers.first; n < numbers.end; n += step) {
         const uint64_t first = n * all + box->heads.first * dim + rows.first;
         const uint64_t end = (n + step - 1) * all + (box->heads.end - 1) * dim + rows.end;
-        gm_part_operand(part, slot, (struct gm_region){first, end - first, cols.first, size(cols)},
+        gm_part_operand(part, slot,
+                        (struct gm_region){first, end - first, cols.first, range_size(cols)},
                         first - numbers.first * all, cols.first);
     }
 }
 
 /* Returns the range of the gradient's checkpoints that covers the box's chunks. These are stored in
    reverse order within each sequence. */
-static struct range mirrored(const struct box *box)
+static struct range backward_checkpoint_range(const struct box *box)
 {
     struct range numbers = {UINT64_MAX, 0};
     for (uint64_t c = box->chunks.first; c < box->chunks.end; c++) {
-        const uint64_t n = gm_delta_mirror(box->z, c);
+        const uint64_t n = gm_delta_chunk_reversed(box->z, c);
         numbers.first = n < numbers.first ? n : numbers.first;
         numbers.end = n < numbers.end ? numbers.end : n + 1;
     }
     return numbers;
 }
 
-static struct gm_delta_span small_span(const struct box *box, uint64_t chunk, uint64_t head)
+static struct gm_delta_span cropped_span(const struct box *box, uint64_t chunk, uint64_t head)
 {
     const struct gm_delta_span span = gm_delta_span_of(box->z, chunk, head);
     return (struct gm_delta_span){span.first - box->rows.first, span.end - box->rows.first, head};
@@ -164,7 +168,8 @@ static float *state_of(const struct box *box, void *states, uint64_t number, uin
 }
 
 /* Copies the wanted region to `out`, from a cropped output that begins with row `row_first`. */
-static void give(const struct gm_part *part, void *const *slots, uint64_t row_first, float *out)
+static void wanted_region_copy(const struct gm_part *part, void *const *slots, uint64_t row_first,
+                               float *out)
 {
     const struct gm_region *w = &part->wanted;
     const uint64_t cols = gm_tensor_cols(&part->outputs[part->output]);
@@ -193,9 +198,9 @@ static bool wants_tokens(const struct gm_part *part)
 
 /* Converts a chunk's number to its checkpoint's number, or back. They differ only in the backward
    pass, whose checkpoints are stored in reverse. */
-static uint64_t in_order(const struct gm_part *part, struct gm_delta z, uint64_t number)
+static uint64_t checkpoint_number(const struct gm_part *part, struct gm_delta z, uint64_t number)
 {
-    return is_forward(part) ? number : gm_delta_mirror(z, number);
+    return is_forward(part) ? number : gm_delta_chunk_reversed(z, number);
 }
 
 /* A scan starts from each of the checkpoints `from`, and runs through that checkpoint's chunk. */
@@ -205,20 +210,21 @@ struct scan {
     struct range wanted; /* the states to produce, if the output consists of states */
 };
 
-static struct scan scan_of(const struct gm_part *part)
+static struct scan scan_plan(const struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
-    const struct gm_delta z = gm_delta_of(part->node, part->inputs);
-    const uint64_t all = z.heads * z.key_dim, chunks = gm_delta_chunks(z);
+    const struct gm_delta z = gm_delta_dims_get(part->node, part->inputs);
+    const uint64_t all = z.heads * z.key_dim, chunks = gm_delta_chunk_count(z);
     if (wants_tokens(part)) {
         const struct box box = box_of_tokens(part, w, z.value_dim);
-        return (struct scan){box, is_forward(part) ? box.chunks : mirrored(&box), {0, 0}};
+        return (struct scan){
+            box, is_forward(part) ? box.chunks : backward_checkpoint_range(&box), {0, 0}};
     }
     struct scan s = {.box = {.z = z, .heads = {0, z.heads}},
-                     .wanted = range_of(w->row_first, w->row_count, all)};
+                     .wanted = covering_range(w->row_first, w->row_count, all)};
     s.box.lines = (struct range){w->col_first, w->col_first + w->col_count};
-    if (size(s.wanted) == 1)
-        s.box.heads = range_of(w->row_first % all, w->row_count, z.key_dim);
+    if (range_size(s.wanted) == 1)
+        s.box.heads = covering_range(w->row_first % all, w->row_count, z.key_dim);
     if (part->output != checkpoint_output(part))
         s.from = (struct range){(s.wanted.first + 1) * chunks - 1, s.wanted.end * chunks};
     else if (s.wanted.first % chunks != 0)
@@ -226,7 +232,7 @@ static struct scan scan_of(const struct gm_part *part)
     else
         s.from = s.wanted;
     s.box.chunks = s.from;
-    const struct range of = is_forward(part) ? s.from : mirrored(&s.box);
+    const struct range of = is_forward(part) ? s.from : backward_checkpoint_range(&s.box);
     set_chunks(&s.box, of.first, of.end - 1);
     return s;
 }
@@ -236,8 +242,8 @@ static void scan_chunk(const struct gm_part *part, void *const *slots, const str
 {
     void *const *out = slots + part->node->input_count;
     if (is_forward(part))
-        gm_delta_column(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
-                        slots[OFFSETS], out[O_OUTPUT], out[E_OUTPUT]);
+        gm_delta_column_forward(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
+                                slots[OFFSETS], out[O_OUTPUT], out[E_OUTPUT]);
     else
         gm_delta_column_back(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
                              out[0]);
@@ -245,19 +251,19 @@ static void scan_chunk(const struct gm_part *part, void *const *slots, const str
 
 /* Computes column j of the wanted checkpoints. A sequence's first checkpoint is the initial state,
    or stays zero if there is none. */
-static void checkpoints_column(const struct gm_part *part, void *const *slots, const struct scan *s,
-                               uint64_t head, uint64_t j)
+static void checkpoints_column_compute(const struct gm_part *part, void *const *slots,
+                                       const struct scan *s, uint64_t head, uint64_t j)
 {
     const struct gm_delta z = s->box.z;
-    const uint64_t chunks = gm_delta_chunks(z);
+    const uint64_t chunks = gm_delta_chunk_count(z);
     void *states = slots[part->node->input_count + part->output];
     float line[GM_DELTA_DIM_MAX];
     for (uint64_t n = s->wanted.first; n < s->wanted.end; n++) {
         if (n % chunks != 0) {
             gm_line_load(line, z.key_dim,
                          state_of(&s->box, states, n - 1 - s->from.first, head) + j, z.value_dim);
-            scan_chunk(part, slots, &s->box, small_span(&s->box, in_order(part, z, n - 1), head), j,
-                       line);
+            scan_chunk(part, slots, &s->box,
+                       cropped_span(&s->box, checkpoint_number(part, z, n - 1), head), j, line);
         } else if (part->node->input_count > INITIAL) {
             const uint64_t batch = n / chunks - s->wanted.first / chunks;
             gm_line_load(line, z.key_dim, state_of(&s->box, slots[INITIAL], batch, head) + j,
@@ -271,20 +277,20 @@ static void checkpoints_column(const struct gm_part *part, void *const *slots, c
 }
 
 /* Computes column j of an output other than the checkpoints. */
-static void chunks_column(const struct gm_part *part, void *const *slots, const struct scan *s,
-                          uint64_t head, uint64_t j)
+static void output_column_compute(const struct gm_part *part, void *const *slots,
+                                  const struct scan *s, uint64_t head, uint64_t j)
 {
     const struct gm_delta z = s->box.z;
     void *const *out = slots + part->node->input_count;
     float line[GM_DELTA_DIM_MAX];
     for (uint64_t c = s->box.chunks.first; c < s->box.chunks.end; c++) {
-        const uint64_t n = in_order(part, z, c) - s->from.first;
+        const uint64_t n = checkpoint_number(part, z, c) - s->from.first;
         gm_line_load(line, z.key_dim, state_of(&s->box, out[checkpoint_output(part)], n, head) + j,
                      z.value_dim);
-        scan_chunk(part, slots, &s->box, small_span(&s->box, c, head), j, line);
+        scan_chunk(part, slots, &s->box, cropped_span(&s->box, c, head), j, line);
         if (wants_tokens(part))
             continue;
-        const uint64_t batch = c / gm_delta_chunks(z) - s->wanted.first;
+        const uint64_t batch = c / gm_delta_chunk_count(z) - s->wanted.first;
         gm_line_store(line, z.key_dim, state_of(&s->box, out[LAST_OUTPUT], batch, head) + j,
                       z.value_dim);
     }
@@ -292,14 +298,14 @@ static void chunks_column(const struct gm_part *part, void *const *slots, const 
 
 static void scan_compute(const struct gm_part *part, void *const *slots, void *out)
 {
-    const struct scan s = scan_of(part);
+    const struct scan s = scan_plan(part);
     const bool own = part->output == checkpoint_output(part);
     for (uint64_t head = s.box.heads.first; head < s.box.heads.end; head++) {
         for (uint64_t j = s.box.lines.first; j < s.box.lines.end; j++)
-            (own ? checkpoints_column : chunks_column)(part, slots, &s, head, j);
+            (own ? checkpoints_column_compute : output_column_compute)(part, slots, &s, head, j);
     }
     const uint64_t first = (own ? s.from : s.wanted).first * s.box.z.heads * s.box.z.key_dim;
-    give(part, slots, wants_tokens(part) ? s.box.rows.first : first, out);
+    wanted_region_copy(part, slots, wants_tokens(part) ? s.box.rows.first : first, out);
 }
 
 static void scan_take_states(struct gm_part *part, const struct scan *s)
@@ -309,7 +315,7 @@ static void scan_take_states(struct gm_part *part, const struct scan *s)
     if (part->output != checkpoint_output(part)) {
         take_states(part, &s->box, slot, s->from, rows, s->box.lines);
         if (!wants_tokens(part))
-            shape_states(part, &s->box, inputs + LAST_OUTPUT, size(s->wanted));
+            shape_states(part, &s->box, inputs + LAST_OUTPUT, range_size(s->wanted));
         return;
     }
     if (s->from.first < s->wanted.first)
@@ -317,9 +323,10 @@ static void scan_take_states(struct gm_part *part, const struct scan *s)
                     s->box.lines);
     shape_states(part, &s->box, slot, s->wanted.end - s->from.first);
     if (inputs > INITIAL)
-        take_states(part, &s->box, INITIAL,
-                    range_of(s->wanted.first, size(s->wanted), gm_delta_chunks(s->box.z)), rows,
-                    s->box.lines);
+        take_states(
+            part, &s->box, INITIAL,
+            covering_range(s->wanted.first, range_size(s->wanted), gm_delta_chunk_count(s->box.z)),
+            rows, s->box.lines);
 }
 
 static void scan_part(struct gm_part *part)
@@ -328,18 +335,19 @@ static void scan_part(struct gm_part *part)
         gm_part_whole(part);
         return;
     }
-    const struct scan s = scan_of(part);
+    const struct scan s = scan_plan(part);
     const struct box *box = &s.box;
-    begin(part, box, scan_compute);
+    cropped_tensors_init(part, box, scan_compute);
     if (!is_forward(part) || part->output == O_OUTPUT)
         take_heads(part, box, Q, key_heads_of(box), box->z.key_dim);
     take_heads(part, box, K, key_heads_of(box), box->z.key_dim);
-    take(part, box, V, box->heads, box->z.value_dim, box->lines);
+    operand_columns_select(part, box, V, box->heads, box->z.value_dim, box->lines);
     take_gates(part, box);
     if (is_forward(part))
-        gm_part_take_flat(part, OFFSETS, box->rows.first, size(box->rows));
+        gm_part_take_flat(part, OFFSETS, box->rows.first, range_size(box->rows));
     scan_take_states(part, &s);
-    part->flops = 7 * size(box->rows) * size(box->heads) * size(box->lines) * box->z.key_dim;
+    part->flops = 7 * range_size(box->rows) * range_size(box->heads) * range_size(box->lines) *
+                  box->z.key_dim;
 }
 
 void gm_part_delta_rule(struct gm_part *part)
@@ -356,7 +364,7 @@ void gm_part_delta_rule_grad_v(struct gm_part *part)
 
 static struct box qk_box(const struct gm_part *part)
 {
-    const struct gm_delta z = gm_delta_of(part->node, part->inputs);
+    const struct gm_delta z = gm_delta_dims_get(part->node, part->inputs);
     struct box box = box_of_tokens(part, &part->wanted, z.key_dim);
     box.heads.first *= z.heads / z.key_heads;
     box.heads.end *= z.heads / z.key_heads;
@@ -366,37 +374,38 @@ static struct box qk_box(const struct gm_part *part)
 static void qk_compute(const struct gm_part *part, void *const *slots, void *out)
 {
     const struct box box = qk_box(part);
-    const uint64_t back = mirrored(&box).first;
+    const uint64_t back = backward_checkpoint_range(&box).first;
     for (uint64_t c = box.chunks.first; c < box.chunks.end; c++) {
         for (uint64_t h = box.heads.first; h < box.heads.end; h++) {
             for (uint64_t i = box.lines.first; i < box.lines.end; i++)
-                gm_delta_row(box.z, small_span(&box, c, h), i, slots[Q], slots[K], slots[V],
-                             slots[GATES], slots[DO], slots[DV],
-                             state_of(&box, slots[STATES], c - box.chunks.first, h),
-                             state_of(&box, slots[DSTATES], gm_delta_mirror(box.z, c) - back, h),
-                             slots[GRAD], slots[GRAD + 1]);
+                gm_delta_row_grad_qk(
+                    box.z, cropped_span(&box, c, h), i, slots[Q], slots[K], slots[V], slots[GATES],
+                    slots[DO], slots[DV], state_of(&box, slots[STATES], c - box.chunks.first, h),
+                    state_of(&box, slots[DSTATES], gm_delta_chunk_reversed(box.z, c) - back, h),
+                    slots[GRAD], slots[GRAD + 1]);
         }
     }
-    give(part, slots, box.rows.first, out);
+    wanted_region_copy(part, slots, box.rows.first, out);
 }
 
 void gm_part_delta_rule_grad_qk(struct gm_part *part)
 {
     const struct box box = qk_box(part);
     const struct range cols = {0, box.z.value_dim};
-    begin(part, &box, qk_compute);
-    take(part, &box, K, key_heads_of(&box), box.z.key_dim, box.lines);
+    cropped_tensors_init(part, &box, qk_compute);
+    operand_columns_select(part, &box, K, key_heads_of(&box), box.z.key_dim, box.lines);
     take_heads(part, &box, V, box.heads, box.z.value_dim);
     take_heads(part, &box, DO, box.heads, box.z.value_dim);
     take_gates(part, &box);
     take_states(part, &box, STATES, box.chunks, box.lines, cols);
-    shape_states(part, &box, DSTATES, size(mirrored(&box)));
-    part->flops = 14 * size(box.rows) * size(box.heads) * size(box.lines) * box.z.value_dim;
+    shape_states(part, &box, DSTATES, range_size(backward_checkpoint_range(&box)));
+    part->flops =
+        14 * range_size(box.rows) * range_size(box.heads) * range_size(box.lines) * box.z.value_dim;
     if (part->output == 0)
         return;
-    take(part, &box, Q, key_heads_of(&box), box.z.key_dim, box.lines);
+    operand_columns_select(part, &box, Q, key_heads_of(&box), box.z.key_dim, box.lines);
     take_heads(part, &box, DV, box.heads, box.z.value_dim);
-    take_states(part, &box, DSTATES, mirrored(&box), box.lines, cols);
+    take_states(part, &box, DSTATES, backward_checkpoint_range(&box), box.lines, cols);
 }
 
 /* ---- the gradient of the gates ---- */
@@ -407,9 +416,10 @@ static struct gm_region gates_wanted(const struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
     const uint64_t cols = gm_tensor_cols(part->inputs[GATES]);
-    const struct range rows = range_of(w->row_first, w->row_count, cols);
-    return size(rows) == 1 ? (struct gm_region){rows.first, 1, w->row_first % cols, w->row_count}
-                           : gm_part_rows(rows.first, size(rows), cols);
+    const struct range rows = covering_range(w->row_first, w->row_count, cols);
+    return range_size(rows) == 1
+               ? (struct gm_region){rows.first, 1, w->row_first % cols, w->row_count}
+               : gm_part_rows(rows.first, range_size(rows), cols);
 }
 
 static struct box gates_box(const struct gm_part *part)
@@ -431,15 +441,17 @@ static bool wants_decays(const struct gm_part *part)
 
 static void decays_compute(void *const *slots, const struct box *box, uint64_t chunk, uint64_t head)
 {
-    const struct gm_delta_span span = small_span(box, chunk, head);
+    const struct gm_delta_span span = cropped_span(box, chunk, head);
     const float *state = state_of(box, slots[STATES], chunk - box->chunks.first, head);
-    const float *dstate =
-        state_of(box, slots[DSTATES], gm_delta_mirror(box->z, chunk) - mirrored(box).first, head);
+    const float *dstate = state_of(
+        box, slots[DSTATES],
+        gm_delta_chunk_reversed(box->z, chunk) - backward_checkpoint_range(box).first, head);
     float terms[GM_DELTA_CHUNK * GM_DELTA_TERMS] = {0};
     for (uint64_t row = span.first; row < span.end; row++)
-        gm_delta_terms(box->z, span, row, slots[Q], slots[K], slots[V], slots[GATES], slots[DO],
-                       slots[DV], state, dstate, terms + (row - span.first) * GM_DELTA_TERMS);
-    gm_delta_decays(box->z, span, slots[GATES], state, dstate, terms, slots[GRAD]);
+        gm_delta_decay_terms(box->z, span, row, slots[Q], slots[K], slots[V], slots[GATES],
+                             slots[DO], slots[DV], state, dstate,
+                             terms + (row - span.first) * GM_DELTA_TERMS);
+    gm_delta_decay_grads(box->z, span, slots[GATES], state, dstate, terms, slots[GRAD]);
 }
 
 static void gates_compute(const struct gm_part *part, void *const *slots, void *out)
@@ -449,10 +461,10 @@ static void gates_compute(const struct gm_part *part, void *const *slots, void *
         for (uint64_t h = box.heads.first; h < box.heads.end; h++) {
             if (wants_decays(part))
                 decays_compute(slots, &box, c, h);
-            gm_delta_betas(box.z, small_span(&box, c, h), slots[V], slots[DV], slots[GRAD]);
+            gm_delta_beta_grads(box.z, cropped_span(&box, c, h), slots[V], slots[DV], slots[GRAD]);
         }
     }
-    give(part, slots, box.rows.first * 2 * box.z.heads, out);
+    wanted_region_copy(part, slots, box.rows.first * 2 * box.z.heads, out);
 }
 
 /* Selects only the tokens `rows` of a tensor as an operand, rather than all tokens of the box. */
@@ -460,8 +472,8 @@ static void gates_take(struct gm_part *part, const struct box *box, uint32_t slo
                        struct range rows)
 {
     const uint64_t dim = box->z.value_dim;
-    const struct gm_region region = {rows.first, size(rows), box->heads.first * dim,
-                                     size(box->heads) * dim};
+    const struct gm_region region = {rows.first, range_size(rows), box->heads.first * dim,
+                                     range_size(box->heads) * dim};
     gm_part_operand(part, slot, region, rows.first - box->rows.first, region.col_first);
 }
 
@@ -475,11 +487,11 @@ void gm_part_delta_rule_grad_gates(struct gm_part *part)
     const struct range own = {w.row_first, w.row_first + w.row_count};
     const struct range writes = {box.rows.first, own.end}, reads = {own.first, box.rows.end};
     const bool decays = wants_decays(part);
-    begin(part, &box, gates_compute);
+    cropped_tensors_init(part, &box, gates_compute);
     part->shapes[GRAD] = part->shapes[GATES];
     gates_take(part, &box, V, decays ? writes : own);
     gates_take(part, &box, DV, decays ? reads : own);
-    part->flops = 2 * size(box.rows) * size(box.heads) * cols.end;
+    part->flops = 2 * range_size(box.rows) * range_size(box.heads) * cols.end;
     if (!decays)
         return;
     gates_take(part, &box, DO, reads);
@@ -487,7 +499,7 @@ void gm_part_delta_rule_grad_gates(struct gm_part *part)
     take_heads(part, &box, K, key_heads_of(&box), rows.end);
     take_gates(part, &box);
     take_states(part, &box, STATES, box.chunks, rows, cols);
-    take_states(part, &box, DSTATES, mirrored(&box), rows, cols);
-    part->flops += size(box.rows) * size(box.heads) *
+    take_states(part, &box, DSTATES, backward_checkpoint_range(&box), rows, cols);
+    part->flops += range_size(box.rows) * range_size(box.heads) *
                    (6 * rows.end * cols.end + 2 * (rows.end + cols.end) * GM_DELTA_CHUNK);
 }

@@ -23,7 +23,7 @@ void gm_part_route_grad(struct gm_part *part)
 
 /* Returns the tokens that the wanted rows belong to, where each token has k rows, one per chosen
    expert. */
-static struct gm_region tokens_take(struct gm_part *part, uint64_t k)
+static struct gm_region wanted_tokens_find(struct gm_part *part, uint64_t k)
 {
     const struct gm_region *w = &part->wanted;
     const uint64_t first = w->row_first / k, end = (w->row_first + w->row_count + k - 1) / k;
@@ -41,7 +41,7 @@ void gm_part_expert_matmul(struct gm_part *part)
     }
     const uint64_t k = gm_tensor_cols(index), rows = w->dims[0] / part->node->attrs[0];
     const uint64_t each = gm_tensor_rows(part->inputs[A]) / gm_tensor_rows(index);
-    const struct gm_region t = tokens_take(part, k);
+    const struct gm_region t = wanted_tokens_find(part, k);
     const bool by_rows = part->node->attrs[1] != 0;
     rows_take(part, A, t.row_first * each, t.row_count * each);
     rows_take(part, INDEX, t.row_first, t.row_count);
@@ -68,7 +68,7 @@ void gm_part_weighted_sum(struct gm_part *part)
 
 void gm_part_weighted_sum_grad_x(struct gm_part *part)
 {
-    const struct gm_region t = tokens_take(part, gm_tensor_cols(part->inputs[0]));
+    const struct gm_region t = wanted_tokens_find(part, gm_tensor_cols(part->inputs[0]));
     rows_take(part, 0, t.row_first, t.row_count);
     gm_part_take(part, 1, t);
 }

@@ -41,8 +41,9 @@ static enum gm_status tensor_load(struct gm_engine *engine, const struct gm_hash
     return GM_OK;
 }
 
-static enum gm_status missing_announce(struct gm_engine *engine, const struct gm_hash *roots,
-                                       const bool *held, uint32_t held_count, struct gm_error *err)
+static enum gm_status missing_tensors_announce(struct gm_engine *engine,
+                                               const struct gm_hash *roots, const bool *held,
+                                               uint32_t held_count, struct gm_error *err)
 {
     struct gm_hash *missing = gm_mem_new(held_count, sizeof *missing);
     size_t count = 0;
@@ -60,8 +61,9 @@ static enum gm_status missing_announce(struct gm_engine *engine, const struct gm
 
 /* Tensors that are already on the device are pinned first, so that loading the others does not
    evict them. */
-enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
-                              const struct gm_state_copy *copy, struct gm_error *err)
+enum gm_status gm_engine_state_pin(struct gm_engine *engine, const struct gm_hash *roots,
+                                   uint32_t count, const struct gm_state_copy *copy,
+                                   struct gm_error *err)
 {
     struct gm_executor *executor = engine->config.executor;
     const struct gm_program *update = engine->config.programs->update;
@@ -69,7 +71,7 @@ enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *ro
     for (uint32_t i = 0; i < count; i++)
         held[i] = gm_executor_hold(executor, &roots[i], output_desc(update, i)) == GM_OK;
     enum gm_status status =
-        copy == NULL ? missing_announce(engine, roots, held, count, err) : GM_OK;
+        copy == NULL ? missing_tensors_announce(engine, roots, held, count, err) : GM_OK;
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
         if (!held[i])
             status = tensor_load(engine, roots, copy, i, err);
@@ -82,15 +84,15 @@ enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *ro
     return status;
 }
 
-void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count)
+void gm_engine_state_unpin(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
         gm_executor_release(engine->config.executor, &roots[i],
                             output_desc(engine->config.programs->update, i));
 }
 
-void gm_engine_adopt(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
-                     struct gm_hash *roots)
+void gm_engine_outputs_keep(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
+                            struct gm_hash *roots)
 {
     for (uint32_t i = 0; i < count; i++)
         roots[i] = result->outputs[i].root;
@@ -100,7 +102,7 @@ void gm_engine_adopt(struct gm_engine *engine, struct gm_task_result *result, ui
     gm_task_result_drop(engine->config.executor, result);
 }
 
-static enum gm_status copy_make(struct gm_engine *engine, struct gm_error *err)
+static enum gm_status host_copy_ensure(struct gm_engine *engine, struct gm_error *err)
 {
     if (engine->copy != NULL)
         return GM_OK;
@@ -116,34 +118,34 @@ static enum gm_status copy_make(struct gm_engine *engine, struct gm_error *err)
 enum gm_status gm_engine_state_copy(struct gm_engine *engine, struct gm_state_copy **out,
                                     struct gm_error *err)
 {
-    GM_TRY(copy_make(engine, err));
+    GM_TRY(host_copy_ensure(engine, err));
     *out = gm_state_copy_ref(engine->copy);
     return GM_OK;
 }
 
 enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err)
 {
-    GM_TRY(copy_make(engine, err));
+    GM_TRY(host_copy_ensure(engine, err));
     if (engine->on_device)
-        gm_engine_release(engine, engine->state, engine->count);
+        gm_engine_state_unpin(engine, engine->state, engine->count);
     engine->on_device = false;
     gm_executor_forget(engine->config.executor);
     return GM_OK;
 }
 
-static enum gm_status state_place(struct gm_engine *engine, struct gm_error *err)
+static enum gm_status state_upload_to_device(struct gm_engine *engine, struct gm_error *err)
 {
     if (engine->on_device)
         return GM_OK;
     gm_executor_forget(engine->config.executor);
-    GM_TRY(gm_engine_hold(engine, engine->state, engine->count, engine->copy, err));
+    GM_TRY(gm_engine_state_pin(engine, engine->state, engine->count, engine->copy, err));
     engine->on_device = true;
     return GM_OK;
 }
 
 /* ---- creating and freeing the engine ---- */
 
-static bool is_number(const struct gm_program *program, uint32_t output)
+static bool is_scalar_output(const struct gm_program *program, uint32_t output)
 {
     return program == NULL ||
            gm_tensor_size_bytes(output_desc(program, output)) == sizeof(uint32_t);
@@ -170,9 +172,9 @@ static bool config_fits(const struct gm_engine_config *config)
 {
     const struct gm_recipe *recipe = config->recipe;
     return gm_segment_suits(recipe) && steps_fit(config) &&
-           is_number(config->programs->update, recipe->state_count + GM_UPDATE_MEAN_LOSS) &&
-           (recipe->fed || (is_number(config->programs->evaluate, GM_OUTPUT_LOSS) &&
-                            is_number(config->programs->evaluate, GM_OUTPUT_COUNT)));
+           is_scalar_output(config->programs->update, recipe->state_count + GM_UPDATE_MEAN_LOSS) &&
+           (recipe->fed || (is_scalar_output(config->programs->evaluate, GM_OUTPUT_LOSS) &&
+                            is_scalar_output(config->programs->evaluate, GM_OUTPUT_COUNT)));
 }
 
 /* Fills in the fields that all of a segment's attestations share. They form a hash chain of their
@@ -212,7 +214,8 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     const uint32_t first = config->segment->first, count = config->segment->state_count;
     engine->root_count = count;
     engine->cost = gm_segment_cost(recipe, config->programs);
-    engine->count = gm_segment_trains(recipe, first) ? recipe->state_count : recipe->param_count;
+    engine->count =
+        gm_segment_step_trains(recipe, first) ? recipe->state_count : recipe->param_count;
     GM_TRY(gm_state_pool_new(config->programs->update, engine->count, &engine->pool, err));
     engine->state = gm_mem_new(gm_manifest_input_count(recipe, first), sizeof *engine->state);
     if (engine->state == NULL)
@@ -228,7 +231,7 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     if (start != NULL && gm_state_copy_count(start) == count &&
         memcmp(gm_state_copy_roots(start), engine->state, count * sizeof *engine->state) == 0)
         engine->copy = gm_state_copy_ref(start);
-    return state_place(engine, err);
+    return state_upload_to_device(engine, err);
 }
 
 enum gm_status gm_engine_new(const struct gm_engine_config *config, struct gm_state_copy *start,
@@ -254,7 +257,7 @@ void gm_engine_free(struct gm_engine *engine)
     if (engine == NULL)
         return;
     if (engine->on_device)
-        gm_engine_release(engine, engine->state, engine->count);
+        gm_engine_state_unpin(engine, engine->state, engine->count);
     gm_decode_device_clear(&engine->decoder);
     gm_engine_executor_restore(engine->config.executor);
     gm_state_copy_free(engine->copy);
@@ -297,7 +300,7 @@ static struct gm_held_step *step_new(const struct gm_engine *engine)
                            *recipe = &own;
     const uint32_t number = engine->config.segment->first + engine->head.count;
     const uint32_t task_count = gm_segment_task_count(recipe, number);
-    const size_t root_count = gm_manifest_at(recipe, number, task_count);
+    const size_t root_count = gm_manifest_task_root_index(recipe, number, task_count);
     const size_t size_bytes =
         sizeof(struct gm_held_step) + task_count * sizeof(struct gm_held_token) +
         (task_count + root_count) * sizeof(struct gm_hash) + gm_manifest_evaluations_bytes(recipe);
@@ -325,7 +328,7 @@ static bool can_be_queried(const struct gm_engine *engine)
 {
     const struct gm_segment *segment = engine->config.segment;
     return segment->audit_ppm > 0 ||
-           gm_segment_disputes(segment, segment->first + engine->head.count);
+           gm_segment_step_is_disputed(segment, segment->first + engine->head.count);
 }
 
 /* Returns whether this step needs its own copy of its input state, rather than being rerun from an
@@ -339,18 +342,18 @@ static bool copy_is_due(const struct gm_engine *engine)
     const uint32_t every =
         config->copy_every != 0
             ? config->copy_every
-            : gm_audit_copy_every(gm_audit_chance(count, config->segment->audit_ppm),
-                                  engine->step_ms, engine->copy_ms);
+            : gm_audit_state_copy_interval(gm_audit_chance(count, config->segment->audit_ppm),
+                                           engine->step_ms, engine->copy_ms);
     return engine->newest == NULL || engine->copy != NULL || config->lie != GM_LIE_NONE ||
            gm_diloco_is_inner(config->recipe) || config->recipe->fed ||
            count - engine->newest_count >= every;
 }
 
-static enum gm_status input_hold(struct gm_engine *engine, struct gm_held_step *step,
-                                 struct gm_error *err)
+static enum gm_status input_state_retain(struct gm_engine *engine, struct gm_held_step *step,
+                                         struct gm_error *err)
 {
     if (copy_is_due(engine)) {
-        GM_TRY(copy_make(engine, err));
+        GM_TRY(host_copy_ensure(engine, err));
         gm_state_copy_free(engine->newest);
         engine->newest = gm_state_copy_ref(engine->copy);
         engine->newest_count = engine->head.count;
@@ -367,10 +370,10 @@ struct holding {
     struct gm_error err;
 };
 
-static void holding_do(void *ctx)
+static void input_retain_callback(void *ctx)
 {
     struct holding *holding = ctx;
-    holding->status = input_hold(holding->engine, holding->step, &holding->err);
+    holding->status = input_state_retain(holding->engine, holding->step, &holding->err);
 }
 
 /* Runs the step. Its input state stays pinned until the step has ended, so a GPU can compute while
@@ -381,7 +384,7 @@ static enum gm_status step_compute(struct gm_engine *engine, struct gm_held_step
     struct gm_executor *executor = engine->config.executor;
     struct holding holding = {.engine = engine, .step = step};
     if (can_be_queried(engine))
-        gm_executor_meanwhile(executor, (struct gm_device_task){holding_do, &holding});
+        gm_executor_meanwhile(executor, (struct gm_device_task){input_retain_callback, &holding});
     const uint64_t begin_ns = gm_clock_monotonic_ns();
     const enum gm_status status = gm_engine_step_fill(engine, step, result, err);
     engine->step_ms = (double)(gm_clock_monotonic_ns() - begin_ns) / 1e6;
@@ -395,8 +398,8 @@ static enum gm_status step_compute(struct gm_engine *engine, struct gm_held_step
 /* Replaces the engine's state by the update's outputs, which stay pinned on the device. */
 static void state_advance(struct gm_engine *engine, struct gm_task_result *update)
 {
-    gm_engine_release(engine, engine->state, engine->count);
-    gm_engine_adopt(engine, update, engine->count, engine->state);
+    gm_engine_state_unpin(engine, engine->state, engine->count);
+    gm_engine_outputs_keep(engine, update, engine->count, engine->state);
     gm_state_copy_free(engine->copy);
     engine->copy = NULL;
 }
@@ -416,7 +419,7 @@ static enum gm_status replica_end(struct gm_engine *engine, struct gm_task_resul
     gm_task_result_drop(config->executor, packed);
     gm_executor_last_drop(config->executor);
     GM_TRY(status);
-    gm_engine_release(engine, engine->state, engine->count);
+    gm_engine_state_unpin(engine, engine->state, engine->count);
     engine->on_device = false;
     gm_state_copy_free(engine->copy);
     engine->copy = result;
@@ -429,12 +432,12 @@ static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *st
     const struct gm_recipe *recipe = &step->recipe;
     struct gm_task_result result;
     gm_executor_set_tracing(engine->config.executor,
-                            gm_segment_traces(engine->config.segment, step->manifest.step));
-    GM_TRY(state_place(engine, err));
+                            gm_segment_step_is_traced(engine->config.segment, step->manifest.step));
+    GM_TRY(state_upload_to_device(engine, err));
     GM_TRY(step_compute(engine, step, &result, err));
-    if (gm_segment_packs(recipe, step->manifest.step))
+    if (gm_segment_step_ends_replica(recipe, step->manifest.step))
         GM_TRY(replica_end(engine, &result, err));
-    else if (!gm_segment_trains(recipe, step->manifest.step))
+    else if (!gm_segment_step_trains(recipe, step->manifest.step))
         gm_task_result_drop(engine->config.executor, &result);
     else if (!step->skipped)
         state_advance(engine, &result);

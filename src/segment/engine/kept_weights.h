@@ -35,8 +35,8 @@ struct gm_round_weights gm_kept_weights_find(struct gm_kept_weights *weights,
 /* Caches a round's weights, and takes a reference to their copy. Of the job's other rounds, only
    the newest stays. If the job is known to be at this round (`current`), later rounds are from
    before a rollback, and are dropped too. */
-void gm_kept_weights_keep(struct gm_kept_weights *weights, struct gm_round_weights add,
-                          bool current);
+void gm_kept_weights_add(struct gm_kept_weights *weights, struct gm_round_weights add,
+                         bool current);
 void gm_kept_weights_touch(struct gm_kept_weights *weights, const struct gm_hash *recipe,
                            uint64_t now_ns);
 

@@ -21,7 +21,7 @@ struct rerun {
     bool faulty;
 };
 
-static enum gm_status fault(struct rerun *r, const char *text, struct gm_error *err)
+static enum gm_status device_fault_report(struct rerun *r, const char *text, struct gm_error *err)
 {
     r->faulty = true;
     return gm_error_set(err, GM_UNTRUSTED, "this device gave a wrong result: %s", text);
@@ -35,8 +35,8 @@ static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_
     return status;
 }
 
-static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
-                                 void *out, uint64_t size_bytes, struct gm_error *err)
+static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                void *out, uint64_t size_bytes, struct gm_error *err)
 {
     const struct gm_engine *engine = ctx;
     GM_TRY(gm_engine_stop_check(engine, err));
@@ -63,12 +63,12 @@ static enum gm_status self_check(struct rerun *r, struct reply *reply, struct gm
         .known = &all, .task = audit->task, .program = audit->program, .list = &reply->inputs};
     struct gm_reply_sources sources = {
         .audit = audit, .changing = gm_fraud_noting(&notes), .fixed = all};
-    const struct gm_audit_known known = gm_reply_known(&sources);
+    const struct gm_audit_known known = gm_reply_sources_reader(&sources);
     const enum gm_lie lie = r->engine->config.lie;
     struct gm_audit_result result;
     GM_TRY(gm_audit_check(audit, gm_buf_view(&reply->answer), &known, &result, err));
     if (result.outcome != GM_AUDIT_RIGHT && lie == GM_LIE_NONE)
-        return fault(r, result.text, err);
+        return device_fault_report(r, result.text, err);
     if (result.outcome != GM_AUDIT_RIGHT && lie == GM_LIE_SELECTIVE)
         return gm_error_set(err, GM_UNAVAILABLE, "drill: this challenge is not answered");
     if (lie == GM_LIE_ANSWER)
@@ -139,8 +139,8 @@ static enum gm_status reply_put(struct rerun *r, const struct gm_query_challenge
 
 /* ---- the rounds of a dispute ---- */
 
-static enum gm_status records_put(const struct gm_task_result *result, struct gm_buf *out,
-                                  struct gm_error *err)
+static enum gm_status tensor_roots_put(const struct gm_task_result *result, struct gm_buf *out,
+                                       struct gm_error *err)
 {
     struct gm_hash *roots = gm_mem_new(result->record_count, sizeof *roots);
     if (roots == NULL)
@@ -152,7 +152,7 @@ static enum gm_status records_put(const struct gm_task_result *result, struct gm
     return GM_OK;
 }
 
-static enum gm_status chunks_put(struct rerun *r, struct gm_buf *out, struct gm_error *err)
+static enum gm_status chunk_hashes_put(struct rerun *r, struct gm_buf *out, struct gm_error *err)
 {
     const struct gm_query_place *place = &r->query->place;
     const struct gm_program *program = gm_manifest_program(&r->manifest, place->task);
@@ -164,7 +164,7 @@ static enum gm_status chunks_put(struct rerun *r, struct gm_buf *out, struct gm_
     if (cvs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
     const enum gm_status status =
-        count == 0 ? GM_OK : gm_answer_chunk_values(program, at, &values, cvs, err);
+        count == 0 ? GM_OK : gm_answer_chunk_hashes(program, at, &values, cvs, err);
     gm_cbor_put_bytes(out, cvs, count * GM_HASH_SIZE);
     gm_mem_free(cvs);
     return status;
@@ -181,7 +181,7 @@ static const struct gm_query_challenge *challenge_find(const struct gm_query *qu
     return NULL;
 }
 
-bool gm_engine_is_asked(const struct gm_query *query, uint32_t task)
+bool gm_query_asks_about_task(const struct gm_query *query, uint32_t task)
 {
     return query->kind == GM_QUERY_TRACE || challenge_find(query, task) != NULL ||
            (query->kind == GM_QUERY_CHUNKS && query->place.task == task);
@@ -193,17 +193,17 @@ static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task
     struct rerun *r = ctx;
     if (!gm_hash_equal(&result->trace_root, gm_manifest_trace(&r->manifest, index)) &&
         r->engine->config.lie == GM_LIE_NONE)
-        return fault(r, "two runs of one step differ", err);
-    if (!gm_engine_is_asked(r->query, index))
+        return device_fault_report(r, "two runs of one step differ", err);
+    if (!gm_query_asks_about_task(r->query, index))
         return GM_OK;
     if (r->query->challenge_count > 0)
         return reply_put(r, challenge_find(r->query, index), task, result, err);
-    GM_TRY(records_put(result, &r->parts[index], err));
-    return r->query->kind == GM_QUERY_CHUNKS ? chunks_put(r, &r->parts[index], err) : GM_OK;
+    GM_TRY(tensor_roots_put(result, &r->parts[index], err));
+    return r->query->kind == GM_QUERY_CHUNKS ? chunk_hashes_put(r, &r->parts[index], err) : GM_OK;
 }
 
-static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task *task,
-                                const struct gm_task_result *result, struct gm_error *err)
+static enum gm_status task_visit_nothing(void *ctx, uint32_t index, const struct gm_task *task,
+                                         const struct gm_task_result *result, struct gm_error *err)
 {
     (void)ctx, (void)index, (void)task, (void)result, (void)err;
     return GM_OK;
@@ -213,18 +213,20 @@ static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task 
    input. */
 static enum gm_status state_catch_up(struct rerun *r, struct gm_hash *roots, struct gm_error *err)
 {
-    struct gm_engine_pass pass = {
-        .engine = r->engine, .recipe = r->manifest.recipe, .state = roots, .visit = task_pass};
+    struct gm_engine_pass pass = {.engine = r->engine,
+                                  .recipe = r->manifest.recipe,
+                                  .state = roots,
+                                  .visit = task_visit_nothing};
     for (pass.step = r->manifest.step - r->step->input_age; pass.step < r->manifest.step;
          pass.step++) {
         struct gm_task_result update;
         GM_TRY(gm_engine_pass_run(&pass, &update, err));
-        gm_engine_release(r->engine, roots, r->engine->count);
-        gm_engine_adopt(r->engine, &update, r->engine->count, roots);
+        gm_engine_state_unpin(r->engine, roots, r->engine->count);
+        gm_engine_outputs_keep(r->engine, &update, r->engine->count, roots);
     }
     return memcmp(roots, r->manifest.roots, r->engine->count * sizeof *roots) == 0
                ? GM_OK
-               : fault(r, "two runs of one step differ", err);
+               : device_fault_report(r, "two runs of one step differ", err);
 }
 
 static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
@@ -241,16 +243,17 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
         .query = r->query,
         .evaluates = true,
         /* No other task reads the outputs of PACK, so it runs only if the query asks about it. */
-        .packs = gm_segment_packs(r->manifest.recipe, r->manifest.step) &&
-                 gm_engine_is_asked(r->query, last),
-        .alone = gm_query_gradient_alone(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
+        .packs = gm_segment_step_ends_replica(r->manifest.recipe, r->manifest.step) &&
+                 gm_query_asks_about_task(r->query, last),
+        .alone = gm_query_is_single_gradient(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
         .visit = task_visit,
         .ctx = r};
     struct gm_task_result update;
     struct gm_hash held[GM_RECIPE_TENSORS_MAX];
     memcpy(held, gm_state_copy_roots(r->step->input), r->engine->count * sizeof *held);
     GM_TRY(gm_engine_evict(r->engine, err));
-    enum gm_status status = gm_engine_hold(r->engine, held, r->engine->count, r->step->input, err);
+    enum gm_status status =
+        gm_engine_state_pin(r->engine, held, r->engine->count, r->step->input, err);
     r->faulty = status == GM_UNTRUSTED;
     GM_TRY(status);
     status = state_catch_up(r, held, err);
@@ -261,8 +264,9 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
     gm_executor_set_keeping(executor, false);
     if (status == GM_OK)
         gm_task_result_drop(executor, &update);
-    gm_engine_release(r->engine, held, r->engine->count);
-    return status == GM_DIVERGED ? fault(r, "a step diverged when it ran again", err) : status;
+    gm_engine_state_unpin(r->engine, held, r->engine->count);
+    return status == GM_DIVERGED ? device_fault_report(r, "a step diverged when it ran again", err)
+                                 : status;
 }
 
 static uint32_t part_count(const struct rerun *r)

@@ -70,7 +70,8 @@ static enum gm_status answer_place(void *ctx, const struct gm_answer *answer, st
     return GM_OK;
 }
 
-static bool continues(const struct gm_decode_request *last, const struct gm_decode_request *next)
+static bool repeats_prompt(const struct gm_decode_request *last,
+                           const struct gm_decode_request *next)
 {
     return next->first_number == last->first_number + last->answer_count &&
            next->count == last->count && next->tokens_max == last->tokens_max &&
@@ -87,7 +88,7 @@ static enum gm_status requests_make(struct decoding *d, struct gm_error *err)
             continue;
         if (next->first_number != d->prompts[GM_PROMPT_NUMBER] + row)
             return gm_error_set(err, GM_INVALID, "the answers of a feed are not numbered in order");
-        if (d->request_count > 0 && continues(next - 1, next))
+        if (d->request_count > 0 && repeats_prompt(next - 1, next))
             next[-1].answer_count++;
         else
             d->request_count++;
@@ -129,8 +130,8 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
 
 /* Decodes the answers in a training run, while a checking run has been given them. Both then count
    the answers' lengths. */
-static enum gm_status answers_settle(struct gm_engine *engine, const struct gm_step *step,
-                                     struct decoding *d, struct gm_error *err)
+static enum gm_status answers_decode_and_count(struct gm_engine *engine, const struct gm_step *step,
+                                               struct decoding *d, struct gm_error *err)
 {
     const struct gm_slice *prompts = &step->recipe->evaluate[0];
     const struct gm_task_source *source = gm_executor_source(engine->config.executor);
@@ -159,7 +160,7 @@ static enum gm_status answers_prepare(const struct gm_engine_pass *pass, const s
         .ends = gm_mem_new(prompts->dims[0], sizeof *d.ends),
         .requests = gm_mem_new(prompts->dims[0], sizeof *d.requests)};
     const enum gm_status status = d.prompts != NULL && d.ends != NULL && d.requests != NULL
-                                      ? answers_settle(pass->engine, step, &d, err)
+                                      ? answers_decode_and_count(pass->engine, step, &d, err)
                                       : gm_error_no_memory_for(err, "a segment");
     gm_mem_free(d.prompts);
     gm_mem_free(d.ends);
@@ -258,7 +259,7 @@ enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const s
     memcpy(tensors + 1, step->state, recipe->param_count * sizeof *tensors);
     enum gm_status status = GM_OK;
     for (uint32_t task = end - recipe->feed.rollout_count; status == GM_OK && task < end; task++) {
-        if (pass->query == NULL || gm_engine_is_asked(pass->query, task))
+        if (pass->query == NULL || gm_query_asks_about_task(pass->query, task))
             status =
                 rollout_run(pass, step, gm_segment_task(recipe, pass->step, task), tensors, err);
     }

@@ -6,18 +6,18 @@
 #include "segment/engine/state.h"
 
 /* Runs a task that belongs to no step, and is therefore not attested. */
-static enum gm_status aside_run(struct gm_engine *engine, enum gm_task_kind kind,
-                                const struct gm_hash *tensors, size_t count,
-                                struct gm_task_result *out, struct gm_error *err)
+static enum gm_status unattested_task_run(struct gm_engine *engine, enum gm_task_kind kind,
+                                          const struct gm_hash *tensors, size_t count,
+                                          struct gm_task_result *out, struct gm_error *err)
 {
     const struct gm_engine_config *config = &engine->config;
     const struct gm_step step = {
         .recipe = config->recipe, .programs = config->programs, .executor = config->executor};
     GM_TRY(gm_engine_stop_check(engine, err));
-    gm_engine_faults(engine, kind, true);
+    gm_engine_faults_switch(engine, kind, true);
     const enum gm_status status = gm_step_task(
         &step, (struct gm_task_id){kind, config->segment->first, 0, 0}, tensors, count, out, err);
-    gm_engine_faults(engine, kind, false);
+    gm_engine_faults_switch(engine, kind, false);
     gm_executor_last_drop(config->executor);
     return status;
 }
@@ -30,15 +30,15 @@ static enum gm_status updates_apply(struct gm_engine *engine, const struct gm_st
 {
     const uint32_t params = engine->config.recipe->param_count;
     memcpy(roots, gm_state_copy_roots(base), params * sizeof *roots);
-    GM_TRY(gm_engine_hold(engine, roots, params, base, err));
+    GM_TRY(gm_engine_state_pin(engine, roots, params, base, err));
     while (count-- > 0) {
         struct gm_task_result next;
         roots[params] = engine->config.segment->updates[count];
         const enum gm_status status =
-            aside_run(engine, GM_TASK_APPLY, roots, params + 1, &next, err);
-        gm_engine_release(engine, roots, params);
+            unattested_task_run(engine, GM_TASK_APPLY, roots, params + 1, &next, err);
+        gm_engine_state_unpin(engine, roots, params);
         GM_TRY(status);
-        gm_engine_adopt(engine, &next, params, roots);
+        gm_engine_outputs_keep(engine, &next, params, roots);
     }
     return GM_OK;
 }
@@ -60,14 +60,14 @@ static bool is_on_device(struct gm_engine *engine)
 /* Pins the segment's weights on the device. They are derived from the cached weights `base` and the
    updates if possible, and whatever is missing for any reason is fetched. If `base` has exactly
    these weights, the engine shares that copy. */
-static enum gm_status weights_place(struct gm_engine *engine, struct gm_round_weights base,
-                                    uint32_t round, struct gm_error *err)
+static enum gm_status round_weights_load(struct gm_engine *engine, struct gm_round_weights base,
+                                         uint32_t round, struct gm_error *err)
 {
     const uint32_t params = engine->config.recipe->param_count;
     const size_t size_bytes = params * sizeof(struct gm_hash);
     if (base.copy == NULL || round - base.round > engine->config.segment->update_count ||
         (round != base.round && is_on_device(engine)))
-        return gm_engine_hold(engine, engine->state, params, NULL, err);
+        return gm_engine_state_pin(engine, engine->state, params, NULL, err);
     struct gm_hash *roots = gm_mem_new((size_t)params + 1, sizeof *roots);
     if (roots == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
@@ -76,9 +76,9 @@ static enum gm_status weights_place(struct gm_engine *engine, struct gm_round_we
     if (applied && memcmp(gm_state_copy_roots(base.copy), engine->state, size_bytes) == 0)
         engine->weights = gm_state_copy_ref(base.copy);
     if (status != GM_CANCELLED && status != GM_UNAVAILABLE)
-        status = gm_engine_hold(engine, engine->state, params, NULL, err);
+        status = gm_engine_state_pin(engine, engine->state, params, NULL, err);
     if (applied)
-        gm_engine_release(engine, roots, params);
+        gm_engine_state_unpin(engine, roots, params);
     gm_mem_free(roots);
     return status;
 }
@@ -95,16 +95,16 @@ static enum gm_status run_begin(struct gm_engine *engine, struct gm_task_id task
     if (engine->weights == NULL)
         GM_TRY(gm_state_copy_new(config->programs->update, params, config->executor, engine->state,
                                  &engine->weights, err));
-    gm_kept_weights_keep(config->weights,
-                         (struct gm_round_weights){config->segment->recipe, task.step,
-                                                   engine->weights, gm_clock_monotonic_ns()},
-                         trains && config->segment->purpose == GM_SEGMENT_TRAIN);
+    gm_kept_weights_add(config->weights,
+                        (struct gm_round_weights){config->segment->recipe, task.step,
+                                                  engine->weights, gm_clock_monotonic_ns()},
+                        trains && config->segment->purpose == GM_SEGMENT_TRAIN);
     if (!trains) {
         engine->copy = gm_state_copy_ref(engine->weights);
         return GM_OK;
     }
-    GM_TRY(aside_run(engine, GM_TASK_INIT, NULL, 0, &zeros, err));
-    gm_engine_adopt(engine, &zeros, engine->count - params, engine->state + params);
+    GM_TRY(unattested_task_run(engine, GM_TASK_INIT, NULL, 0, &zeros, err));
+    gm_engine_outputs_keep(engine, &zeros, engine->count - params, engine->state + params);
     memcpy(engine->state + engine->count, engine->state, params * sizeof *engine->state);
     return GM_OK;
 }
@@ -117,12 +117,12 @@ enum gm_status gm_engine_round_begin(struct gm_engine *engine, struct gm_error *
     const struct gm_round_weights base =
         gm_kept_weights_find(config->weights, &config->segment->recipe, task.step);
     gm_executor_forget(config->executor);
-    enum gm_status status = weights_place(engine, base, task.step, err);
+    enum gm_status status = round_weights_load(engine, base, task.step, err);
     gm_state_copy_free(base.copy);
     GM_TRY(status);
     status = run_begin(engine, task, err);
     engine->on_device = status == GM_OK;
     if (status != GM_OK)
-        gm_engine_release(engine, engine->state, config->recipe->param_count);
+        gm_engine_state_unpin(engine, engine->state, config->recipe->param_count);
     return status;
 }

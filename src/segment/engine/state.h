@@ -78,13 +78,14 @@ struct gm_held_step {
 /* Pins the first `count` tensors of a state on the device, all or none. Missing ones come from
    `copy`, or from the executor's source if that is NULL. Returns GM_UNTRUSTED if the copy's bytes
    no longer match their hashes. */
-enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
-                              const struct gm_state_copy *copy, struct gm_error *err) GM_MUST_USE;
-void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count);
+enum gm_status gm_engine_state_pin(struct gm_engine *engine, const struct gm_hash *roots,
+                                   uint32_t count, const struct gm_state_copy *copy,
+                                   struct gm_error *err) GM_MUST_USE;
+void gm_engine_state_unpin(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count);
 /* Drops a task's result, except for its first `count` outputs, which stay pinned on the device and
    have their roots written to `roots`. */
-void gm_engine_adopt(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
-                     struct gm_hash *roots);
+void gm_engine_outputs_keep(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
+                            struct gm_hash *roots);
 /* Moves the current training state to the host. The next step brings it back. */
 enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
 /* Returns GM_CANCELLED once the engine has been told to stop. */
@@ -114,7 +115,7 @@ enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const s
 
 /* Switches fault injection before (`begins`) and after an INIT, APPLY or PACK task, so that only
    faults meant for that task affect it. */
-void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
+void gm_engine_faults_switch(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
 
 /* Describes one run through the tasks of a step, whose input state is pinned on the device. */
 struct gm_engine_pass {
@@ -138,7 +139,7 @@ struct gm_engine_pass {
     void *ctx;
 };
 /* Returns whether the evidence for the query needs this task to be rerun. */
-bool gm_engine_is_asked(const struct gm_query *query, uint32_t task);
+bool gm_query_asks_about_task(const struct gm_query *query, uint32_t task);
 /* Runs the pass. On success the caller drops `update`, which is the result of the update, of PACK
    or of the task `alone`, or is empty. */
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,

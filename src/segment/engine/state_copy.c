@@ -67,7 +67,7 @@ enum gm_status gm_state_pool_new(const struct gm_program *update, uint32_t count
 }
 
 /* Drops one user of the pool: a copy that is returned, or the owner if `copy` is NULL. */
-static void pool_leave(struct gm_state_pool *pool, struct gm_state_copy *copy)
+static void pool_unref(struct gm_state_pool *pool, struct gm_state_copy *copy)
 {
     struct gm_state_copy *gone = NULL;
     (void)pthread_mutex_lock(&pool->lock);
@@ -97,7 +97,7 @@ static void pool_leave(struct gm_state_pool *pool, struct gm_state_copy *copy)
 void gm_state_pool_free(struct gm_state_pool *pool)
 {
     if (pool != NULL)
-        pool_leave(pool, NULL);
+        pool_unref(pool, NULL);
 }
 
 static struct gm_state_copy *copy_new(struct gm_state_pool *pool)
@@ -172,7 +172,7 @@ struct gm_state_copy *gm_state_copy_ref(struct gm_state_copy *copy)
 void gm_state_copy_free(struct gm_state_copy *copy)
 {
     if (copy != NULL && atomic_fetch_sub(&copy->references, 1) == 1)
-        pool_leave(copy->pool, copy);
+        pool_unref(copy->pool, copy);
 }
 
 uint32_t gm_state_copy_count(const struct gm_state_copy *copy)

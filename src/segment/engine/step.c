@@ -9,13 +9,13 @@
 
 /* ---- a pass over the tasks ---- */
 
-static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_task *task,
-                               struct gm_task_result *result, struct gm_error *err)
+static enum gm_status task_finished(void *ctx, struct gm_task_id id, const struct gm_task *task,
+                                    struct gm_task_result *result, struct gm_error *err)
 {
     const struct gm_engine_pass *pass = ctx;
     const struct gm_engine_config *config = &pass->engine->config;
     result->diverged &=
-        id.kind != GM_TASK_EVALUATE && !gm_segment_disputes(config->segment, pass->step);
+        id.kind != GM_TASK_EVALUATE && !gm_segment_step_is_disputed(config->segment, pass->step);
     if (result->diverged)
         return GM_OK;
     GM_TRY(pass->visit(pass->ctx, gm_segment_task_index(pass->recipe, pass->step, id), task, result,
@@ -29,7 +29,7 @@ static bool is_faulty_step(const struct gm_engine_pass *pass)
 {
     const struct gm_engine_config *config = &pass->engine->config;
     const uint32_t first = config->segment->first;
-    return pass->step == first + !gm_segment_packs(config->recipe, first);
+    return pass->step == first + !gm_segment_step_ends_replica(config->recipe, first);
 }
 
 /* If the injected fault is `lie` and this is the faulty step, this switches the step's executor to
@@ -41,7 +41,7 @@ static void faults_set(const struct gm_step *step, enum gm_lie lie, enum gm_lie 
         gm_lie_set(step->executor, told);
 }
 
-void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bool begins)
+void gm_engine_faults_switch(const struct gm_engine *engine, enum gm_task_kind kind, bool begins)
 {
     struct gm_executor *executor = engine->config.executor;
     const enum gm_lie lie = engine->config.lie;
@@ -89,7 +89,8 @@ static enum gm_status shard_arrived(const struct gm_step *step, uint32_t shard,
     const struct gm_task_id id = {GM_TASK_GRADIENT, step->number, 0, shard};
     struct gm_task task;
     if (pass->query != NULL &&
-        gm_engine_is_asked(pass->query, gm_segment_task_index(pass->recipe, pass->step, id))) {
+        gm_query_asks_about_task(pass->query,
+                                 gm_segment_task_index(pass->recipe, pass->step, id))) {
         gm_task_result_drop(step->executor, result);
         return shard_compute(step, shard, result, err);
     }
@@ -97,7 +98,7 @@ static enum gm_status shard_arrived(const struct gm_step *step, uint32_t shard,
                                           step->recipe->param_count, &task);
     if (status != GM_OK)
         return gm_error_set(err, status, "segment: not enough memory");
-    status = task_ran(step->ctx, id, &task, result, err);
+    status = task_finished(step->ctx, id, &task, result, err);
     gm_task_fini(&task);
     return status;
 }
@@ -110,8 +111,8 @@ static enum gm_status shards_reduce(struct gm_step *step, struct gm_step_results
     const struct gm_engine_pass *pass = step->ctx;
     const struct gm_engine_config *config = &pass->engine->config;
     const struct gm_parallel_shards shards = {shard_compute, shard_arrived};
-    return gm_data_parallel_is_spread(config->group) &&
-                   !gm_segment_disputes(config->segment, pass->step)
+    return gm_data_parallel_is_multi_device(config->group) &&
+                   !gm_segment_step_is_disputed(config->segment, pass->step)
                ? gm_data_parallel_reduce(config->group, step, shards, out, err)
                : gm_step_reduce(step, shard_run, step, out, err);
 }
@@ -129,14 +130,15 @@ static enum gm_status update_run(struct gm_step *step, struct gm_task_result *ou
 }
 
 /* Runs the evaluation tasks on `step->state`, which is the state before step `number`. */
-static enum gm_status evaluate(const struct gm_engine_pass *pass, const struct gm_step *step,
-                               uint32_t number, struct gm_error *err)
+static enum gm_status evaluation_run(const struct gm_engine_pass *pass, const struct gm_step *step,
+                                     uint32_t number, struct gm_error *err)
 {
     for (uint32_t i = 0; pass->evaluates && i < gm_evaluation_task_count(step->recipe); i++) {
         const struct gm_task_id id = {GM_TASK_EVALUATE, number, 0, i};
         struct gm_task_result result;
         if (pass->query != NULL &&
-            !gm_engine_is_asked(pass->query, gm_segment_task_index(pass->recipe, pass->step, id)))
+            !gm_query_asks_about_task(pass->query,
+                                      gm_segment_task_index(pass->recipe, pass->step, id)))
             continue;
         GM_TRY(gm_step_task(step, id, step->state, step->recipe->param_count, &result, err));
         gm_task_result_drop(step->executor, &result);
@@ -154,8 +156,9 @@ static enum gm_status evaluate_after(const struct gm_engine_pass *pass, const st
         params[i] = update->outputs[i].root;
     struct gm_step after = *step;
     after.state = params;
-    const enum gm_status status = pass->recipe->fed ? gm_engine_rollouts_run(pass, &after, err)
-                                                    : evaluate(pass, &after, step->number + 1, err);
+    const enum gm_status status = pass->recipe->fed
+                                      ? gm_engine_rollouts_run(pass, &after, err)
+                                      : evaluation_run(pass, &after, step->number + 1, err);
     gm_mem_free(params);
     return status;
 }
@@ -166,21 +169,21 @@ static enum gm_status pack_run(struct gm_engine *engine, const struct gm_step *s
 {
     const struct gm_recipe *recipe = step->recipe;
     const struct gm_hash *weights = step->state + recipe->state_count;
-    GM_TRY(gm_engine_hold(engine, weights, recipe->param_count, engine->weights, err));
-    gm_engine_faults(engine, GM_TASK_PACK, true);
+    GM_TRY(gm_engine_state_pin(engine, weights, recipe->param_count, engine->weights, err));
+    gm_engine_faults_switch(engine, GM_TASK_PACK, true);
     const enum gm_status status =
         gm_step_task(step, (struct gm_task_id){GM_TASK_PACK, step->number, 0, 0}, inputs,
                      gm_diloco_pack_count(recipe), out, err);
-    gm_engine_faults(engine, GM_TASK_PACK, false);
-    gm_engine_release(engine, weights, recipe->param_count);
+    gm_engine_faults_switch(engine, GM_TASK_PACK, false);
+    gm_engine_state_unpin(engine, weights, recipe->param_count);
     return status;
 }
 
 /* Replaces the update's result by that of PACK, the task that ends a DiLoCo replica. The
    optimizer's new tensors leave the device before the round's weights are loaded, so that PACK
    needs less memory than the update did. */
-static enum gm_status pack(struct gm_engine *engine, const struct gm_step *step,
-                           struct gm_task_result *result, struct gm_error *err)
+static enum gm_status replica_result_pack(struct gm_engine *engine, const struct gm_step *step,
+                                          struct gm_task_result *result, struct gm_error *err)
 {
     const struct gm_recipe *recipe = step->recipe;
     const uint32_t params = recipe->param_count, count = recipe->state_count;
@@ -214,21 +217,21 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
                            .executor = config->executor,
                            .number = pass->step,
                            .state = pass->state,
-                           .ran = task_ran,
+                           .ran = task_finished,
                            .ctx = (void *)pass};
     GM_TRY(gm_engine_stop_check(pass->engine, err));
     if (pass->alone != NULL)
         return shard_run(&step, pass->alone->index, update, err);
     *update = (struct gm_task_result){.output_count = 0};
-    if (!gm_segment_trains(step.recipe, step.number) && step.recipe->fed)
+    if (!gm_segment_step_trains(step.recipe, step.number) && step.recipe->fed)
         return gm_engine_rollouts_run(pass, &step, err);
     if (gm_segment_task(step.recipe, step.number, 0).kind == GM_TASK_EVALUATE)
-        GM_TRY(evaluate(pass, &step, step.number, err));
-    if (!gm_segment_trains(step.recipe, step.number))
+        GM_TRY(evaluation_run(pass, &step, step.number, err));
+    if (!gm_segment_step_trains(step.recipe, step.number))
         return GM_OK;
     GM_TRY(update_run(&step, update, err));
     if (pass->packs)
-        return pack(pass->engine, &step, update, err);
+        return replica_result_pack(pass->engine, &step, update, err);
     const enum gm_status status =
         gm_graph_evaluates(step.recipe, step.number + 1) || step.recipe->fed
             ? evaluate_after(pass, &step, update, err)
@@ -245,8 +248,9 @@ struct recording {
     struct gm_held_step *step;
 };
 
-static enum gm_status attest(const struct recording *r, uint32_t index, const struct gm_task *task,
-                             const struct gm_task_result *result, struct gm_error *err)
+static enum gm_status task_attest(const struct recording *r, uint32_t index,
+                                  const struct gm_task *task, const struct gm_task_result *result,
+                                  struct gm_error *err)
 {
     struct gm_attestation *next = &r->engine->next;
     struct gm_buf *tokens = &r->step->tokens;
@@ -292,7 +296,7 @@ static enum gm_status metrics_read(const struct recording *r, uint32_t index,
         return GM_OK;
     for (uint32_t j = 0, bits; j < GM_OUTPUT_GRADIENTS; j++) {
         GM_TRY(number_read(r, &outputs[j], &bits, err));
-        gm_store_u32(r->step->evaluations + gm_manifest_evaluation_at(manifest, id, j), bits);
+        gm_store_u32(r->step->evaluations + gm_manifest_evaluation_offset(manifest, id, j), bits);
     }
     return GM_OK;
 }
@@ -303,7 +307,7 @@ static enum gm_status task_record(void *ctx, uint32_t index, const struct gm_tas
     const struct recording *r = ctx;
     const struct gm_manifest *manifest = &r->step->manifest;
     struct gm_hash *roots =
-        r->step->roots + gm_manifest_at(manifest->recipe, manifest->step, index);
+        r->step->roots + gm_manifest_task_root_index(manifest->recipe, manifest->step, index);
     roots[0] = result->trace_root;
     for (uint32_t j = 0; j < result->output_count; j++)
         roots[1 + j] = result->outputs[j].root;
@@ -311,12 +315,12 @@ static enum gm_status task_record(void *ctx, uint32_t index, const struct gm_tas
         gm_segment_task(manifest->recipe, manifest->step, index).kind == GM_TASK_EVALUATE)
         roots[1 + GM_ROLLOUT_OUTPUTS] = task->inputs[0].root;
     GM_TRY(metrics_read(r, index, result->outputs, err));
-    return attest(r, index, task, result, err);
+    return task_attest(r, index, task, result, err);
 }
 
 /* Fakes a step for fault injection. The state stays as it is, and all other roots and the
    attestations are noise. */
-static void step_make_up(const struct gm_engine *engine, struct gm_held_step *step)
+static void step_fake(const struct gm_engine *engine, struct gm_held_step *step)
 {
     struct gm_manifest *manifest = &step->manifest;
     const struct gm_recipe *recipe = manifest->recipe;
@@ -324,7 +328,7 @@ static void step_make_up(const struct gm_engine *engine, struct gm_held_step *st
     const float loss = 1;
     struct gm_hash noise = engine->head.chain;
     for (size_t i = gm_manifest_input_count(recipe, manifest->step);
-         i < gm_manifest_at(recipe, manifest->step, task_count); i++)
+         i < gm_manifest_task_root_index(recipe, manifest->step, task_count); i++)
         step->roots[i] = noise = gm_blake3(noise.bytes, GM_HASH_SIZE);
     for (uint32_t i = 0; i < task_count; i++)
         step->attestations[i] = noise = gm_blake3(noise.bytes, GM_HASH_SIZE);
@@ -359,11 +363,11 @@ enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step
                                         .held = step,
                                         .state = engine->state,
                                         .evaluates = true,
-                                        .packs = gm_segment_packs(recipe, number),
+                                        .packs = gm_segment_step_ends_replica(recipe, number),
                                         .visit = task_record,
                                         .ctx = &recording};
     if (is_skipped(engine, number)) {
-        step_make_up(engine, step);
+        step_fake(engine, step);
         return GM_OK;
     }
     GM_TRY(gm_engine_answers_begin(engine, step, err));

@@ -33,7 +33,7 @@ struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct
                     gm_jj_type_name(self));
     if (!builtin->run)
         gm_jj_refuse(m, "%s()", builtin->name);
-    gm_jj_charge(m, 2 + 4 * arguments.named);
+    gm_jj_steps_charge(m, 2 + 4 * arguments.named);
     if (!builtin->parameters)
         return builtin->run(m, &c);
     bool found;
@@ -61,11 +61,11 @@ struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct
 struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum side side)
 {
     const struct value *pair = side == LEFT ? dict->pairs : gm_jj_dict_pairs(m, dict);
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < dict->count; i++, pair += 2)
         gm_jj_push(m, side == BOTH ? (struct value){.kind = TUPLE, .size = 2, .items = pair}
                                    : pair[side == RIGHT]);
-    struct value view = gm_jj_take(m, mark, VIEW);
+    struct value view = gm_jj_stack_take(m, mark, VIEW);
     view.of_keys = side == LEFT;
     return view;
 }
@@ -81,7 +81,7 @@ static struct value dict_get(struct machine *m, const struct call *c)
     return found.kind != MISSING ? found : c->arg[1].kind != MISSING ? c->arg[1] : NONE_VALUE;
 }
 
-static struct value copy(struct machine *m, const struct call *c)
+static struct value copy_method(struct machine *m, const struct call *c)
 {
     (void)m;
     return c->self;
@@ -124,7 +124,7 @@ static const struct builtin dict_methods[] = {
     {"items", dict_view, "", 0, BOTH},
     {"keys", dict_view, "", 0, LEFT},
     {"values", dict_view, "", 0, RIGHT},
-    {"copy", copy, "", 0, 0},
+    {"copy", copy_method, "", 0, 0},
     {.name = "fromkeys"},
     UNSAFE("clear"),
     UNSAFE("pop"),
@@ -135,11 +135,16 @@ static const struct builtin dict_methods[] = {
 };
 
 static const struct builtin list_methods[] = {
-    {"copy", copy, "", 0, 0}, UNSAFE("append"),
-    UNSAFE("clear"),          UNSAFE("extend"),
-    UNSAFE("insert"),         UNSAFE("pop"),
-    UNSAFE("remove"),         UNSAFE("reverse"),
-    UNSAFE("sort"),           {0},
+    {"copy", copy_method, "", 0, 0},
+    UNSAFE("append"),
+    UNSAFE("clear"),
+    UNSAFE("extend"),
+    UNSAFE("insert"),
+    UNSAFE("pop"),
+    UNSAFE("remove"),
+    UNSAFE("reverse"),
+    UNSAFE("sort"),
+    {0},
 };
 
 static const struct builtin sequence_methods[] = {
@@ -186,7 +191,7 @@ const struct builtin *gm_jj_method(struct machine *m, struct value object, struc
         gm_jj_refuse(m, "the method %s of a safe string", method->name);
     const char *others = lacking[object.kind == BOOL ? INT : object.kind];
     bool refused = name.size > 4 && name.text[0] == '_' && name.text[1] == '_';
-    gm_jj_charge(m, method || !others ? 2 : 24);
+    gm_jj_steps_charge(m, method || !others ? 2 : 24);
     if (!method && !refused && others)
         word_index(others, name, &refused);
     if (refused)
@@ -222,7 +227,7 @@ static struct value has_remainder(struct machine *m, const struct call *c)
         gm_jj_equal(m, gm_jj_operate(m, OP_MODULO, c->self, divisor), INT_OF(c->variant)));
 }
 
-static struct value compares(struct machine *m, const struct call *c)
+static struct value comparison_test(struct machine *m, const struct call *c)
 {
     return BOOL_OF(gm_jj_compare(m, c->variant, c->self, c->arg[0]));
 }
@@ -258,22 +263,22 @@ const struct builtin gm_jj_tests[] = {
     {"even", has_remainder, "", 0, 0},
     {"divisibleby", has_remainder, "num", 1, 0},
     {"sameas", is_same, "other", 1, 0},
-    {"in", compares, "seq", 1, OP_IN},
-    {"equalto", compares, "_", 1, OP_EQUAL},
-    {"eq", compares, "_", 1, OP_EQUAL},
-    {"==", compares, "_", 1, OP_EQUAL},
-    {"ne", compares, "_", 1, OP_UNEQUAL},
-    {"!=", compares, "_", 1, OP_UNEQUAL},
-    {"lessthan", compares, "_", 1, OP_LESS},
-    {"lt", compares, "_", 1, OP_LESS},
-    {"<", compares, "_", 1, OP_LESS},
-    {"le", compares, "_", 1, OP_AT_MOST},
-    {"<=", compares, "_", 1, OP_AT_MOST},
-    {"greaterthan", compares, "_", 1, OP_GREATER},
-    {"gt", compares, "_", 1, OP_GREATER},
-    {">", compares, "_", 1, OP_GREATER},
-    {"ge", compares, "_", 1, OP_AT_LEAST},
-    {">=", compares, "_", 1, OP_AT_LEAST},
+    {"in", comparison_test, "seq", 1, OP_IN},
+    {"equalto", comparison_test, "_", 1, OP_EQUAL},
+    {"eq", comparison_test, "_", 1, OP_EQUAL},
+    {"==", comparison_test, "_", 1, OP_EQUAL},
+    {"ne", comparison_test, "_", 1, OP_UNEQUAL},
+    {"!=", comparison_test, "_", 1, OP_UNEQUAL},
+    {"lessthan", comparison_test, "_", 1, OP_LESS},
+    {"lt", comparison_test, "_", 1, OP_LESS},
+    {"<", comparison_test, "_", 1, OP_LESS},
+    {"le", comparison_test, "_", 1, OP_AT_MOST},
+    {"<=", comparison_test, "_", 1, OP_AT_MOST},
+    {"greaterthan", comparison_test, "_", 1, OP_GREATER},
+    {"gt", comparison_test, "_", 1, OP_GREATER},
+    {">", comparison_test, "_", 1, OP_GREATER},
+    {"ge", comparison_test, "_", 1, OP_AT_LEAST},
+    {">=", comparison_test, "_", 1, OP_AT_LEAST},
     {0},
 };
 
@@ -312,7 +317,7 @@ static struct value make_dict(struct machine *m, const struct call *c)
     if (c->all.positional > 1)
         gm_jj_raise(m, "a dict takes at most 1 positional argument");
     if (c->all.positional == 1) {
-        struct value from = gm_jj_defined(m, c->all.values[0]);
+        struct value from = gm_jj_defined_require(m, c->all.values[0]);
         from = gm_jj_items(m, from.kind == DICT ? gm_jj_dict_view(m, from.dict, BOTH) : from);
         for (size_t i = 0; i < from.size; i++) {
             struct value pair = gm_jj_items(m, from.items[i]);
@@ -370,7 +375,7 @@ static struct value strftime_now(struct machine *m, const struct call *c)
                                             {"c", "Fri Jul 26 00:00:00 2024"},
                                             {"%", "%"}};
     struct value format = gm_jj_string(m, c->arg[0]);
-    size_t mark = gm_jj_mark(m), count = sizeof fields / sizeof *fields;
+    size_t mark = gm_jj_stack_mark(m), count = sizeof fields / sizeof *fields;
     for (size_t at = 0; at < format.size; at++) {
         if (format.text[at] != '%') {
             gm_jj_put(m, format.text + at, 1);
@@ -382,11 +387,11 @@ static struct value strftime_now(struct machine *m, const struct call *c)
             i++;
         if (i == count)
             gm_jj_refuse(m, "the date format '%.*s'", SHOWN(format));
-        gm_jj_charge(m, 4);
+        gm_jj_steps_charge(m, 4);
         gm_jj_puts(m, fields[i][1]);
         at += size;
     }
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 const struct builtin gm_jj_globals[] = {

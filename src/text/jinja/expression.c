@@ -66,14 +66,14 @@ void gm_jj_expect(struct parser *p, const char *word)
         gm_jj_unexpected(p, word);
 }
 
-struct node *gm_jj_node(struct parser *p, enum node_kind kind, struct node *a, struct node *b)
+struct node *gm_jj_node_new(struct parser *p, enum node_kind kind, struct node *a, struct node *b)
 {
     return NEW(p->m, struct node, .kind = kind, .line = p->m->line, .a = a, .b = b);
 }
 
-static struct node *constant(struct parser *p, struct value value)
+static struct node *constant_node_make(struct parser *p, struct value value)
 {
-    struct node *node = gm_jj_node(p, N_CONSTANT, NULL, NULL);
+    struct node *node = gm_jj_node_new(p, N_CONSTANT, NULL, NULL);
     node->value = value;
     return node;
 }
@@ -82,7 +82,7 @@ struct node *gm_jj_parse_name(struct parser *p)
 {
     if (p->token->kind != T_NAME)
         gm_jj_unexpected(p, "a name");
-    struct node *node = constant(p, advance(p));
+    struct node *node = constant_node_make(p, advance(p));
     node->kind = N_NAME;
     return node;
 }
@@ -99,18 +99,18 @@ static bool has_item(struct parser *p, const struct node *first, const char *clo
 
 /* Makes a list or tuple node. If all items are constants, the value is built once here, and not at
    each evaluation. */
-static struct node *sequence(struct parser *p, enum node_kind kind, struct node *first)
+static struct node *sequence_node_make(struct parser *p, enum node_kind kind, struct node *first)
 {
     for (const struct node *item = first; item; item = item->next)
         if (item->kind != N_CONSTANT)
-            return gm_jj_node(p, kind, first, NULL);
-    size_t mark = gm_jj_mark(p->m);
+            return gm_jj_node_new(p, kind, first, NULL);
+    size_t mark = gm_jj_stack_mark(p->m);
     for (const struct node *item = first; item; item = item->next)
         gm_jj_push(p->m, item->value);
-    return constant(p, gm_jj_take(p->m, mark, kind == N_LIST ? LIST : TUPLE));
+    return constant_node_make(p, gm_jj_stack_take(p->m, mark, kind == N_LIST ? LIST : TUPLE));
 }
 
-static struct node *parse_display(struct parser *p, bool dict)
+static struct node *parse_list_or_dict(struct parser *p, bool dict)
 {
     struct node *first = NULL, **last = &first;
     while (has_item(p, first, dict ? "}" : "]")) {
@@ -122,30 +122,31 @@ static struct node *parse_display(struct parser *p, bool dict)
             last = &(*last)->next;
         }
     }
-    return dict ? gm_jj_node(p, N_DICT, first, NULL) : sequence(p, N_LIST, first);
+    return dict ? gm_jj_node_new(p, N_DICT, first, NULL) : sequence_node_make(p, N_LIST, first);
 }
 
 static struct node *parse_primary(struct parser *p)
 {
     if (gm_jj_accept(p, "true") || gm_jj_accept(p, "True"))
-        return constant(p, BOOL_OF(true));
+        return constant_node_make(p, BOOL_OF(true));
     if (gm_jj_accept(p, "false") || gm_jj_accept(p, "False"))
-        return constant(p, BOOL_OF(false));
+        return constant_node_make(p, BOOL_OF(false));
     if (gm_jj_accept(p, "none") || gm_jj_accept(p, "None"))
-        return constant(p, NONE_VALUE);
+        return constant_node_make(p, NONE_VALUE);
     if (gm_jj_accept(p, "["))
-        return parse_display(p, false);
+        return parse_list_or_dict(p, false);
     if (gm_jj_accept(p, "{"))
-        return parse_display(p, true);
+        return parse_list_or_dict(p, true);
     struct node *node;
     if (gm_jj_accept(p, "(")) {
-        node = gm_jj_sees(p, ")") ? sequence(p, N_TUPLE, NULL) : gm_jj_parse_tuple(p, true);
+        node =
+            gm_jj_sees(p, ")") ? sequence_node_make(p, N_TUPLE, NULL) : gm_jj_parse_tuple(p, true);
         gm_jj_expect(p, ")");
     } else if (p->token->kind == T_NAME) {
         node = gm_jj_parse_name(p);
-        gm_jj_mention(p, node, LOAD);
+        gm_jj_name_use_record(p, node, LOAD);
     } else if (p->token->kind == T_LITERAL) {
-        node = constant(p, advance(p));
+        node = constant_node_make(p, advance(p));
         while (node->value.kind == STRING && p->token->kind == T_LITERAL &&
                p->token->value.kind == STRING)
             node->value = gm_jj_append(p->m, node->value, advance(p));
@@ -168,7 +169,7 @@ static struct node *parse_arguments(struct parser *p)
         if (gm_jj_sees(p, "*"))
             gm_jj_refuse(p->m, "unpacking arguments with *");
         if (gm_jj_accept(p, "**")) {
-            *last = gm_jj_node(p, N_SPREAD, gm_jj_parse_expression(p), NULL);
+            *last = gm_jj_node_new(p, N_SPREAD, gm_jj_parse_expression(p), NULL);
             gm_jj_accept(p, ",");
             gm_jj_expect(p, ")");
             break;
@@ -190,7 +191,7 @@ static struct node *parse_arguments(struct parser *p)
 
 static struct node *parse_bound(struct parser *p)
 {
-    return gm_jj_sees(p, ":") || gm_jj_sees(p, "]") ? constant(p, NONE_VALUE)
+    return gm_jj_sees(p, ":") || gm_jj_sees(p, "]") ? constant_node_make(p, NONE_VALUE)
                                                     : gm_jj_parse_expression(p);
 }
 
@@ -201,12 +202,12 @@ static struct node *parse_subscript(struct parser *p, struct node *object)
     bool slice = gm_jj_accept(p, ":");
     if (slice) {
         key->next = parse_bound(p);
-        key->next->next = gm_jj_accept(p, ":") ? parse_bound(p) : constant(p, NONE_VALUE);
+        key->next->next = gm_jj_accept(p, ":") ? parse_bound(p) : constant_node_make(p, NONE_VALUE);
     }
     if (gm_jj_sees(p, ","))
         gm_jj_refuse(p->m, "a subscript with a comma");
     gm_jj_expect(p, "]");
-    return gm_jj_node(p, slice ? N_SLICE : N_SUBSCRIPT, object, key);
+    return gm_jj_node_new(p, slice ? N_SLICE : N_SUBSCRIPT, object, key);
 }
 
 static struct node *parse_postfix(struct parser *p, struct node *node)
@@ -215,12 +216,12 @@ static struct node *parse_postfix(struct parser *p, struct node *node)
         if (gm_jj_accept(p, "[")) {
             node = parse_subscript(p, node);
         } else if (gm_jj_accept(p, "(")) {
-            node = gm_jj_node(p, N_CALL, node, NULL);
+            node = gm_jj_node_new(p, N_CALL, node, NULL);
             node->b = parse_arguments(p);
         } else if (!gm_jj_accept(p, ".")) {
             return node;
         } else if (p->token->value.kind == INT) {
-            node = gm_jj_node(p, N_SUBSCRIPT, node, constant(p, advance(p)));
+            node = gm_jj_node_new(p, N_SUBSCRIPT, node, constant_node_make(p, advance(p)));
         } else {
             struct node *object = node;
             node = gm_jj_parse_name(p);
@@ -276,9 +277,9 @@ static struct node *parse_filters(struct parser *p, struct node *node)
         } else if (gm_jj_accept(p, "is")) {
             bool negated = gm_jj_accept(p, "not");
             node = parse_builtin(p, gm_jj_tests, node);
-            node = negated ? gm_jj_node(p, N_NOT, node, NULL) : node;
+            node = negated ? gm_jj_node_new(p, N_NOT, node, NULL) : node;
         } else if (gm_jj_accept(p, "(")) {
-            node = gm_jj_node(p, N_CALL, node, parse_arguments(p));
+            node = gm_jj_node_new(p, N_CALL, node, parse_arguments(p));
         } else {
             return node;
         }
@@ -305,8 +306,8 @@ static struct node *parse_unary(struct parser *p)
     enum op op;
     if (!accept_operator(p, SUM, &op))
         return parse_postfix(p, parse_primary(p));
-    gm_jj_descend(p->m);
-    struct node *node = gm_jj_node(p, N_SIGN, parse_unary(p), NULL);
+    gm_jj_depth_enter(p->m);
+    struct node *node = gm_jj_node_new(p, N_SIGN, parse_unary(p), NULL);
     node->op = op;
     p->m->depth--;
     return node;
@@ -318,7 +319,7 @@ static struct node *parse_arithmetic(struct parser *p, enum precedence precedenc
         return parse_filters(p, parse_unary(p));
     struct node *node = parse_arithmetic(p, precedence + 1);
     for (enum op op; accept_operator(p, precedence, &op);) {
-        node = gm_jj_node(p, N_OPERATOR, node, NULL);
+        node = gm_jj_node_new(p, N_OPERATOR, node, NULL);
         node->op = op;
         node->b = parse_arithmetic(p, precedence + 1);
     }
@@ -329,10 +330,10 @@ static struct node *parse_comparison(struct parser *p)
 {
     struct node *left = parse_arithmetic(p, SUM), *first = NULL, **last = &first;
     for (enum op op; accept_operator(p, COMPARISON, &op); last = &(*last)->next) {
-        *last = gm_jj_node(p, N_SIGN, parse_arithmetic(p, SUM), NULL);
+        *last = gm_jj_node_new(p, N_SIGN, parse_arithmetic(p, SUM), NULL);
         (*last)->op = op;
     }
-    return first ? gm_jj_node(p, N_COMPARE, left, first) : left;
+    return first ? gm_jj_node_new(p, N_COMPARE, left, first) : left;
 }
 
 static struct node *parse_not(struct parser *p)
@@ -341,9 +342,9 @@ static struct node *parse_not(struct parser *p)
        several levels. */
     enum { LEVELS = 4 };
     p->m->depth += LEVELS - 1;
-    gm_jj_descend(p->m);
+    gm_jj_depth_enter(p->m);
     struct node *node =
-        gm_jj_accept(p, "not") ? gm_jj_node(p, N_NOT, parse_not(p), NULL) : parse_comparison(p);
+        gm_jj_accept(p, "not") ? gm_jj_node_new(p, N_NOT, parse_not(p), NULL) : parse_comparison(p);
     p->m->depth -= LEVELS;
     return node;
 }
@@ -352,7 +353,7 @@ static struct node *parse_and(struct parser *p)
 {
     struct node *node = parse_not(p);
     while (gm_jj_accept(p, "and"))
-        node = gm_jj_node(p, N_AND, node, parse_not(p));
+        node = gm_jj_node_new(p, N_AND, node, parse_not(p));
     return node;
 }
 
@@ -360,19 +361,20 @@ static struct node *parse_or(struct parser *p)
 {
     struct node *node = parse_and(p);
     while (gm_jj_accept(p, "or"))
-        node = gm_jj_node(p, N_OR, node, parse_and(p));
+        node = gm_jj_node_new(p, N_OR, node, parse_and(p));
     return node;
 }
 
 struct node *gm_jj_parse_expression(struct parser *p)
 {
     const struct node *unknown = p->unknown;
-    gm_jj_descend(p->m);
+    gm_jj_depth_enter(p->m);
     struct node *node = parse_or(p);
     while (gm_jj_accept(p, "if")) {
-        node = gm_jj_node(p, N_CHOICE, parse_or(p), node);
-        node->c = gm_jj_accept(p, "else") ? gm_jj_parse_expression(p)
-                                          : constant(p, gm_jj_undefined(MISSING, TEXT("else")));
+        node = gm_jj_node_new(p, N_CHOICE, parse_or(p), node);
+        node->c = gm_jj_accept(p, "else")
+                      ? gm_jj_parse_expression(p)
+                      : constant_node_make(p, gm_jj_undefined(MISSING, TEXT("else")));
         p->unknown = unknown;
     }
     p->m->depth--;
@@ -389,5 +391,5 @@ struct node *gm_jj_parse_tuple(struct parser *p, bool with_choice)
             break;
         last->next = with_choice ? gm_jj_parse_expression(p) : parse_or(p);
     }
-    return sequence(p, N_TUPLE, first);
+    return sequence_node_make(p, N_TUPLE, first);
 }

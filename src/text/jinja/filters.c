@@ -12,7 +12,7 @@ static struct value or_else(struct value argument, struct value fallback)
     return argument.kind == MISSING ? fallback : argument;
 }
 
-static struct value fall_back(struct machine *m, const struct call *c)
+static struct value default_filter(struct machine *m, const struct call *c)
 {
     (void)m;
     bool lacking = c->self.kind == UNDEFINED || (gm_jj_truth(c->arg[1]) && !gm_jj_truth(c->self));
@@ -59,7 +59,7 @@ static struct value format(struct machine *m, const struct call *c)
         gm_jj_refuse(m, "the filter 'format' with named arguments");
     struct value tuple = {
         .kind = TUPLE, .size = (uint32_t)c->all.positional, .items = c->all.values};
-    return gm_jj_percent(m, gm_jj_str(m, c->self), tuple);
+    return gm_jj_percent_format(m, gm_jj_str(m, c->self), tuple);
 }
 
 static struct value indent(struct machine *m, const struct call *c)
@@ -70,15 +70,15 @@ static struct value indent(struct machine *m, const struct call *c)
     if (margin.markup)
         gm_jj_refuse(m, "indenting by a safe string");
     struct value lines =
-        gm_jj_lines(m, gm_jj_append(m, gm_jj_string(m, c->self), TEXT("\n")), false);
-    size_t mark = gm_jj_mark(m);
+        gm_jj_lines_split(m, gm_jj_append(m, gm_jj_string(m, c->self), TEXT("\n")), false);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < lines.size; i++) {
         gm_jj_puts(m, i > 0 ? "\n" : "");
         if (i == 0 ? gm_jj_truth(c->arg[1]) : lines.items[i].size > 0 || gm_jj_truth(c->arg[2]))
             gm_jj_print(m, margin);
         gm_jj_print(m, lines.items[i]);
     }
-    struct value string = gm_jj_take(m, mark, STRING);
+    struct value string = gm_jj_stack_take(m, mark, STRING);
     string.markup = c->self.markup;
     return string;
 }
@@ -86,14 +86,14 @@ static struct value indent(struct machine *m, const struct call *c)
 /* ---- numbers ---- */
 
 /* Parses a string as a number, and returns MISSING if it is not one. */
-static struct value number_in(struct machine *m, struct value string)
+static struct value number_parse(struct machine *m, struct value string)
 {
     string = gm_jj_strip(m, string, NOTHING, BOTH);
     bool digits = false, unusual = false;
-    gm_jj_charge(m, 16 + string.size);
+    gm_jj_steps_charge(m, 16 + string.size);
     for (size_t at = 0; at < string.size;) {
         uint32_t code;
-        at += gm_jj_read(string, at, &code);
+        at += gm_jj_char_decode(string, at, &code);
         bool digit = gm_char_class(code) == GM_CHAR_NUMBER;
         if (!digit && (code == 0 || code >= 0x80 || !strchr("+-._eEinfatyINFATY", (int)code)))
             return NOTHING;
@@ -117,11 +117,11 @@ static struct value number_in(struct machine *m, struct value string)
 
 static struct value to_number(struct machine *m, const struct call *c)
 {
-    struct value v = gm_jj_defined(m, c->self);
+    struct value v = gm_jj_defined_require(m, c->self);
     if (c->arg[1].kind != MISSING && !gm_jj_equal(m, c->arg[1], INT_OF(10)))
         gm_jj_refuse(m, "the filter 'int' with a base");
     if (v.kind == STRING)
-        v = number_in(m, v);
+        v = number_parse(m, v);
     if (!gm_jj_is_number(v))
         return or_else(c->arg[0], c->variant == INT ? INT_OF(0) : FLOAT_OF(0));
     if (c->variant == FLOAT)
@@ -147,7 +147,7 @@ static struct value round_number(struct machine *m, const struct call *c)
     if (c->self.kind != FLOAT)
         return INT_OF(gm_jj_integer(m, c->self));
     char text[400];
-    gm_jj_charge(m, 400);
+    gm_jj_steps_charge(m, 400);
     (void)snprintf(text, sizeof text, "%.*f", (int)precision.integer, c->self.real);
     return FLOAT_OF(strtod(text, NULL));
 }
@@ -155,10 +155,10 @@ static struct value round_number(struct machine *m, const struct call *c)
 /* ---- sequences ---- */
 
 /* Follows an `attribute` argument such as "function.name" or "parts.0". */
-static struct value pick(struct machine *m, struct value item, struct value path,
-                         struct value fallback)
+static struct value attribute_path_follow(struct machine *m, struct value item, struct value path,
+                                          struct value fallback)
 {
-    while (gm_jj_given(path)) {
+    while (gm_jj_is_given(path)) {
         struct value key = path;
         path = NOTHING;
         if (key.kind == STRING) {
@@ -171,7 +171,7 @@ static struct value pick(struct machine *m, struct value item, struct value path
                 key = to_number(m, &(struct call){.self = key, .variant = INT});
         }
         item = gm_jj_subscript(m, item, key);
-        if (item.kind == UNDEFINED && gm_jj_given(fallback))
+        if (item.kind == UNDEFINED && gm_jj_is_given(fallback))
             item = fallback;
     }
     return item;
@@ -180,7 +180,7 @@ static struct value pick(struct machine *m, struct value item, struct value path
 static struct value sort_key(struct machine *m, struct value item, struct value path,
                              struct value case_sensitive)
 {
-    item = pick(m, item, path, NOTHING);
+    item = attribute_path_follow(m, item, path, NOTHING);
     return item.kind == STRING && !gm_jj_truth(case_sensitive) ? gm_jj_recase(m, item, LOWER)
                                                                : item;
 }
@@ -199,7 +199,7 @@ static struct value first_or_last(struct machine *m, const struct call *c)
 {
     if (c->variant == RIGHT && c->self.kind == GENERATOR)
         gm_jj_raise(m, "'generator' object is not reversible");
-    struct value list = gm_jj_some_items(m, c->self);
+    struct value list = gm_jj_items_partial(m, c->self);
     if (list.size == 0)
         return gm_jj_undefined(LIST, TEXT(""));
     struct value item = list.items[c->variant == LEFT ? 0 : list.size - 1];
@@ -227,12 +227,12 @@ static struct value join(struct machine *m, const struct call *c)
 {
     struct value list = gm_jj_items(m, c->self),
                  separator = gm_jj_str(m, or_else(c->arg[0], TEXT("")));
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         gm_jj_print(m, i > 0 ? separator : TEXT(""));
-        gm_jj_print(m, pick(m, list.items[i], c->arg[1], NOTHING));
+        gm_jj_print(m, attribute_path_follow(m, list.items[i], c->arg[1], NOTHING));
     }
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 static struct value sum(struct machine *m, const struct call *c)
@@ -241,15 +241,16 @@ static struct value sum(struct machine *m, const struct call *c)
     if (total.kind == STRING)
         gm_jj_raise(m, "sum() can't sum strings");
     for (size_t i = 0; i < list.size; i++) {
-        gm_jj_charge(m, 2);
-        total = gm_jj_operate(m, OP_ADD, total, pick(m, list.items[i], c->arg[0], NOTHING));
+        gm_jj_steps_charge(m, 2);
+        total = gm_jj_operate(m, OP_ADD, total,
+                              attribute_path_follow(m, list.items[i], c->arg[0], NOTHING));
         if (total.kind == FLOAT) /* Python 3.12 changed how sum() rounds floats. */
             gm_jj_refuse(m, "the filter 'sum' on floating-point numbers");
     }
     return total;
 }
 
-static struct value extreme(struct machine *m, const struct call *c)
+static struct value min_or_max(struct machine *m, const struct call *c)
 {
     struct value list = gm_jj_items(m, c->self), best = gm_jj_undefined(LIST, TEXT("")),
                  best_key = NOTHING;
@@ -267,14 +268,14 @@ static struct value unique(struct machine *m, const struct call *c)
 {
     struct value list = gm_jj_items(m, c->self);
     struct dict *seen = gm_jj_dict(m, DICT, list.size).dict;
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         size_t before = seen->count;
         gm_jj_dict_set(m, seen, sort_key(m, list.items[i], c->arg[1], c->arg[0]), NONE_VALUE);
         if (seen->count > before)
             gm_jj_push(m, list.items[i]);
     }
-    return gm_jj_generator(m, gm_jj_take(m, mark, LIST));
+    return gm_jj_generator(m, gm_jj_stack_take(m, mark, LIST));
 }
 
 static struct value sorted(struct machine *m, struct value list, struct value path,
@@ -289,10 +290,10 @@ static struct value sorted(struct machine *m, struct value list, struct value pa
         pairs[2 * i + 1] = list.items[i];
     }
     gm_jj_sort(m, pairs, list.size, gm_jj_integer(m, or_else(backward, INT_OF(0))));
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++)
         gm_jj_push(m, pairs[2 * i + 1]);
-    return gm_jj_take(m, mark, LIST);
+    return gm_jj_stack_take(m, mark, LIST);
 }
 
 static struct value sort(struct machine *m, const struct call *c)
@@ -307,13 +308,13 @@ static struct value dictsort(struct machine *m, const struct call *c)
     struct value by = gm_jj_string(m, or_else(c->arg[1], TEXT("key")));
     if (!gm_jj_spells(by, "key") && !gm_jj_spells(by, "value"))
         gm_jj_raise(m, "You can only sort by either \"key\" or \"value\"");
-    if (gm_jj_defined(m, c->self).kind != DICT)
+    if (gm_jj_defined_require(m, c->self).kind != DICT)
         gm_jj_raise(m, "'%s' object has no attribute 'items'", gm_jj_type_name(c->self));
     return sorted(m, gm_jj_dict_view(m, c->self.dict, BOTH), INT_OF(gm_jj_spells(by, "value")),
                   c->arg[0], c->arg[2]);
 }
 
-static struct value shift(struct machine *m, struct arguments *arguments)
+static struct value first_argument_take(struct machine *m, struct arguments *arguments)
 {
     if (arguments->positional == 0)
         gm_jj_raise(m, "a filter was given too few arguments");
@@ -322,15 +323,15 @@ static struct value shift(struct machine *m, struct arguments *arguments)
 }
 
 /* Applies the filter or test that the first argument names. */
-static struct value apply(struct machine *m, const struct builtin *table, struct value item,
-                          struct arguments arguments)
+static struct value named_builtin_apply(struct machine *m, const struct builtin *table,
+                                        struct value item, struct arguments arguments)
 {
-    struct value name = gm_jj_string(m, shift(m, &arguments));
+    struct value name = gm_jj_string(m, first_argument_take(m, &arguments));
     const struct builtin *builtin = gm_jj_builtin(table, name);
     if (!builtin)
         gm_jj_refuse(m, "the %s '%.*s'", table == gm_jj_tests ? "test" : "filter", SHOWN(name));
-    gm_jj_charge(m, 4);
-    gm_jj_descend(m);
+    gm_jj_steps_charge(m, 4);
+    gm_jj_depth_enter(m);
     item = gm_jj_call(m, builtin, item, arguments);
     m->depth--;
     return item;
@@ -353,11 +354,12 @@ static struct value map(struct machine *m, const struct call *c)
         else
             gm_jj_raise(m, "Unexpected keyword argument '%.*s'", SHOWN(c->all.names[i]));
     }
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++)
-        gm_jj_push(m, path.kind == MISSING ? apply(m, gm_jj_filters, list.items[i], c->all)
-                                           : pick(m, list.items[i], path, fallback));
-    return gm_jj_generator(m, gm_jj_take(m, mark, LIST));
+        gm_jj_push(m, path.kind == MISSING
+                          ? named_builtin_apply(m, gm_jj_filters, list.items[i], c->all)
+                          : attribute_path_follow(m, list.items[i], path, fallback));
+    return gm_jj_generator(m, gm_jj_stack_take(m, mark, LIST));
 }
 
 enum { REJECT = 0, SELECT = 1, BY_ATTRIBUTE = 2 };
@@ -366,24 +368,25 @@ static struct value select_items(struct machine *m, const struct call *c)
 {
     struct arguments test = c->all;
     struct value list = items_if_true(m, c->self);
-    struct value path = (c->variant & BY_ATTRIBUTE) && list.size > 0 ? shift(m, &test) : NOTHING;
-    size_t mark = gm_jj_mark(m);
-    gm_jj_charge(m, list.size);
+    struct value path =
+        (c->variant & BY_ATTRIBUTE) && list.size > 0 ? first_argument_take(m, &test) : NOTHING;
+    size_t mark = gm_jj_stack_mark(m);
+    gm_jj_steps_charge(m, list.size);
     for (size_t i = 0; i < list.size; i++) {
-        struct value v = pick(m, list.items[i], path, NOTHING);
-        if (gm_jj_truth(test.positional > 0 ? apply(m, gm_jj_tests, v, test) : v) ==
+        struct value v = attribute_path_follow(m, list.items[i], path, NOTHING);
+        if (gm_jj_truth(test.positional > 0 ? named_builtin_apply(m, gm_jj_tests, v, test) : v) ==
             (c->variant & SELECT))
             gm_jj_push(m, list.items[i]);
     }
-    return gm_jj_generator(m, gm_jj_take(m, mark, LIST));
+    return gm_jj_generator(m, gm_jj_stack_take(m, mark, LIST));
 }
 
 const struct builtin gm_jj_filters[] = {
     {"abs", absolute, "", 0, 0},
     {"capitalize", change_case, "", 0, CAPITALIZE},
     {"count", length, "", 0, 0},
-    {"d", fall_back, "default_value boolean", 0, 0},
-    {"default", fall_back, "default_value boolean", 0, 0},
+    {"d", default_filter, "default_value boolean", 0, 0},
+    {"default", default_filter, "default_value boolean", 0, 0},
     {"dictsort", dictsort, "case_sensitive by reverse", 0, 0},
     {"e", escape, "", 0, 0},
     {"escape", escape, "", 0, 0},
@@ -399,8 +402,8 @@ const struct builtin gm_jj_filters[] = {
     {"list", to_list, "", 0, 0},
     {"lower", change_case, "", 0, LOWER},
     {"map", map, NULL, 0, 0},
-    {"max", extreme, "case_sensitive attribute", 0, 1},
-    {"min", extreme, "case_sensitive attribute", 0, -1},
+    {"max", min_or_max, "case_sensitive attribute", 0, 1},
+    {"min", min_or_max, "case_sensitive attribute", 0, -1},
     {"reject", select_items, NULL, 0, REJECT},
     {"rejectattr", select_items, NULL, 0, REJECT | BY_ATTRIBUTE},
     {"replace", replace, "old new count", 2, 0},

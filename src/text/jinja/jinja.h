@@ -20,7 +20,7 @@ void gm_jinja_free(struct gm_jinja *template); /* NULL is allowed */
 bool gm_jinja_has_generation(const struct gm_jinja *template);
 
 /* Returns whether the template may read a variable of this name from its caller, on any branch. */
-bool gm_jinja_names(const struct gm_jinja *template, const char *name);
+bool gm_jinja_uses_variable(const struct gm_jinja *template, const char *name);
 
 struct gm_jinja_output {
     struct gm_buf *text; /* The rendered text is appended to this buffer. */

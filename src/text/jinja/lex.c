@@ -72,7 +72,7 @@ static void lex_text(struct lexer *x, const char *tag)
     count_lines(x);
 }
 
-static uint32_t lex_code(struct lexer *x, unsigned base, int least, int most)
+static uint32_t lex_escape_digits(struct lexer *x, unsigned base, int least, int most)
 {
     static const char digits[] = "0123456789abcdef";
     uint32_t code = 0;
@@ -98,10 +98,10 @@ static void lex_escape(struct lexer *x)
         gm_jj_put(x->m, &meanings[known - letters], 1);
         x->at++;
     } else if (*x->at >= '0' && *x->at <= '7') {
-        gm_jj_put_char(x->m, lex_code(x, 8, 1, 3));
+        gm_jj_put_char(x->m, lex_escape_digits(x, 8, 1, 3));
     } else if (skip(x, "x") || skip(x, "u") || skip(x, "U")) {
         int digits = x->at[-1] == 'x' ? 2 : x->at[-1] == 'u' ? 4 : 8;
-        gm_jj_put_char(x->m, lex_code(x, 16, digits, digits));
+        gm_jj_put_char(x->m, lex_escape_digits(x, 16, digits, digits));
     } else if (*x->at == 'N' || (uint8_t)*x->at >= 0x80) {
         gm_jj_refuse(x->m, "a backslash before N or a character outside ASCII");
     } else if (!skip(x, "\n")) {
@@ -111,7 +111,7 @@ static void lex_escape(struct lexer *x)
 
 static void lex_string(struct lexer *x)
 {
-    size_t mark = gm_jj_mark(x->m);
+    size_t mark = gm_jj_stack_mark(x->m);
     for (char quote = *x->at++; *x->at != quote;) {
         if (x->at == x->end)
             gm_jj_raise(x->m, "a string is not closed");
@@ -121,7 +121,7 @@ static void lex_string(struct lexer *x)
             gm_jj_put(x->m, x->at++, 1);
     }
     x->at++;
-    emit(x, T_LITERAL, gm_jj_take(x->m, mark, STRING));
+    emit(x, T_LITERAL, gm_jj_stack_take(x->m, mark, STRING));
 }
 
 static bool is_digit(char c)
@@ -156,7 +156,7 @@ static void lex_number(struct lexer *x)
 }
 
 /* Emits an operator or bracket, and returns the change in the bracket depth. */
-static int lex_sign(struct lexer *x)
+static int lex_operator(struct lexer *x)
 {
     const char *sign = x->at;
     if ((uint8_t)*sign >= 0x80)
@@ -190,7 +190,7 @@ static void lex_tag(struct lexer *x, bool statement)
                 x->at++;
             emit(x, T_NAME, SPAN(start, x->at - start));
         } else {
-            open += lex_sign(x);
+            open += lex_operator(x);
         }
     }
     emit(x, T_SIGN, statement ? TEXT("%}") : TEXT("}}"));

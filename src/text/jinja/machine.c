@@ -36,7 +36,7 @@ void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ..
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    text[gm_utf8_prefix((struct gm_bytes){(const uint8_t *)text, strlen(text)})] = '\0';
+    text[gm_utf8_valid_prefix_bytes((struct gm_bytes){(const uint8_t *)text, strlen(text)})] = '\0';
     for (char *c = text; *c; c++)
         if ((uint8_t)*c < ' ' || *c == 0x7f)
             *c = ' ';
@@ -90,12 +90,12 @@ struct value gm_jj_append(struct machine *m, struct value a, struct value b)
     struct growth *g = a.growable ? (struct growth *)a.address - 1 : NULL;
     if (!g || g->used_bytes != a_bytes || g->capacity_bytes < sum) {
         size_t capacity = sum + (g ? sum / 2 : 0) + 32;
-        gm_jj_charge(m, a_bytes / BYTES_PER_STEP);
+        gm_jj_steps_charge(m, a_bytes / BYTES_PER_STEP);
         g = gm_jj_alloc(m, sizeof *g + capacity);
         g->capacity_bytes = capacity;
         memcpy(g + 1, a.address, a_bytes);
     }
-    gm_jj_charge(m, b_bytes / BYTES_PER_STEP);
+    gm_jj_steps_charge(m, b_bytes / BYTES_PER_STEP);
     memcpy((char *)(g + 1) + a_bytes, b.address, b_bytes);
     g->used_bytes = sum;
     return (struct value){
@@ -104,7 +104,7 @@ struct value gm_jj_append(struct machine *m, struct value a, struct value b)
 
 void gm_jj_put(struct machine *m, const void *data, size_t size_bytes)
 {
-    gm_jj_charge(m, 1 + size_bytes / BYTES_PER_STEP);
+    gm_jj_steps_charge(m, 1 + size_bytes / BYTES_PER_STEP);
     if (size_bytes > 0)
         gm_buf_append(&m->stack, data, size_bytes);
     if (m->stack.status == GM_LIMIT)
@@ -113,7 +113,7 @@ void gm_jj_put(struct machine *m, const void *data, size_t size_bytes)
         gm_jj_fail(m, m->stack.status, "there is no memory for the template's output");
 }
 
-struct value gm_jj_take(struct machine *m, size_t mark, enum kind kind)
+struct value gm_jj_stack_take(struct machine *m, size_t mark, enum kind kind)
 {
     size_t size_bytes = m->stack.size_bytes - mark;
     void *copy = gm_jj_alloc(m, size_bytes);

@@ -28,7 +28,7 @@ static struct value operate_on_integers(struct machine *m, enum op op, int64_t a
     } else if (op == OP_MULTIPLY) {
         overflow = __builtin_mul_overflow(a, b, &result);
     } else if (op == OP_POWER) {
-        gm_jj_charge(m, b < 64 ? (size_t)b : 64);
+        gm_jj_steps_charge(m, b < 64 ? (size_t)b : 64);
         for (int64_t i = 0; i < b && i < 64 && !overflow; i++)
             overflow = __builtin_mul_overflow(result, a, &result);
     } else if (a == INT64_MIN && b == -1) {
@@ -70,7 +70,7 @@ static struct value operate_on_numbers(struct machine *m, enum op op, struct val
     if (whole && op != OP_DIVIDE)
         return operate_on_integers(m, op, a.integer, b.integer);
     /* fmod is slow, with one iteration for each bit of the quotient. */
-    gm_jj_charge(m, op > OP_DIVIDE ? 200 : 0);
+    gm_jj_steps_charge(m, op > OP_DIVIDE ? 200 : 0);
     return FLOAT_OF(operate_on_reals(op, gm_jj_real(m, a), gm_jj_real(m, b)));
 }
 
@@ -81,10 +81,10 @@ static bool is_repeatable(struct value v)
 
 static struct value repeat(struct machine *m, struct value v, int64_t times)
 {
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (int64_t i = 0; i < times && v.size > 0; i++)
         gm_jj_put(m, v.address, v.size * (v.kind == STRING ? 1 : sizeof v));
-    struct value result = gm_jj_take(m, mark, v.kind);
+    struct value result = gm_jj_stack_take(m, mark, v.kind);
     result.markup = v.markup;
     return result;
 }
@@ -95,9 +95,9 @@ struct value gm_jj_operate(struct machine *m, enum op op, struct value a, struct
     if (op == OP_CONCAT)
         return gm_jj_append(m, gm_jj_str(m, a), gm_jj_str(m, b));
     if (op == OP_MODULO && a.kind == STRING)
-        return gm_jj_percent(m, a, b);
-    gm_jj_defined(m, a);
-    gm_jj_defined(m, b);
+        return gm_jj_percent_format(m, a, b);
+    gm_jj_defined_require(m, a);
+    gm_jj_defined_require(m, b);
     if (gm_jj_is_number(a) && gm_jj_is_number(b))
         return operate_on_numbers(m, op, a, b);
     if (op == OP_ADD && a.kind == b.kind && is_repeatable(a)) {
@@ -143,15 +143,16 @@ static struct value python_attribute(struct machine *m, struct value object, str
 
 struct value gm_jj_attribute(struct machine *m, struct value object, struct value name)
 {
-    struct value found = python_attribute(m, gm_jj_defined(m, object), name);
+    struct value found = python_attribute(m, gm_jj_defined_require(m, object), name);
     if (found.kind == MISSING && object.kind == DICT)
         found = gm_jj_dict_get(m, object.dict, name);
     return found.kind == MISSING ? gm_jj_undefined(object.kind, name) : found;
 }
 
-static struct value chars_of(struct machine *m, struct value string, int64_t begin, int64_t end)
+static struct value substring_keeping_markup(struct machine *m, struct value string, int64_t begin,
+                                             int64_t end)
 {
-    struct value part = gm_jj_chars(m, string, (size_t)begin, (size_t)end);
+    struct value part = gm_jj_substring(m, string, (size_t)begin, (size_t)end);
     part.markup = string.markup;
     return part;
 }
@@ -159,13 +160,13 @@ static struct value chars_of(struct machine *m, struct value string, int64_t beg
 struct value gm_jj_subscript(struct machine *m, struct value object, struct value key)
 {
     struct value found = NOTHING;
-    if (gm_jj_defined(m, object).kind == DICT && gm_jj_is_hashable(m, key)) {
+    if (gm_jj_defined_require(m, object).kind == DICT && gm_jj_is_hashable(m, key)) {
         found = gm_jj_dict_get(m, object.dict, key);
     } else if (object.kind >= STRING && object.kind <= RANGE && gm_jj_is_integer(key)) {
         int64_t length = (int64_t)gm_jj_length(m, object);
         int64_t i = key.integer < 0 ? key.integer + length : key.integer;
         if (i >= 0 && i < length)
-            return object.kind == STRING ? chars_of(m, object, i, i + 1)
+            return object.kind == STRING ? substring_keeping_markup(m, object, i, i + 1)
                                          : gm_jj_at(object, (size_t)i);
     }
     if (found.kind == MISSING && key.kind == STRING)
@@ -191,7 +192,7 @@ static int64_t slice_bound(struct machine *m, struct value bound, int64_t length
                            bool is_start)
 {
     int64_t low = backward ? -1 : 0, high = low + length;
-    if (!gm_jj_given(bound))
+    if (!gm_jj_is_given(bound))
         return is_start == backward ? high : low;
     int64_t i = slice_index(m, bound);
     return clamp(i < 0 ? i + length : i, low, high);
@@ -199,10 +200,10 @@ static int64_t slice_bound(struct machine *m, struct value bound, int64_t length
 
 struct value gm_jj_slice(struct machine *m, struct value v, const struct value bounds[static 3])
 {
-    if (gm_jj_defined(m, v).kind < STRING || v.kind > RANGE)
+    if (gm_jj_defined_require(m, v).kind < STRING || v.kind > RANGE)
         gm_jj_raise(m, "cannot slice '%s'", gm_jj_type_name(v));
     int64_t length = (int64_t)gm_jj_length(m, v);
-    int64_t step = gm_jj_given(bounds[2]) ? slice_index(m, bounds[2]) : 1;
+    int64_t step = gm_jj_is_given(bounds[2]) ? slice_index(m, bounds[2]) : 1;
     if (step == 0)
         gm_jj_raise(m, "slice step cannot be zero");
     step = clamp(step, -length - 1, length + 1);
@@ -210,7 +211,7 @@ struct value gm_jj_slice(struct machine *m, struct value v, const struct value b
     int64_t stop = slice_bound(m, bounds[1], length, step < 0, false);
     int64_t count = clamp((stop - start + step - (step < 0 ? -1 : 1)) / step, 0, length);
     if (step == 1 && v.kind == STRING)
-        return chars_of(m, v, start, start + count);
+        return substring_keeping_markup(m, v, start, start + count);
     if (step == 1 && v.kind != RANGE)
         return (struct value){.kind = v.kind, .size = (uint32_t)count, .items = v.items + start};
     if (v.kind == RANGE) {
@@ -219,13 +220,13 @@ struct value gm_jj_slice(struct machine *m, struct value v, const struct value b
         v.size = (uint32_t)count;
         return v;
     }
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (int64_t i = 0, at = start; i < count; i++, at += step)
         if (v.kind == STRING)
-            gm_jj_print(m, chars_of(m, v, at, at + 1));
+            gm_jj_print(m, substring_keeping_markup(m, v, at, at + 1));
         else
             gm_jj_push(m, v.items[at]);
-    struct value result = gm_jj_take(m, mark, v.kind);
+    struct value result = gm_jj_stack_take(m, mark, v.kind);
     result.markup = v.markup;
     return result;
 }

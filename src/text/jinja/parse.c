@@ -25,7 +25,7 @@ static struct node *parse_targets(struct parser *p, bool with_attributes)
 {
     struct node *first = NULL, **last = &first;
     bool tuple = false;
-    gm_jj_descend(p->m);
+    gm_jj_depth_enter(p->m);
     for (;; last = &(*last)->next) {
         if (gm_jj_accept(p, "(")) {
             *last = parse_targets(p, false);
@@ -34,7 +34,7 @@ static struct node *parse_targets(struct parser *p, bool with_attributes)
             *last = gm_jj_parse_name(p);
         }
         if (with_attributes && (*last)->kind == N_NAME && gm_jj_accept(p, ".")) {
-            *last = gm_jj_node(p, N_ATTRIBUTE, *last, NULL);
+            *last = gm_jj_node_new(p, N_ATTRIBUTE, *last, NULL);
             (*last)->value = gm_jj_parse_name(p)->value;
         }
         if (!gm_jj_accept(p, ","))
@@ -44,20 +44,20 @@ static struct node *parse_targets(struct parser *p, bool with_attributes)
             break;
     }
     p->m->depth--;
-    return tuple ? gm_jj_node(p, N_TUPLE, first, NULL) : first;
+    return tuple ? gm_jj_node_new(p, N_TUPLE, first, NULL) : first;
 }
 
-static void mention_targets(struct parser *p, struct node *target, enum use use)
+static void record_target_uses(struct parser *p, struct node *target, enum use use)
 {
     if (target->kind == N_TUPLE) {
         for (struct node *item = target->a; item; item = item->next)
-            mention_targets(p, item, use);
+            record_target_uses(p, item, use);
     } else if (target->kind == N_ATTRIBUTE) {
-        gm_jj_mention(p, target->a, LOAD);
+        gm_jj_name_use_record(p, target->a, LOAD);
     } else if (p->scope->in_loop && gm_jj_spells(target->value, "loop")) {
         gm_jj_raise(p->m, "the variable 'loop' cannot be assigned in a loop");
     } else {
-        gm_jj_mention(p, target, use);
+        gm_jj_name_use_record(p, target, use);
     }
 }
 
@@ -67,12 +67,12 @@ static void parse_if(struct parser *p, struct node *node)
     struct node **last = &node->a;
     p->scope->open_branches++;
     do {
-        *last = gm_jj_node(p, N_CHOICE, gm_jj_parse_tuple(p, false), NULL);
+        *last = gm_jj_node_new(p, N_CHOICE, gm_jj_parse_tuple(p, false), NULL);
         (*last)->b = parse_block(p);
         last = &(*last)->next;
     } while (gm_jj_accept(p, "elif"));
     if (gm_jj_accept(p, "else"))
-        *last = gm_jj_node(p, N_CHOICE, NULL, parse_block(p));
+        *last = gm_jj_node_new(p, N_CHOICE, NULL, parse_block(p));
     gm_jj_expect(p, "endif");
     p->scope->open_branches--;
     p->unknown = unknown;
@@ -80,7 +80,7 @@ static void parse_if(struct parser *p, struct node *node)
 
 static struct node *open_block(struct parser *p)
 {
-    struct node *block = gm_jj_node(p, N_BLOCK, NULL, NULL);
+    struct node *block = gm_jj_node_new(p, N_BLOCK, NULL, NULL);
     block->scope = gm_jj_scope_open(p);
     return block;
 }
@@ -94,7 +94,7 @@ static struct node *open_loop_block(struct parser *p, const struct token *token)
     again.token = token;
     block->scope->in_loop = true;
     block->a = parse_targets(&again, false);
-    mention_targets(p, block->a, PARAMETER);
+    record_target_uses(p, block->a, PARAMETER);
     return block;
 }
 
@@ -112,9 +112,9 @@ static void parse_for(struct parser *p, struct node *node)
     if (gm_jj_sees(p, "recursive"))
         gm_jj_refuse(p->m, "a recursive loop");
     node->b = open_loop_block(p, targets);
-    node->b->c = gm_jj_node(p, N_NAME, NULL, NULL);
+    node->b->c = gm_jj_node_new(p, N_NAME, NULL, NULL);
     node->b->c->value = TEXT("loop");
-    gm_jj_mention(p, node->b->c, PARAMETER);
+    gm_jj_name_use_record(p, node->b->c, PARAMETER);
     node->b->b = parse_block(p);
     close_scope(p);
     if (gm_jj_accept(p, "else")) {
@@ -130,7 +130,7 @@ static void parse_capture(struct parser *p, struct node *node)
 {
     node->kind = N_CAPTURE;
     node->scope = gm_jj_scope_open(p);
-    node->c = gm_jj_node(p, N_CAPTURED, NULL, NULL);
+    node->c = gm_jj_node_new(p, N_CAPTURED, NULL, NULL);
     if (!node->a)
         node->c = gm_jj_parse_filter(p, node->c);
     while (gm_jj_accept(p, "|"))
@@ -147,7 +147,7 @@ static void parse_set(struct parser *p, struct node *node)
         node->b = gm_jj_parse_tuple(p, true);
     else
         parse_capture(p, node);
-    mention_targets(p, node->a, STORE);
+    record_target_uses(p, node->a, STORE);
 }
 
 static void open_macro_scope(struct parser *p, struct node *node)
@@ -160,15 +160,15 @@ static void open_macro_scope(struct parser *p, struct node *node)
 static void parse_macro(struct parser *p, struct node *node)
 {
     node->a = gm_jj_parse_name(p);
-    gm_jj_mention(p, node->a, STORE);
+    gm_jj_name_use_record(p, node->a, STORE);
     p->scope->defines_macro = true;
     open_macro_scope(p, node);
     gm_jj_expect(p, "(");
     for (struct node **last = &node->c; !gm_jj_accept(p, ")"); last = &(*last)->next) {
         if (node->c)
             gm_jj_expect(p, ",");
-        *last = gm_jj_node(p, N_KEYWORD, NULL, gm_jj_parse_name(p));
-        gm_jj_mention(p, (*last)->b, PARAMETER);
+        *last = gm_jj_node_new(p, N_KEYWORD, NULL, gm_jj_parse_name(p));
+        gm_jj_name_use_record(p, (*last)->b, PARAMETER);
         if (gm_jj_accept(p, "="))
             (*last)->a = gm_jj_parse_expression(p);
     }
@@ -186,7 +186,7 @@ static void parse_generation(struct parser *p, struct node *node)
     gm_jj_expect(p, "endgeneration");
 }
 
-static void parse_jump(struct parser *p, struct node *node)
+static void parse_break_or_continue(struct parser *p, struct node *node)
 {
     if (!p->scope->in_loop)
         gm_jj_raise(p->m, "'%s' is outside a loop", node->kind == N_BREAK ? "break" : "continue");
@@ -200,16 +200,20 @@ static struct node *parse_statement(struct parser *p)
         enum node_kind kind;
         void (*parse)(struct parser *p, struct node *node);
     } statements[] = {
-        {"if", N_IF, parse_if},          {"for", N_FOR, parse_for},
-        {"set", N_SET, parse_set},       {"filter", N_CAPTURE, parse_capture},
-        {"macro", N_MACRO, parse_macro}, {"generation", N_GENERATION, parse_generation},
-        {"break", N_BREAK, parse_jump},  {"continue", N_CONTINUE, parse_jump},
+        {"if", N_IF, parse_if},
+        {"for", N_FOR, parse_for},
+        {"set", N_SET, parse_set},
+        {"filter", N_CAPTURE, parse_capture},
+        {"macro", N_MACRO, parse_macro},
+        {"generation", N_GENERATION, parse_generation},
+        {"break", N_BREAK, parse_break_or_continue},
+        {"continue", N_CONTINUE, parse_break_or_continue},
     };
     static const char *const lacking[] = {"autoescape", "block",   "call",  "extends", "from",
                                           "import",     "include", "print", "with"};
     for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
         if (gm_jj_accept(p, statements[i].word)) {
-            struct node *node = gm_jj_node(p, statements[i].kind, NULL, NULL);
+            struct node *node = gm_jj_node_new(p, statements[i].kind, NULL, NULL);
             statements[i].parse(p, node);
             gm_jj_expect(p, "%}");
             return node;
@@ -224,14 +228,14 @@ static struct node *parse_statement(struct parser *p)
 static struct node *parse_body(struct parser *p)
 {
     struct node *first = NULL;
-    gm_jj_descend(p->m);
+    gm_jj_depth_enter(p->m);
     for (struct node **last = &first; p->token->kind != T_END; last = &(*last)->next) {
         if (p->token->kind == T_TEXT) {
-            *last = gm_jj_node(p, N_PRINT, gm_jj_node(p, N_CONSTANT, NULL, NULL), NULL);
+            *last = gm_jj_node_new(p, N_PRINT, gm_jj_node_new(p, N_CONSTANT, NULL, NULL), NULL);
             (*last)->a->value = p->token->value;
             p->token = p->token->next;
         } else if (gm_jj_accept(p, "{{")) {
-            *last = gm_jj_node(p, N_PRINT, gm_jj_parse_tuple(p, true), NULL);
+            *last = gm_jj_node_new(p, N_PRINT, gm_jj_parse_tuple(p, true), NULL);
             gm_jj_expect(p, "}}");
         } else {
             gm_jj_expect(p, "{%");
@@ -255,7 +259,7 @@ static void parse_template(void *ctx)
         gm_jj_unexpected(p, "a statement");
     if (p->unknown)
         gm_jj_refuse_unknown(p->m, p->unknown);
-    gm_jj_bind(p->m, root->scope);
+    gm_jj_names_bind(p->m, root->scope);
 }
 
 enum gm_status gm_jinja_parse(struct gm_bytes source, struct gm_jinja **out, struct gm_error *err)

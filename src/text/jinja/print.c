@@ -16,15 +16,15 @@ static void put_formatted(struct machine *m, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    gm_jj_charge(m, 8);
+    gm_jj_steps_charge(m, 8);
     gm_jj_puts(m, text);
 }
 
 /* Writes the shortest "d.ddde+xx" that parses back to `x`, which must not be negative. */
-static void shortest(struct machine *m, double x, char text[static 32])
+static void shortest_decimal_format(struct machine *m, double x, char text[static 32])
 {
     for (int decimals = 0; decimals <= 16; decimals++) {
-        gm_jj_charge(m, 100);
+        gm_jj_steps_charge(m, 100);
         (void)snprintf(text, 32, "%.*e", decimals, x);
         double back = strtod(text, NULL);
         if (back == x)
@@ -49,7 +49,7 @@ static void put_real(struct machine *m, double x, const char *infinity, const ch
         return;
     }
     char text[32];
-    shortest(m, fabs(x), text);
+    shortest_decimal_format(m, fabs(x), text);
     char *e = strchr(text, 'e');
     int exponent = (int)strtol(e + 1, NULL, 10);
     if (exponent < -4 || exponent >= 16) {
@@ -96,11 +96,11 @@ static void put_quoted(struct machine *m, struct value s, enum quoting quoting)
         quoting == PYTHON && (!memchr(s.text, '\'', s.size) || memchr(s.text, '"', s.size));
     uint8_t quote = single ? '\'' : '"';
     size_t plain = 0;
-    gm_jj_charge(m, s.size / 2);
+    gm_jj_steps_charge(m, s.size / 2);
     gm_jj_put(m, &quote, 1);
     for (size_t at = 0, width; at < s.size; at += width) {
         uint32_t code = (uint8_t)s.text[at];
-        width = code < 0x80 || quoting == JSON ? 1 : gm_jj_read(s, at, &code);
+        width = code < 0x80 || quoting == JSON ? 1 : gm_jj_char_decode(s, at, &code);
         if (code >= ' ' && code != quote && code != '\\' &&
             (code < 0x7f || quoting == JSON || (quoting == PYTHON && gm_char_is_printable(code))))
             continue;
@@ -119,7 +119,7 @@ static void put_container(struct machine *m, struct value v)
     const struct value *items = v.kind == DICT ? gm_jj_dict_pairs(m, v.dict) : v.items;
     size_t count = v.kind == DICT ? 2 * v.dict->count : v.size;
     const char *brackets = v.kind == DICT ? "{}" : v.kind == LIST ? "[]" : "()";
-    gm_jj_descend(m);
+    gm_jj_depth_enter(m);
     gm_jj_put(m, brackets, 1);
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
@@ -168,9 +168,9 @@ struct value gm_jj_str(struct machine *m, struct value v)
 {
     if (v.kind == STRING)
         return v;
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     gm_jj_print(m, v);
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 struct value gm_jj_escape(struct machine *m, struct value v)
@@ -228,7 +228,7 @@ static void put_json_container(struct machine *m, const struct style *style, str
         gm_jj_sort(m, sorted, count, false);
         items = sorted;
     }
-    gm_jj_descend(m);
+    gm_jj_depth_enter(m);
     gm_jj_puts(m, object ? "{" : "[");
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
@@ -260,19 +260,19 @@ static void put_json(struct machine *m, const struct style *style, struct value 
         put_json_container(m, style, v, level);
     else
         gm_jj_raise(m, "Object of type %s is not JSON serializable",
-                    gm_jj_type_name(gm_jj_defined(m, v)));
+                    gm_jj_type_name(gm_jj_defined_require(m, v)));
 }
 
 struct value gm_jj_tojson(struct machine *m, const struct call *c)
 {
     struct style style = {.quoting = gm_jj_truth(c->arg[0]) ? JSON_ASCII : JSON,
                           .indent = c->arg[1],
-                          .comma = gm_jj_given(c->arg[1]) ? TEXT(",") : TEXT(", "),
+                          .comma = gm_jj_is_given(c->arg[1]) ? TEXT(",") : TEXT(", "),
                           .colon = TEXT(": "),
                           .sort_keys = gm_jj_truth(c->arg[3])};
-    if (gm_jj_given(style.indent) && style.indent.kind != STRING && c->self.kind != STRING)
+    if (gm_jj_is_given(style.indent) && style.indent.kind != STRING && c->self.kind != STRING)
         style.indent = gm_jj_operate(m, OP_MULTIPLY, TEXT(" "), style.indent);
-    if (gm_jj_given(c->arg[2])) {
+    if (gm_jj_is_given(c->arg[2])) {
         struct value separators = gm_jj_items(m, c->arg[2]);
         if (separators.size != 2)
             gm_jj_raise(m, "tojson takes two separators");
@@ -281,17 +281,18 @@ struct value gm_jj_tojson(struct machine *m, const struct call *c)
     }
     if (style.indent.markup || style.comma.markup || style.colon.markup)
         gm_jj_refuse(m, "a safe string as an option of tojson");
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     put_json(m, &style, c->self, 0);
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 /* ---- formatting ---- */
 
-struct value gm_jj_percent(struct machine *m, struct value format, struct value arguments)
+struct value gm_jj_percent_format(struct machine *m, struct value format, struct value arguments)
 {
     const struct value *items = arguments.kind == TUPLE ? arguments.items : &arguments;
-    size_t count = arguments.kind == TUPLE ? arguments.size : 1, used = 0, mark = gm_jj_mark(m);
+    size_t count = arguments.kind == TUPLE ? arguments.size : 1, used = 0,
+           mark = gm_jj_stack_mark(m);
     if (format.markup)
         gm_jj_refuse(m, "formatting a safe string");
     for (size_t at = 0; at < format.size; at++) {
@@ -316,7 +317,7 @@ struct value gm_jj_percent(struct machine *m, struct value format, struct value 
                         arguments.kind == RANGE || arguments.kind == UNDEFINED;
     if (used < count && !like_mapping)
         gm_jj_raise(m, "not all arguments converted during string formatting");
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 static struct value format_field(struct machine *m, struct arguments all, struct value field,
@@ -337,7 +338,7 @@ static struct value format_field(struct machine *m, struct arguments all, struct
 
 struct value gm_jj_format(struct machine *m, const struct call *c)
 {
-    size_t mark = gm_jj_mark(m), next = 0;
+    size_t mark = gm_jj_stack_mark(m), next = 0;
     for (const char *at = c->self.text, *end = at + c->self.size; at < end; at++) {
         bool brace = *at == '{' || *at == '}';
         if (!brace || (at + 1 < end && at[1] == *at)) {
@@ -351,5 +352,5 @@ struct value gm_jj_format(struct machine *m, const struct call *c)
         gm_jj_print(m, format_field(m, c->all, SPAN(at + 1, close - at - 1), &next));
         at = close;
     }
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }

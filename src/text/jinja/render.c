@@ -60,7 +60,7 @@ static struct frame *frame_open(struct render *r, struct frame *parent, const st
     else
         f = gm_jj_alloc(&r->m, sizeof *f + scope->symbol_count * sizeof *f->slots);
     *f = (struct frame){.scope = scope, .parent = parent};
-    gm_jj_charge(&r->m, 1 + scope->symbol_count);
+    gm_jj_steps_charge(&r->m, 1 + scope->symbol_count);
     for (const struct symbol *s = scope->symbols; s; s = s->next)
         f->slots[s->slot] = s->outer              ? *slot_of(parent, s->outer)
                             : s->starts_undefined ? gm_jj_undefined(MISSING, s->name)
@@ -78,7 +78,7 @@ static void frame_close(struct render *r, struct frame *f)
     r->spare[f->scope->index] = f;
 }
 
-static struct value load(struct render *r, struct frame *f, const struct node *name)
+static struct value variable_load(struct render *r, struct frame *f, const struct node *name)
 {
     struct value *slot = slot_of(f, name->symbol);
     if (slot->kind == MISSING)
@@ -95,11 +95,11 @@ static struct value load(struct render *r, struct frame *f, const struct node *n
 static void assign(struct render *r, struct frame *f, const struct node *target, struct value v)
 {
     struct machine *m = &r->m;
-    gm_jj_charge(m, 1);
+    gm_jj_steps_charge(m, 1);
     if (target->kind == N_NAME) {
         *slot_of(f, target->symbol) = v;
     } else if (target->kind == N_ATTRIBUTE) {
-        struct value object = load(r, f, target->a);
+        struct value object = variable_load(r, f, target->a);
         if (object.kind != NAMESPACE)
             gm_jj_raise(m, "cannot assign attribute on non-namespace object");
         gm_jj_check_attribute(m, target->value);
@@ -120,7 +120,7 @@ static void assign(struct render *r, struct frame *f, const struct node *target,
 static size_t argument_for(struct machine *m, struct arguments given, size_t position,
                            struct value name)
 {
-    gm_jj_charge(m, 1);
+    gm_jj_steps_charge(m, 1);
     if (position < given.positional)
         return position;
     for (size_t i = 0; i < given.named; i++)
@@ -155,26 +155,27 @@ static struct value call_macro(struct render *r, const struct macro *macro, stru
     if (macro->frame->closed)
         gm_jj_refuse(&r->m, "calling a macro after the end of the block that defines it");
     struct frame *f = frame_open(r, macro->frame, macro->node->scope);
-    size_t mark = gm_jj_mark(&r->m);
+    size_t mark = gm_jj_stack_mark(&r->m);
     r->open_captures++;
     bind_parameters(r, f, macro->node, given);
     execute(r, f, macro->node->b);
     r->open_captures--;
     frame_close(r, f);
-    return gm_jj_take(&r->m, mark, STRING);
+    return gm_jj_stack_take(&r->m, mark, STRING);
 }
 
 /* Implements **dict: returns the arguments with the dict's items added as named arguments. */
-static struct arguments spread(struct machine *m, struct arguments given, struct value dict)
+static struct arguments dict_arguments_unpack(struct machine *m, struct arguments given,
+                                              struct value dict)
 {
-    if (gm_jj_defined(m, dict).kind != DICT)
+    if (gm_jj_defined_require(m, dict).kind != DICT)
         gm_jj_raise(m, "the argument after ** must be a mapping, not '%s'", gm_jj_type_name(dict));
     const struct value *pair = gm_jj_dict_pairs(m, dict.dict);
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     gm_jj_put(m, given.values, (given.positional + given.named) * sizeof *pair);
     for (size_t i = 0; i < dict.dict->count; i++)
         gm_jj_push(m, pair[2 * i + 1]);
-    given.values = gm_jj_take(m, mark, LIST).items;
+    given.values = gm_jj_stack_take(m, mark, LIST).items;
     for (size_t i = 0; i < given.named; i++) {
         if (gm_jj_contains(m, dict, given.names[i]))
             gm_jj_raise(m, "the argument '%.*s' is given twice", SHOWN(given.names[i]));
@@ -182,7 +183,7 @@ static struct arguments spread(struct machine *m, struct arguments given, struct
     }
     for (size_t i = 0; i < dict.dict->count; i++)
         gm_jj_push(m, gm_jj_string(m, pair[2 * i]));
-    given.names = gm_jj_take(m, mark, LIST).items;
+    given.names = gm_jj_stack_take(m, mark, LIST).items;
     given.named += dict.dict->count;
     return given;
 }
@@ -199,7 +200,7 @@ static struct value call_with_arguments(struct render *r, struct frame *f, const
     struct arguments given = {.values = values, .names = names};
     for (const struct node *argument = n->b; argument; argument = argument->next) {
         if (argument->kind == N_SPREAD) {
-            given = spread(&r->m, given, evaluate(r, f, argument->a));
+            given = dict_arguments_unpack(&r->m, given, evaluate(r, f, argument->a));
         } else if (argument->kind == N_KEYWORD) {
             values[given.positional + given.named] = evaluate(r, f, argument->a);
             names[given.named++] = argument->value;
@@ -210,7 +211,7 @@ static struct value call_with_arguments(struct render *r, struct frame *f, const
     r->m.line = n->line;
     if (builtin)
         return gm_jj_call(&r->m, builtin, self, given);
-    if (gm_jj_defined(&r->m, self).kind == FUNCTION)
+    if (gm_jj_defined_require(&r->m, self).kind == FUNCTION)
         return gm_jj_call(&r->m, self.function->builtin, self.function->self, given);
     if (self.kind != MACRO)
         gm_jj_raise(&r->m, "'%s' object is not callable", gm_jj_type_name(self));
@@ -229,12 +230,12 @@ static struct value evaluate_call(struct render *r, struct frame *f, const struc
 
 /* ---- expressions ---- */
 
-static struct value evaluate_display(struct render *r, struct frame *f, const struct node *n)
+static struct value evaluate_list_or_dict(struct render *r, struct frame *f, const struct node *n)
 {
-    size_t mark = gm_jj_mark(&r->m);
+    size_t mark = gm_jj_stack_mark(&r->m);
     for (const struct node *item = n->a; item; item = item->next)
         gm_jj_push(&r->m, evaluate(r, f, item));
-    struct value list = gm_jj_take(&r->m, mark, n->kind == N_TUPLE ? TUPLE : LIST);
+    struct value list = gm_jj_stack_take(&r->m, mark, n->kind == N_TUPLE ? TUPLE : LIST);
     if (n->kind != N_DICT)
         return list;
     struct value dict = gm_jj_dict(&r->m, DICT, list.size / 2);
@@ -270,8 +271,8 @@ static struct value evaluate_subscript(struct render *r, struct frame *f, const 
 }
 
 /* Evaluates the node `n`, whose first operand has already been evaluated to `a`. */
-static struct value evaluate_on(struct render *r, struct frame *f, const struct node *n,
-                                struct value a)
+static struct value evaluate_with_operand(struct render *r, struct frame *f, const struct node *n,
+                                          struct value a)
 {
     struct machine *m = &r->m;
     switch (n->kind) {
@@ -316,24 +317,26 @@ static bool takes_undefined(const struct node *n)
             gm_jj_spells(n->value, "defined") || gm_jj_spells(n->value, "undefined"));
 }
 
-static struct value evaluate_loosely(struct render *r, struct frame *f, const struct node *n)
+static struct value evaluate_allowing_undefined(struct render *r, struct frame *f,
+                                                const struct node *n)
 {
     struct value v;
     r->m.line = n->line;
-    gm_jj_descend(&r->m);
+    gm_jj_depth_enter(&r->m);
     if (n->kind == N_CONSTANT)
         v = n->value;
     else if (n->kind == N_NAME)
-        v = load(r, f, n);
+        v = variable_load(r, f, n);
     else if (n->kind == N_CAPTURED)
         v = r->captured;
     else if (n->kind == N_CALL)
         v = evaluate_call(r, f, n);
     else if (n->kind == N_LIST || n->kind == N_TUPLE || n->kind == N_DICT)
-        v = evaluate_display(r, f, n);
+        v = evaluate_list_or_dict(r, f, n);
     else
-        v = evaluate_on(r, f, n,
-                        takes_undefined(n) ? evaluate_loosely(r, f, n->a) : evaluate(r, f, n->a));
+        v = evaluate_with_operand(r, f, n,
+                                  takes_undefined(n) ? evaluate_allowing_undefined(r, f, n->a)
+                                                     : evaluate(r, f, n->a));
     r->m.depth--;
     return v;
 }
@@ -342,17 +345,17 @@ static struct value evaluate_loosely(struct render *r, struct frame *f, const st
    StrictUndefined. */
 static struct value evaluate(struct render *r, struct frame *f, const struct node *n)
 {
-    struct value v = evaluate_loosely(r, f, n);
+    struct value v = evaluate_allowing_undefined(r, f, n);
     return v.kind == UNDEFINED && gm_jj_is_strict(&r->m) && n->kind != N_CHOICE &&
                    n->kind != N_CONSTANT
-               ? gm_jj_defined(&r->m, v)
+               ? gm_jj_defined_require(&r->m, v)
                : v;
 }
 
 /* ---- loops ---- */
 
 /* Returns whether the loop has an item at `index`, running its `if` filter as far as needed. */
-static bool loop_reaches(struct loop *loop, size_t index)
+static bool loop_has_item(struct loop *loop, size_t index)
 {
     struct render *r = loop->r;
     while (loop->kept.size <= index && loop->tested < loop->source.size) {
@@ -378,23 +381,23 @@ static bool loop_reaches(struct loop *loop, size_t index)
 struct value gm_jj_loop_attribute(struct machine *m, struct loop *loop, struct value name)
 {
     size_t i = loop->index;
-    gm_jj_charge(m, 1);
+    gm_jj_steps_charge(m, 1);
     if (gm_jj_spells(name, "index0") || gm_jj_spells(name, "index"))
         return INT_OF(i + gm_jj_spells(name, "index"));
     if (gm_jj_spells(name, "first"))
         return BOOL_OF(i == 0);
     if (gm_jj_spells(name, "last"))
-        return BOOL_OF(!loop_reaches(loop, i + 1));
+        return BOOL_OF(!loop_has_item(loop, i + 1));
     if (gm_jj_spells(name, "previtem"))
         return i > 0 ? gm_jj_at(loop->kept, i - 1) : NOTHING;
     if (gm_jj_spells(name, "nextitem"))
-        return loop_reaches(loop, i + 1) ? gm_jj_at(loop->kept, i + 1) : NOTHING;
+        return loop_has_item(loop, i + 1) ? gm_jj_at(loop->kept, i + 1) : NOTHING;
     if (gm_jj_spells(name, "depth0") || gm_jj_spells(name, "depth"))
         return INT_OF(gm_jj_spells(name, "depth"));
     bool whole = gm_jj_spells(name, "length");
     if (!whole && !gm_jj_spells(name, "revindex") && !gm_jj_spells(name, "revindex0"))
         return NOTHING;
-    loop_reaches(loop, SIZE_MAX);
+    loop_has_item(loop, SIZE_MAX);
     return INT_OF(loop->kept.size - (whole ? 0 : i + gm_jj_spells(name, "revindex0")));
 }
 
@@ -409,14 +412,14 @@ static enum flow execute_block(struct render *r, struct frame *around, const str
 static enum flow execute_for(struct render *r, struct frame *around, const struct node *n)
 {
     struct value iterable = evaluate(r, around, n->a);
-    struct value source = iterable.kind == RANGE ? iterable : gm_jj_some_items(&r->m, iterable);
-    struct value none = gm_jj_take(&r->m, gm_jj_mark(&r->m), LIST);
+    struct value source = iterable.kind == RANGE ? iterable : gm_jj_items_partial(&r->m, iterable);
+    struct value none = gm_jj_stack_take(&r->m, gm_jj_stack_mark(&r->m), LIST);
     struct loop *loop =
         NEW(&r->m, struct loop, .r = r, .condition = n->c, .frame = around, .source = source,
             .kept = n->c ? none : source, .tested = n->c ? 0 : source.size);
     enum flow flow = GO_ON;
     bool completed = false; /* Jinja runs `else` unless an iteration reached the end of the body. */
-    for (size_t i = 0; flow != BREAK && loop_reaches(loop, i); i++) {
+    for (size_t i = 0; flow != BREAK && loop_has_item(loop, i); i++) {
         struct frame *f = frame_open(r, around, n->b->scope);
         loop->index = i;
         assign(r, f, n->b->a, gm_jj_at(loop->kept, i));
@@ -436,11 +439,11 @@ static enum flow execute_for(struct render *r, struct frame *around, const struc
 static enum flow execute_capture(struct render *r, struct frame *around, const struct node *n)
 {
     struct frame *f = frame_open(r, around, n->scope);
-    size_t mark = gm_jj_mark(&r->m);
+    size_t mark = gm_jj_stack_mark(&r->m);
     r->open_captures++;
     enum flow flow = execute(r, f, n->b);
     r->open_captures--;
-    r->captured = gm_jj_take(&r->m, mark, STRING);
+    r->captured = gm_jj_stack_take(&r->m, mark, STRING);
     if (flow == GO_ON && n->a)
         assign(r, around, n->a, evaluate(r, f, n->c));
     else if (flow == GO_ON)
@@ -457,12 +460,12 @@ static void execute_generation(struct render *r, struct frame *f, const struct n
     if (out->generations && r->open_captures > 0)
         gm_jj_refuse(&r->m,
                      "a generation block inside a macro or a set, filter or generation block");
-    size_t span[2] = {out->text->size_bytes + gm_jj_mark(&r->m)};
+    size_t span[2] = {out->text->size_bytes + gm_jj_stack_mark(&r->m)};
     r->open_captures++;
     execute_block(r, f, n);
     r->open_captures--;
-    span[1] = out->text->size_bytes + gm_jj_mark(&r->m);
-    gm_jj_charge(&r->m, sizeof span);
+    span[1] = out->text->size_bytes + gm_jj_stack_mark(&r->m);
+    gm_jj_steps_charge(&r->m, sizeof span);
     if (out->generations)
         gm_buf_append(out->generations, span, sizeof span);
 }
@@ -499,7 +502,7 @@ static enum flow execute_one(struct render *r, struct frame *f, const struct nod
 static enum flow execute(struct render *r, struct frame *f, const struct node *n)
 {
     enum flow flow = GO_ON;
-    gm_jj_descend(&r->m);
+    gm_jj_depth_enter(&r->m);
     for (; n && flow == GO_ON; n = n->next)
         flow = execute_one(r, f, n);
     r->m.depth--;
@@ -512,12 +515,12 @@ static void render(void *ctx)
 {
     struct render *r = ctx;
     struct machine *m = &r->m;
-    r->variables = gm_jj_variables(m, r->json);
+    r->variables = gm_jj_variables_import(m, r->json);
     size_t spare_bytes = r->template->scope_count * sizeof(struct frame *);
     r->spare = memset(gm_jj_alloc(m, spare_bytes), 0, spare_bytes);
     execute_block(r, NULL, &r->template->root);
     m->line = 0;
-    if (gm_jj_mark(m) > 0)
+    if (gm_jj_stack_mark(m) > 0)
         gm_buf_append(m->out->text, m->stack.data, m->stack.size_bytes);
     enum gm_status status = m->out->text->status;
     if (status == GM_OK && m->out->generations)

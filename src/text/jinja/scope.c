@@ -28,7 +28,7 @@ struct scope *gm_jj_scope_open(struct parser *p)
     return scope;
 }
 
-void gm_jj_mention(struct parser *p, struct node *name, enum use use)
+void gm_jj_name_use_record(struct parser *p, struct node *name, enum use use)
 {
     struct scope *scope = p->scope;
     if (use == STORE && scope->open_branches > 0)
@@ -37,10 +37,11 @@ void gm_jj_mention(struct parser *p, struct node *name, enum use use)
     scope->last_mention = &(*scope->last_mention)->next;
 }
 
-static const struct symbol *find(struct machine *m, const struct scope *scope, struct value name)
+static const struct symbol *symbol_find(struct machine *m, const struct scope *scope,
+                                        struct value name)
 {
     for (; scope; scope = scope->parent) {
-        gm_jj_charge(m, 1);
+        gm_jj_steps_charge(m, 1);
         for (const struct symbol *symbol = scope->symbols; symbol; symbol = symbol->next)
             if (gm_jj_equal(m, symbol->name, name))
                 return symbol;
@@ -62,7 +63,7 @@ static bool is_special(const struct scope *scope, struct value name, const struc
 static const struct symbol *symbol_for(struct machine *m, struct scope *scope, struct value name,
                                        enum use use)
 {
-    const struct symbol *found = find(m, scope, name);
+    const struct symbol *found = symbol_find(m, scope, name);
     if (use == LOAD && is_special(scope, name, found))
         gm_jj_refuse(m, "the variable '%.*s'", SHOWN(name));
     if (found && (use == LOAD || found->scope == scope))
@@ -74,7 +75,7 @@ static const struct symbol *symbol_for(struct machine *m, struct scope *scope, s
     return scope->symbols;
 }
 
-void gm_jj_bind(struct machine *m, struct scope *root)
+void gm_jj_names_bind(struct machine *m, struct scope *root)
 {
     for (struct scope *scope = root; scope; scope = scope->next) {
         for (int parameters = 1; parameters >= 0; parameters--) {
@@ -87,7 +88,7 @@ void gm_jj_bind(struct machine *m, struct scope *root)
     }
 }
 
-bool gm_jinja_names(const struct gm_jinja *template, const char *name)
+bool gm_jinja_uses_variable(const struct gm_jinja *template, const char *name)
 {
     for (const struct scope *scope = template->root.scope; scope; scope = scope->next) {
         for (const struct symbol *s = scope->symbols; s; s = s->next) {

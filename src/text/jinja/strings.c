@@ -7,7 +7,7 @@ static bool is_continuation(char byte)
     return ((uint8_t)byte & 0xc0) == 0x80;
 }
 
-size_t gm_jj_read(struct value string, size_t offset, uint32_t *code)
+size_t gm_jj_char_decode(struct value string, size_t offset, uint32_t *code)
 {
     const uint8_t *at = (const uint8_t *)string.text + offset;
     *code = *at;
@@ -16,16 +16,16 @@ size_t gm_jj_read(struct value string, size_t offset, uint32_t *code)
 }
 
 /* Returns the first or last character of a nonempty string. */
-static struct value edge(struct value s, enum side side, uint32_t *code)
+static struct value first_or_last_char(struct value s, enum side side, uint32_t *code)
 {
     size_t at = side == LEFT ? 0 : s.size - 1;
     while (at > 0 && is_continuation(s.text[at]))
         at--;
-    size_t width = gm_jj_read(s, at, code);
+    size_t width = gm_jj_char_decode(s, at, code);
     return SPAN(s.text + at, width);
 }
 
-static struct value drop(struct value s, enum side side, size_t size_bytes)
+static struct value bytes_drop(struct value s, enum side side, size_t size_bytes)
 {
     return SPAN(s.text + (side == LEFT ? size_bytes : 0), s.size - size_bytes);
 }
@@ -46,7 +46,7 @@ size_t gm_jj_char_count(struct machine *m, struct value string)
     if (m->cursor.string.text == string.text && m->cursor.string.size == string.size)
         return m->cursor.length;
     size_t length = 0;
-    gm_jj_charge(m, string.size / BYTES_PER_STEP);
+    gm_jj_steps_charge(m, string.size / BYTES_PER_STEP);
     for (size_t i = 0; i < string.size; i++)
         length += i == 0 || !is_continuation(string.text[i]);
     /* Do not cache a single character, which would evict the string that it came from. */
@@ -58,13 +58,13 @@ size_t gm_jj_char_count(struct machine *m, struct value string)
     return length;
 }
 
-static size_t offset_of(struct machine *m, struct value s, size_t index)
+static size_t char_byte_offset(struct machine *m, struct value s, size_t index)
 {
     size_t length = gm_jj_char_count(m, s);
     if (length == s.size || index == 0 || index == length)
         return index == length ? s.size : index;
     size_t i = s.size > 4 ? m->cursor.index : 0, at = s.size > 4 ? m->cursor.offset : 0;
-    gm_jj_charge(m, (i < index ? index - i : i - index) / 2);
+    gm_jj_steps_charge(m, (i < index ? index - i : i - index) / 2);
     while (i < index)
         i += !is_continuation(s.text[++at]);
     while (i > index)
@@ -76,9 +76,9 @@ static size_t offset_of(struct machine *m, struct value s, size_t index)
     return at;
 }
 
-struct value gm_jj_chars(struct machine *m, struct value string, size_t begin, size_t end)
+struct value gm_jj_substring(struct machine *m, struct value string, size_t begin, size_t end)
 {
-    size_t from = offset_of(m, string, begin), to = offset_of(m, string, end);
+    size_t from = char_byte_offset(m, string, begin), to = char_byte_offset(m, string, end);
     return SPAN(string.text + from, to - from);
 }
 
@@ -93,11 +93,11 @@ int64_t gm_jj_find(struct machine *m, struct value string, struct value part, en
         if (from == LEFT) {
             const char *hit = memchr(string.text + i, part.text[0], last - i + 1);
             size_t skipped = hit ? (size_t)(hit - string.text) - i : last - i;
-            gm_jj_charge(m, skipped / BYTES_PER_STEP);
+            gm_jj_steps_charge(m, skipped / BYTES_PER_STEP);
             i += skipped;
         }
         size_t at = from == LEFT ? i : last - i;
-        gm_jj_charge(m, 1 + part.size / 64);
+        gm_jj_steps_charge(m, 1 + part.size / 64);
         if (memcmp(string.text + at, part.text, part.size) == 0)
             return (int64_t)at;
     }
@@ -108,15 +108,15 @@ struct value gm_jj_strip(struct machine *m, struct value string, struct value ch
 {
     if (side == BOTH)
         return gm_jj_strip(m, gm_jj_strip(m, string, chars, LEFT), chars, RIGHT);
-    if (gm_jj_given(chars))
+    if (gm_jj_is_given(chars))
         gm_jj_string(m, chars);
     while (string.size > 0) {
         uint32_t code;
-        struct value c = edge(string, side, &code);
-        gm_jj_charge(m, 1);
-        if (gm_jj_given(chars) ? gm_jj_find(m, chars, c, LEFT) < 0 : !is_space(code))
+        struct value c = first_or_last_char(string, side, &code);
+        gm_jj_steps_charge(m, 1);
+        if (gm_jj_is_given(chars) ? gm_jj_find(m, chars, c, LEFT) < 0 : !is_space(code))
             break;
-        string = drop(string, side, c.size);
+        string = bytes_drop(string, side, c.size);
     }
     return string;
 }
@@ -124,32 +124,32 @@ struct value gm_jj_strip(struct machine *m, struct value string, struct value ch
 struct value gm_jj_replace(struct machine *m, struct value string, struct value old,
                            struct value new, struct value count)
 {
-    int64_t most = gm_jj_given(count) ? gm_jj_integer(m, count) : -1, done = 0;
-    size_t mark = gm_jj_mark(m);
+    int64_t most = gm_jj_is_given(count) ? gm_jj_integer(m, count) : -1, done = 0;
+    size_t mark = gm_jj_stack_mark(m);
     for (; done != most; done++) {
         uint32_t code;
         int64_t at = gm_jj_find(m, string, old, LEFT);
         if (old.size == 0 && done > 0) /* the empty string is found after each character */
-            at = string.size > 0 ? (int64_t)gm_jj_read(string, 0, &code) : -1;
+            at = string.size > 0 ? (int64_t)gm_jj_char_decode(string, 0, &code) : -1;
         if (at < 0)
             break;
         gm_jj_put(m, string.text, (size_t)at);
         gm_jj_print(m, new);
-        string = drop(string, LEFT, (size_t)at + old.size);
+        string = bytes_drop(string, LEFT, (size_t)at + old.size);
     }
     if (done == 0)
         return SPAN(string.text, string.size);
     gm_jj_print(m, string);
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
-struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends)
+struct value gm_jj_lines_split(struct machine *m, struct value string, bool keep_ends)
 {
-    size_t mark = gm_jj_mark(m), begin = 0;
-    gm_jj_charge(m, string.size / 2);
+    size_t mark = gm_jj_stack_mark(m), begin = 0;
+    gm_jj_steps_charge(m, string.size / 2);
     for (size_t at = 0, width; at < string.size; at += width) {
         uint32_t c;
-        width = gm_jj_read(string, at, &c);
+        width = gm_jj_char_decode(string, at, &c);
         if (!(c >= '\n' && c <= '\r') && !(c >= 0x1c && c <= 0x1e) && c != 0x85 && c != 0x2028 &&
             c != 0x2029)
             continue;
@@ -158,8 +158,8 @@ struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends)
         begin = at + width;
     }
     if (begin < string.size)
-        gm_jj_push(m, drop(string, LEFT, begin));
-    return gm_jj_take(m, mark, LIST);
+        gm_jj_push(m, bytes_drop(string, LEFT, begin));
+    return gm_jj_stack_take(m, mark, LIST);
 }
 
 /* ---- case ---- */
@@ -205,21 +205,21 @@ static bool is_ascii_letter(uint32_t code)
 
 struct value gm_jj_recase(struct machine *m, struct value string, enum casing casing)
 {
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     bool upper = casing != LOWER;
     for (size_t at = 0; at < string.size;) {
         uint32_t code;
-        at += gm_jj_read(string, at, &code);
+        at += gm_jj_char_decode(string, at, &code);
         if (casing == TITLE_METHOD && code >= 0x80)
             gm_jj_refuse(m, "title() outside ASCII");
-        gm_jj_charge(m, code < 0x80 ? 0 : 4);
+        gm_jj_steps_charge(m, code < 0x80 ? 0 : 4);
         gm_jj_put_char(m, recase(m, code, upper));
         if (casing == TITLE_FILTER)
             upper = is_space(code) || (code > 0 && code < 0x80 && strchr("-({[<", (int)code));
         else
             upper = casing == UPPER || (casing == TITLE_METHOD && !is_ascii_letter(code));
     }
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 /* ---- methods ---- */
@@ -234,9 +234,10 @@ static struct value strip(struct machine *m, const struct call *c)
     return gm_jj_strip(m, c->self, c->arg[0], c->variant);
 }
 
-static bool has_edge(struct machine *m, struct value s, struct value part, enum side side)
+static bool has_prefix_or_suffix(struct machine *m, struct value s, struct value part,
+                                 enum side side)
 {
-    gm_jj_charge(m, 1 + gm_jj_string(m, part).size / BYTES_PER_STEP);
+    gm_jj_steps_charge(m, 1 + gm_jj_string(m, part).size / BYTES_PER_STEP);
     return part.size <= s.size &&
            memcmp(s.text + (side == LEFT ? 0 : s.size - part.size), part.text, part.size) == 0;
 }
@@ -244,22 +245,23 @@ static bool has_edge(struct machine *m, struct value s, struct value part, enum 
 /* Applies a method's optional `start` and `end` arguments. *part is the selected text, and *skipped
    the number of characters before it. Returns false if start is beyond end, in which case not even
    the empty string matches. */
-static bool window(struct machine *m, const struct call *c, struct value *part, int64_t *skipped)
+static bool search_range_apply(struct machine *m, const struct call *c, struct value *part,
+                               int64_t *skipped)
 {
     *part = c->self;
     *skipped = 0;
-    if (!gm_jj_given(c->arg[1]) && !gm_jj_given(c->arg[2]))
+    if (!gm_jj_is_given(c->arg[1]) && !gm_jj_is_given(c->arg[2]))
         return true;
     int64_t length = (int64_t)gm_jj_char_count(m, c->self), bounds[2] = {0, length};
     for (int i = 0; i < 2; i++) {
-        int64_t at = gm_jj_given(c->arg[1 + i]) ? gm_jj_integer(m, c->arg[1 + i]) : bounds[i];
+        int64_t at = gm_jj_is_given(c->arg[1 + i]) ? gm_jj_integer(m, c->arg[1 + i]) : bounds[i];
         bounds[i] = at >= 0 ? at : at + length > 0 ? at + length : 0;
     }
     int64_t end = bounds[1] < length ? bounds[1] : length;
     if (bounds[0] > end)
         return false;
     *skipped = bounds[0];
-    *part = gm_jj_chars(m, c->self, (size_t)bounds[0], (size_t)end);
+    *part = gm_jj_substring(m, c->self, (size_t)bounds[0], (size_t)end);
     return true;
 }
 
@@ -267,23 +269,25 @@ static struct value starts_or_ends_with(struct machine *m, const struct call *c)
 {
     struct value s, parts = c->arg[0];
     int64_t skipped;
-    bool open = window(m, c, &s, &skipped);
+    bool open = search_range_apply(m, c, &s, &skipped);
     for (size_t i = 0; i < (parts.kind == TUPLE ? parts.size : 1); i++)
-        if (has_edge(m, s, parts.kind == TUPLE ? parts.items[i] : parts, c->variant) && open)
+        if (has_prefix_or_suffix(m, s, parts.kind == TUPLE ? parts.items[i] : parts, c->variant) &&
+            open)
             return BOOL_OF(true);
     return BOOL_OF(false);
 }
 
-static struct value remove_edge(struct machine *m, const struct call *c)
+static struct value remove_prefix_or_suffix(struct machine *m, const struct call *c)
 {
-    bool found = has_edge(m, c->self, c->arg[0], c->variant);
-    return drop(c->self, c->variant, found ? c->arg[0].size : 0);
+    bool found = has_prefix_or_suffix(m, c->self, c->arg[0], c->variant);
+    return bytes_drop(c->self, c->variant, found ? c->arg[0].size : 0);
 }
 
 static struct value find(struct machine *m, const struct call *c)
 {
     struct value s, part = gm_jj_string(m, c->arg[0]);
-    int64_t skipped, at = window(m, c, &s, &skipped) ? gm_jj_find(m, s, part, c->variant) : -1;
+    int64_t skipped,
+        at = search_range_apply(m, c, &s, &skipped) ? gm_jj_find(m, s, part, c->variant) : -1;
     return INT_OF(at < 0 ? -1 : skipped + (int64_t)gm_jj_char_count(m, SPAN(s.text, at)));
 }
 
@@ -299,12 +303,12 @@ static struct value count(struct machine *m, const struct call *c)
 {
     struct value s, part = gm_jj_string(m, c->arg[0]);
     int64_t skipped, found = 0;
-    if (!window(m, c, &s, &skipped))
+    if (!search_range_apply(m, c, &s, &skipped))
         return INT_OF(0);
     if (part.size == 0)
         return INT_OF(gm_jj_char_count(m, s) + 1);
     for (int64_t at; (at = gm_jj_find(m, s, part, LEFT)) >= 0; found++)
-        s = drop(s, LEFT, (size_t)at + part.size);
+        s = bytes_drop(s, LEFT, (size_t)at + part.size);
     return INT_OF(found);
 }
 
@@ -318,19 +322,19 @@ static struct value replace(struct machine *m, const struct call *c)
    separator is given. */
 static size_t field_size(struct machine *m, struct value s, struct value separator, enum side side)
 {
-    if (gm_jj_given(separator)) {
+    if (gm_jj_is_given(separator)) {
         int64_t at = gm_jj_find(m, s, separator, side);
         return at < 0 ? s.size : side == LEFT ? (size_t)at : s.size - (size_t)at - separator.size;
     }
     struct value rest = s;
     while (rest.size > 0) {
         uint32_t code;
-        size_t width = edge(rest, side, &code).size;
+        size_t width = first_or_last_char(rest, side, &code).size;
         if (is_space(code))
             break;
-        rest = drop(rest, side, width);
+        rest = bytes_drop(rest, side, width);
     }
-    gm_jj_charge(m, s.size - rest.size);
+    gm_jj_steps_charge(m, s.size - rest.size);
     return s.size - rest.size;
 }
 
@@ -339,19 +343,19 @@ static struct value split(struct machine *m, const struct call *c)
     struct value rest = c->self, separator = c->arg[0];
     enum side side = c->variant;
     int64_t most = c->arg[1].kind == MISSING ? -1 : gm_jj_integer(m, c->arg[1]);
-    if (gm_jj_given(separator) && gm_jj_string(m, separator).size == 0)
+    if (gm_jj_is_given(separator) && gm_jj_string(m, separator).size == 0)
         gm_jj_raise(m, "empty separator");
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (int64_t done = 0;; done++) {
-        if (!gm_jj_given(separator) && (rest = gm_jj_strip(m, rest, NOTHING, side)).size == 0)
+        if (!gm_jj_is_given(separator) && (rest = gm_jj_strip(m, rest, NOTHING, side)).size == 0)
             break;
         size_t size = done == most ? rest.size : field_size(m, rest, separator, side);
-        gm_jj_push(m, drop(rest, BOTH - side, rest.size - size));
+        gm_jj_push(m, bytes_drop(rest, BOTH - side, rest.size - size));
         if (size == rest.size)
             break;
-        rest = drop(rest, side, size + separator.size);
+        rest = bytes_drop(rest, side, size + separator.size);
     }
-    struct value list = gm_jj_take(m, mark, LIST);
+    struct value list = gm_jj_stack_take(m, mark, LIST);
     return side == LEFT ? list
                         : gm_jj_slice(m, list, (struct value[]){NOTHING, NOTHING, INT_OF(-1)});
 }
@@ -366,27 +370,27 @@ static struct value partition(struct machine *m, const struct call *c)
         at = c->variant == LEFT ? s.size : 0;
         separator = TEXT("");
     }
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     gm_jj_push(m, SPAN(s.text, at));
     gm_jj_push(m, separator);
-    gm_jj_push(m, drop(s, LEFT, (size_t)at + separator.size));
-    return gm_jj_take(m, mark, TUPLE);
+    gm_jj_push(m, bytes_drop(s, LEFT, (size_t)at + separator.size));
+    return gm_jj_stack_take(m, mark, TUPLE);
 }
 
 static struct value split_lines(struct machine *m, const struct call *c)
 {
-    return gm_jj_lines(m, c->self, c->arg[0].kind != MISSING && gm_jj_integer(m, c->arg[0]));
+    return gm_jj_lines_split(m, c->self, c->arg[0].kind != MISSING && gm_jj_integer(m, c->arg[0]));
 }
 
 static struct value join(struct machine *m, const struct call *c)
 {
     struct value list = gm_jj_items(m, c->arg[0]);
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         gm_jj_print(m, i > 0 ? c->self : TEXT(""));
         gm_jj_print(m, gm_jj_string(m, list.items[i]));
     }
-    return gm_jj_take(m, mark, STRING);
+    return gm_jj_stack_take(m, mark, STRING);
 }
 
 enum { DIGITS = 1, LETTERS = 2, SPACES = 4 };
@@ -395,8 +399,8 @@ static struct value consists_of(struct machine *m, const struct call *c)
 {
     for (size_t at = 0; at < c->self.size;) {
         uint32_t code;
-        at += gm_jj_read(c->self, at, &code);
-        gm_jj_charge(m, code < 0x80 ? 1 : 4);
+        at += gm_jj_char_decode(c->self, at, &code);
+        gm_jj_steps_charge(m, code < 0x80 ? 1 : 4);
         enum gm_char_class class = gm_char_class(code);
         if (class == GM_CHAR_NUMBER && code >= 0x80 && (c->variant & DIGITS))
             gm_jj_refuse(m, "classifying the number U+%04X", code);
@@ -416,8 +420,8 @@ const struct builtin gm_jj_string_methods[] = {
     {"rstrip", strip, "_", 0, RIGHT},
     {"startswith", starts_or_ends_with, "_ _ _", 1, LEFT},
     {"endswith", starts_or_ends_with, "_ _ _", 1, RIGHT},
-    {"removeprefix", remove_edge, "_", 1, LEFT},
-    {"removesuffix", remove_edge, "_", 1, RIGHT},
+    {"removeprefix", remove_prefix_or_suffix, "_", 1, LEFT},
+    {"removesuffix", remove_prefix_or_suffix, "_", 1, RIGHT},
     {"find", find, "_ _ _", 1, LEFT},
     {"rfind", find, "_ _ _", 1, RIGHT},
     {"index", find_or_raise, "_ _ _", 1, LEFT},

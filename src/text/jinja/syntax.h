@@ -119,11 +119,11 @@ const struct token *gm_jj_lex(struct machine *m, struct gm_bytes source);
 /* scope.c */
 /* Opens a nested scope. Setting p->scope to its parent closes it. */
 struct scope *gm_jj_scope_open(struct parser *p);
-void gm_jj_mention(struct parser *p, struct node *name, enum use use);
-void gm_jj_bind(struct machine *m, struct scope *root);
+void gm_jj_name_use_record(struct parser *p, struct node *name, enum use use);
+void gm_jj_names_bind(struct machine *m, struct scope *root);
 
 /* expression.c */
-struct node *gm_jj_node(struct parser *p, enum node_kind kind, struct node *a, struct node *b);
+struct node *gm_jj_node_new(struct parser *p, enum node_kind kind, struct node *a, struct node *b);
 bool gm_jj_sees(const struct parser *p, const char *word);
 bool gm_jj_accept(struct parser *p, const char *word);
 void gm_jj_expect(struct parser *p, const char *word);

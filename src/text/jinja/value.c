@@ -18,7 +18,7 @@ struct value gm_jj_undefined(enum kind owner, struct value name)
     return (struct value){.kind = UNDEFINED, .owner = owner, .size = name.size, .text = name.text};
 }
 
-struct value gm_jj_defined(struct machine *m, struct value v)
+struct value gm_jj_defined_require(struct machine *m, struct value v)
 {
     if (v.kind != UNDEFINED)
         return v;
@@ -32,14 +32,14 @@ struct value gm_jj_defined(struct machine *m, struct value v)
 
 struct value gm_jj_string(struct machine *m, struct value v)
 {
-    if (gm_jj_defined(m, v).kind != STRING)
+    if (gm_jj_defined_require(m, v).kind != STRING)
         gm_jj_raise(m, "expected a string, not '%s'", gm_jj_type_name(v));
     return v;
 }
 
 int64_t gm_jj_integer(struct machine *m, struct value v)
 {
-    if (!gm_jj_is_integer(gm_jj_defined(m, v)))
+    if (!gm_jj_is_integer(gm_jj_defined_require(m, v)))
         gm_jj_raise(m, "expected an integer, not '%s'", gm_jj_type_name(v));
     return v.integer;
 }
@@ -73,8 +73,8 @@ bool gm_jj_is_hashable(struct machine *m, struct value key)
     if (key.kind != TUPLE)
         return key.kind < LIST;
     size_t i = 0;
-    gm_jj_descend(m);
-    gm_jj_charge(m, key.size);
+    gm_jj_depth_enter(m);
+    gm_jj_steps_charge(m, key.size);
     while (i < key.size && gm_jj_is_hashable(m, key.items[i]))
         i++;
     m->depth--;
@@ -87,10 +87,10 @@ static void require_hashable(struct machine *m, struct value key)
         gm_jj_raise(m, "unhashable type: '%s'", gm_jj_type_name(key));
 }
 
-static struct value *pair_of(struct machine *m, const struct dict *dict, struct value key)
+static struct value *dict_pair_find(struct machine *m, const struct dict *dict, struct value key)
 {
     require_hashable(m, key);
-    gm_jj_charge(m, dict->count / 2);
+    gm_jj_steps_charge(m, dict->count / 2);
     for (size_t i = 0; i < dict->count; i++) {
         struct value *pair = &dict->pairs[2 * i];
         if ((key.kind != STRING || pair->size == key.size) && gm_jj_equal(m, *pair, key))
@@ -108,7 +108,7 @@ struct value gm_jj_dict(struct machine *m, enum kind kind, size_t capacity)
 
 void gm_jj_dict_set(struct machine *m, struct dict *dict, struct value key, struct value value)
 {
-    struct value *pair = pair_of(m, dict, key);
+    struct value *pair = dict_pair_find(m, dict, key);
     if (!pair) {
         if (dict->count == dict->capacity) {
             dict->capacity = 2 * dict->capacity + 4;
@@ -129,7 +129,7 @@ static void report_read(struct machine *m, const struct dict *dict, const char *
 
 struct value gm_jj_dict_get(struct machine *m, const struct dict *dict, struct value key)
 {
-    const struct value *pair = pair_of(m, dict, key);
+    const struct value *pair = dict_pair_find(m, dict, key);
     if (!pair)
         return NOTHING;
     report_read(m, dict, pair[0].text);
@@ -154,10 +154,10 @@ static int order_numbers(struct machine *m, struct value a, struct value b)
     return (x > y) - (x < y);
 }
 
-static size_t common_items(struct machine *m, struct value a, struct value b)
+static size_t equal_prefix_length(struct machine *m, struct value a, struct value b)
 {
     size_t i = 0;
-    gm_jj_descend(m);
+    gm_jj_depth_enter(m);
     while (i < a.size && i < b.size && gm_jj_equal(m, a.items[i], b.items[i]))
         i++;
     m->depth--;
@@ -167,9 +167,9 @@ static size_t common_items(struct machine *m, struct value a, struct value b)
 static bool dicts_equal(struct machine *m, const struct dict *a, const struct dict *b)
 {
     bool equal = a->count == b->count;
-    gm_jj_descend(m);
+    gm_jj_depth_enter(m);
     for (size_t i = 0; equal && a != b && i < a->count; i++) {
-        const struct value *pair = pair_of(m, b, a->pairs[2 * i]);
+        const struct value *pair = dict_pair_find(m, b, a->pairs[2 * i]);
         equal = pair && gm_jj_equal(m, a->pairs[2 * i + 1], pair[1]);
     }
     m->depth--;
@@ -178,7 +178,7 @@ static bool dicts_equal(struct machine *m, const struct dict *a, const struct di
 
 bool gm_jj_equal(struct machine *m, struct value a, struct value b)
 {
-    gm_jj_charge(m, 1);
+    gm_jj_steps_charge(m, 1);
     if (gm_jj_is_number(a) && gm_jj_is_number(b))
         return order_numbers(m, a, b) == 0;
     if (a.kind != b.kind)
@@ -188,11 +188,11 @@ bool gm_jj_equal(struct machine *m, struct value a, struct value b)
     case NONE:
         return true;
     case STRING:
-        gm_jj_charge(m, a.size == b.size ? a.size / BYTES_PER_STEP : 0);
+        gm_jj_steps_charge(m, a.size == b.size ? a.size / BYTES_PER_STEP : 0);
         return gm_jj_same_text(a, b);
     case LIST:
     case TUPLE:
-        return a.size == b.size && common_items(m, a, b) == a.size;
+        return a.size == b.size && equal_prefix_length(m, a, b) == a.size;
     case DICT:
         return dicts_equal(m, a.dict, b.dict);
     case RANGE:
@@ -206,8 +206,9 @@ bool gm_jj_equal(struct machine *m, struct value a, struct value b)
 
 int gm_jj_order(struct machine *m, struct value a, struct value b)
 {
-    gm_jj_charge(m, 1);
-    if (gm_jj_is_number(gm_jj_defined(m, a)) && gm_jj_is_number(gm_jj_defined(m, b)))
+    gm_jj_steps_charge(m, 1);
+    if (gm_jj_is_number(gm_jj_defined_require(m, a)) &&
+        gm_jj_is_number(gm_jj_defined_require(m, b)))
         return order_numbers(m, a, b);
     if (a.kind == VIEW && b.kind == VIEW)
         gm_jj_refuse(m, "comparing a dict view with another");
@@ -216,11 +217,11 @@ int gm_jj_order(struct machine *m, struct value a, struct value b)
     size_t shorter = a.size < b.size ? a.size : b.size;
     int order = 0;
     if (a.kind == STRING) { /* UTF-8 sorts as its code points do */
-        gm_jj_charge(m, shorter / BYTES_PER_STEP);
+        gm_jj_steps_charge(m, shorter / BYTES_PER_STEP);
         order = memcmp(a.text, b.text, shorter);
     } else {
-        size_t i = common_items(m, a, b);
-        gm_jj_descend(m);
+        size_t i = equal_prefix_length(m, a, b);
+        gm_jj_depth_enter(m);
         order = i < shorter ? gm_jj_order(m, a.items[i], b.items[i]) : 0;
         m->depth--;
     }
@@ -253,10 +254,10 @@ bool gm_jj_contains(struct machine *m, struct value container, struct value item
     if (container.kind == STRING)
         return gm_jj_find(m, container, gm_jj_string(m, item), LEFT) >= 0;
     if (container.kind == DICT)
-        return pair_of(m, container.dict, item) != NULL;
+        return dict_pair_find(m, container.dict, item) != NULL;
     if (container.kind == VIEW && container.of_keys)
         require_hashable(m, item);
-    struct value list = gm_jj_some_items(m, container);
+    struct value list = gm_jj_items_partial(m, container);
     for (size_t i = 0; i < list.size; i++)
         if (gm_jj_equal(m, list.items[i], item))
             return true;
@@ -292,7 +293,7 @@ struct value gm_jj_generator(struct machine *m, struct value list)
 
 struct value gm_jj_items(struct machine *m, struct value v)
 {
-    size_t mark = gm_jj_mark(m);
+    size_t mark = gm_jj_stack_mark(m);
     switch (v.kind) {
     case LIST:
     case TUPLE:
@@ -303,14 +304,14 @@ struct value gm_jj_items(struct machine *m, struct value v)
         struct value rest = v.generator->rest;
         if (rest.kind == MISSING)
             gm_jj_refuse(m, "going on with a generator that is partly consumed");
-        v.generator->rest = gm_jj_take(m, mark, LIST);
+        v.generator->rest = gm_jj_stack_take(m, mark, LIST);
         return rest;
     }
     case STRING:
         gm_jj_check_sequence(m, v);
         for (size_t at = 0, width; at < v.size; at += width) {
             uint32_t code;
-            width = gm_jj_read(v, at, &code);
+            width = gm_jj_char_decode(v, at, &code);
             gm_jj_push(m, SPAN(v.text + at, width));
         }
         break;
@@ -327,10 +328,10 @@ struct value gm_jj_items(struct machine *m, struct value v)
     default:
         gm_jj_raise(m, "'%s' object is not iterable", gm_jj_type_name(v));
     }
-    return gm_jj_take(m, mark, LIST);
+    return gm_jj_stack_take(m, mark, LIST);
 }
 
-struct value gm_jj_some_items(struct machine *m, struct value v)
+struct value gm_jj_items_partial(struct machine *m, struct value v)
 {
     struct value list = gm_jj_items(m, v);
     if (v.kind == GENERATOR && list.size > 0)

@@ -112,13 +112,13 @@ void *gm_jj_alloc(struct machine *m, size_t size_bytes);
 struct value gm_jj_append(struct machine *m, struct value a, struct value b);
 
 void gm_jj_put(struct machine *m, const void *data, size_t size_bytes);
-/* Pops everything pushed onto the stack since `mark` (from gm_jj_mark), and returns it as a string,
-   list, tuple or view. */
-struct value gm_jj_take(struct machine *m, size_t mark, enum kind kind);
+/* Pops everything pushed onto the stack since `mark` (from gm_jj_stack_mark), and returns it as a
+   string, list, tuple or view. */
+struct value gm_jj_stack_take(struct machine *m, size_t mark, enum kind kind);
 
 enum { MAX_DEPTH = 1000, BYTES_PER_STEP = 8 };
 
-static inline void gm_jj_charge(struct machine *m, size_t steps)
+static inline void gm_jj_steps_charge(struct machine *m, size_t steps)
 {
     m->steps_left -= (int64_t)steps;
     if (m->steps_left < 0)
@@ -127,9 +127,9 @@ static inline void gm_jj_charge(struct machine *m, size_t steps)
 
 /* Enters one level of recursion, and enforces the depth limit. The caller leaves with
    m->depth--. */
-static inline void gm_jj_descend(struct machine *m)
+static inline void gm_jj_depth_enter(struct machine *m)
 {
-    gm_jj_charge(m, 1);
+    gm_jj_steps_charge(m, 1);
     if (++m->depth > MAX_DEPTH)
         gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on nesting");
 }
@@ -140,7 +140,7 @@ static inline bool gm_jj_is_strict(const struct machine *m)
     return m->out && m->out->strict;
 }
 
-static inline size_t gm_jj_mark(const struct machine *m)
+static inline size_t gm_jj_stack_mark(const struct machine *m)
 {
     return m->stack.size_bytes;
 }
@@ -177,7 +177,7 @@ static inline bool gm_jj_is_number(struct value v)
 }
 
 /* Whether an argument was given and is not None. */
-static inline bool gm_jj_given(struct value v)
+static inline bool gm_jj_is_given(struct value v)
 {
     return v.kind != MISSING && v.kind != NONE;
 }
@@ -196,7 +196,7 @@ static inline bool gm_jj_spells(struct value string, const char *word)
 const char *gm_jj_type_name(struct value v);
 struct value gm_jj_undefined(enum kind owner, struct value name);
 /* These check a value's type, and raise Python's error if it is undefined or of another type. */
-struct value gm_jj_defined(struct machine *m, struct value v);
+struct value gm_jj_defined_require(struct machine *m, struct value v);
 struct value gm_jj_string(struct machine *m, struct value v);
 int64_t gm_jj_integer(struct machine *m, struct value v);
 double gm_jj_real(struct machine *m, struct value v);
@@ -210,7 +210,7 @@ size_t gm_jj_length(struct machine *m, struct value v);
 /* Returns the items that iterating over `v` gives, as a list. A generator is exhausted. */
 struct value gm_jj_items(struct machine *m, struct value v);
 /* Like gm_jj_items, for a caller that may stop early. A generator is then unusable afterwards. */
-struct value gm_jj_some_items(struct machine *m, struct value v);
+struct value gm_jj_items_partial(struct machine *m, struct value v);
 /* Returns an item of a list, tuple or range. */
 struct value gm_jj_at(struct value sequence, size_t index);
 struct value gm_jj_generator(struct machine *m, struct value list);
@@ -258,7 +258,7 @@ struct value gm_jj_slice(struct machine *m, struct value v, const struct value b
 void gm_jj_print(struct machine *m, struct value v); /* Writes Python's str(v) to the stack. */
 struct value gm_jj_str(struct machine *m, struct value v);
 struct value gm_jj_escape(struct machine *m, struct value v);
-struct value gm_jj_percent(struct machine *m, struct value format, struct value arguments);
+struct value gm_jj_percent_format(struct machine *m, struct value format, struct value arguments);
 
 /* ---- strings.c ---- */
 
@@ -266,10 +266,10 @@ enum side { LEFT = 1, RIGHT = 2, BOTH = 3 };
 enum casing { LOWER, UPPER, CAPITALIZE, TITLE_METHOD, TITLE_FILTER };
 
 /* Decodes the character at a byte offset, and returns its length in bytes. */
-size_t gm_jj_read(struct value string, size_t offset, uint32_t *code);
+size_t gm_jj_char_decode(struct value string, size_t offset, uint32_t *code);
 void gm_jj_put_char(struct machine *m, uint32_t code);
 size_t gm_jj_char_count(struct machine *m, struct value string);
-struct value gm_jj_chars(struct machine *m, struct value string, size_t begin, size_t end);
+struct value gm_jj_substring(struct machine *m, struct value string, size_t begin, size_t end);
 /* Returns the byte offset of the first match of `part`, searching from the given side, or -1. */
 int64_t gm_jj_find(struct machine *m, struct value string, struct value part, enum side from);
 /* Strips the characters in `chars`, or whitespace if `chars` is not given. */
@@ -278,7 +278,7 @@ struct value gm_jj_strip(struct machine *m, struct value string, struct value ch
 struct value gm_jj_recase(struct machine *m, struct value string, enum casing casing);
 struct value gm_jj_replace(struct machine *m, struct value string, struct value old,
                            struct value new, struct value count);
-struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends);
+struct value gm_jj_lines_split(struct machine *m, struct value string, bool keep_ends);
 
 /* ---- builtins.c: filters, tests, methods and global functions ---- */
 
@@ -336,7 +336,7 @@ struct value gm_jj_check_condition(struct machine *m, struct value v);
 
 /* Converts the caller's JSON variables to values. It also sets the machine's limits from their
    size, and initializes its stack. */
-struct value gm_jj_variables(struct machine *m, const json_t *object);
+struct value gm_jj_variables_import(struct machine *m, const json_t *object);
 
 /* ---- render.c ---- */
 

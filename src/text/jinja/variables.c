@@ -8,7 +8,7 @@ struct importer {
     uint64_t longest; /* the most items in any list or dict */
 };
 
-static struct value import(struct importer *im, const json_t *json);
+static struct value value_from_json(struct importer *im, const json_t *json);
 
 static struct value import_container(struct importer *im, const json_t *json)
 {
@@ -17,14 +17,14 @@ static struct value import_container(struct importer *im, const json_t *json)
     if (json_is_array(json)) {
         struct value *items = gm_jj_alloc(im->m, count * sizeof *items);
         for (size_t i = 0; i < count; i++)
-            items[i] = import(im, json_array_get(json, i));
+            items[i] = value_from_json(im, json_array_get(json, i));
         return (struct value){.kind = LIST, .size = (uint32_t)count, .items = items};
     }
     struct value v = gm_jj_dict(im->m, DICT, count), *pair = v.dict->pairs;
     json_t *object = (json_t *)json; /* Casting const away is safe, as the iterators only read. */
     for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
         *pair++ = SPAN(json_object_iter_key(at), json_object_iter_key_len(at));
-        *pair++ = import(im, json_object_iter_value(at));
+        *pair++ = value_from_json(im, json_object_iter_value(at));
         im->size_bytes += json_object_iter_key_len(at);
     }
     v.dict->count = count;
@@ -33,7 +33,7 @@ static struct value import_container(struct importer *im, const json_t *json)
 }
 
 /* Converts a JSON value. Strings are not copied, and point into Jansson's memory. */
-static struct value import(struct importer *im, const json_t *json)
+static struct value value_from_json(struct importer *im, const json_t *json)
 {
     im->size_bytes += 32 + json_string_length(json);
     if (im->size_bytes > 1 << 30)
@@ -45,7 +45,7 @@ static struct value import(struct importer *im, const json_t *json)
                                   : INT_OF(json_integer_value(json));
     if (!json_is_array(json) && !json_is_object(json))
         return json_is_null(json) ? NONE_VALUE : BOOL_OF(json_is_true(json));
-    gm_jj_descend(im->m);
+    gm_jj_depth_enter(im->m);
     struct value v = import_container(im, json);
     im->m->depth--;
     return v;
@@ -67,13 +67,13 @@ static void set_limits(struct importer *im)
     gm_buf_init(&im->m->stack, (size_t)at_most((8 << 20) + 32 * size, INT32_MAX));
 }
 
-struct value gm_jj_variables(struct machine *m, const json_t *object)
+struct value gm_jj_variables_import(struct machine *m, const json_t *object)
 {
     struct importer im = {.m = m};
     if (!json_is_object(object))
         gm_jj_raise(m, "the template's variables are not an object");
     m->steps_left = m->bytes_left = INT32_MAX;
-    struct value variables = import(&im, object);
+    struct value variables = value_from_json(&im, object);
     set_limits(&im);
     return variables;
 }

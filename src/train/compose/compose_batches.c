@@ -18,7 +18,7 @@ enum {
     ESTIMATE_SAMPLES = 4096,
 };
 
-static uint32_t sides_of(const struct gm_job *job)
+static uint32_t sequences_per_sample(const struct gm_job *job)
 {
     return job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
 }
@@ -35,7 +35,7 @@ static enum gm_status costs_measure(const struct gm_composed *composed,
     enum { LENGTH = 128, TOKENS = 4 * LENGTH, HEAD = GM_PACKED_BLOCK, REPEATS = TOKENS / 2 };
     const struct gm_dpo dpo = {composed->job->beta, gm_job_has_reference_copy(composed->job),
                                false};
-    const uint32_t pairs = sides_of(composed->job) - 1;
+    const uint32_t pairs = sequences_per_sample(composed->job) - 1;
     /* The last shape measures what prefix sharing saves. Its head has as many positions as the
        first shape's. */
     const struct gm_packed_shape shapes[] = {{4, LENGTH, HEAD, pairs, 1, 0},
@@ -68,7 +68,7 @@ static struct gm_batching_request request_make(const struct gm_job *job,
     const struct gm_job_train *train = &job->train;
     return (struct gm_batching_request){.sizes = sizes,
                                         .count = (uint32_t)gm_u64_min(count, UINT32_MAX),
-                                        .pairs = sides_of(job) == 2,
+                                        .pairs = sequences_per_sample(job) == 2,
                                         .batch = (uint32_t)train->batch,
                                         .shards = (uint32_t)train->shards,
                                         .shards_max = train->shards_open ? GM_DILOCO_SHARDS_MAX
@@ -79,8 +79,9 @@ static struct gm_batching_request request_make(const struct gm_job *job,
                                         .shares_prefixes = traits->shares_prefixes};
 }
 
-struct gm_batching_request gm_compose_request(const struct gm_job *job,
-                                              const struct gm_sample_size *sizes, uint64_t count)
+struct gm_batching_request gm_compose_batching_request(const struct gm_job *job,
+                                                       const struct gm_sample_size *sizes,
+                                                       uint64_t count)
 {
     return request_make(job, job->traits, sizes, count);
 }
@@ -90,14 +91,14 @@ struct gm_batching_request gm_compose_request(const struct gm_job *job,
 static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_buf *sizes)
 {
     const struct gm_job *job = composed->job;
-    const struct gm_batching_request request = gm_compose_request(
+    const struct gm_batching_request request = gm_compose_batching_request(
         job, (const void *)sizes->data, sizes->size_bytes / sizeof(struct gm_sample_size));
     if (!job->train.seq_open)
         return job->train.seq;
     const uint32_t context = (uint32_t)gm_job_batched_seq(composed->model, UINT32_MAX);
     /* For DPO's pairs, the length limit also counts the last target token. */
-    return gm_job_batched_seq(composed->model,
-                              (uint64_t)gm_batching_seq_whole(&request, context) + request.pairs);
+    return gm_job_batched_seq(
+        composed->model, (uint64_t)gm_batching_seq_untruncated(&request, context) + request.pairs);
 }
 
 /* ---- samples ---- */
@@ -124,9 +125,9 @@ static enum gm_status seq_complete(struct gm_composed *out, struct gm_error *err
     return status;
 }
 
-static enum gm_status source_cut(struct gm_composed *out, const char *pattern,
-                                 const struct gm_documents *documents, struct source *source,
-                                 struct gm_error *err)
+static enum gm_status source_samples_make(struct gm_composed *out, const char *pattern,
+                                          const struct gm_documents *documents,
+                                          struct source *source, struct gm_error *err)
 {
     struct gm_samples *samples = &source->samples;
     GM_TRY(gm_documents_cut(documents, out->job->train.seq, pattern, &out->text, samples, err));
@@ -134,7 +135,7 @@ static enum gm_status source_cut(struct gm_composed *out, const char *pattern,
     samples->lengths_only = out->job->source.lengths_only;
     if (gm_samples_count(samples) > INT32_MAX)
         return gm_error_set(err, GM_LIMIT, "at most 2^31 - 1 samples can be packed");
-    source->count = (uint32_t)gm_samples_count(samples) / sides_of(out->job);
+    source->count = (uint32_t)gm_samples_count(samples) / sequences_per_sample(out->job);
     source->numbers = gm_mem_new(source->count, sizeof *source->numbers);
     if (source->numbers == NULL)
         return gm_error_no_memory_for(err, "packing the samples");
@@ -165,7 +166,8 @@ static enum gm_status training_place(struct gm_composed *out, const struct gm_sa
                                      uint32_t count, struct gm_error *err)
 {
     struct gm_batching *plan = &out->batches.training;
-    struct gm_batching_request request = gm_compose_request(out->job, out->batches.sizes, count);
+    struct gm_batching_request request =
+        gm_compose_batching_request(out->job, out->batches.sizes, count);
     request.costs = out->batches.costs;
     GM_TRY(gm_batching_choose(&request, plan, err));
     const uint64_t room = gm_packed_x_words(&plan->shape) * plan->shards * plan->steps;
@@ -179,9 +181,10 @@ static enum gm_status training_pack(struct gm_composed *out, const struct source
                                     uint32_t count, struct gm_error *err)
 {
     struct gm_job_batches *batches = &out->batches;
-    const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), source->numbers,
-                                            count};
-    const struct gm_batching_request request = gm_compose_request(out->job, batches->sizes, count);
+    const struct gm_sample_choice choice = {&source->samples, sequences_per_sample(out->job),
+                                            source->numbers, count};
+    const struct gm_batching_request request =
+        gm_compose_batching_request(out->job, batches->sizes, count);
     assert(choice.numbers != NULL);
     GM_TRY(gm_sample_choice_measure(&choice, batches->sizes, err));
     batches->seq = out->job->train.seq;
@@ -222,7 +225,7 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
         return GM_OK;
     const struct source *source = files->count > 0 ? files : training;
     const struct gm_sample_choice held = {
-        &source->samples, sides_of(out->job),
+        &source->samples, sequences_per_sample(out->job),
         source->numbers + source->count - batches->validation_count, batches->validation_count};
     return gm_compose_evaluation_pack(out, &held, validation, err);
 }
@@ -234,9 +237,10 @@ enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_
     struct source training = {0}, files = {0};
     GM_TRY(seq_complete(out, err));
     enum gm_status status =
-        source_cut(out, training_pattern, &out->documents->training, &training, err);
+        source_samples_make(out, training_pattern, &out->documents->training, &training, err);
     if (status == GM_OK && validation_pattern != NULL)
-        status = source_cut(out, validation_pattern, &out->documents->validation, &files, err);
+        status =
+            source_samples_make(out, validation_pattern, &out->documents->validation, &files, err);
     if (status == GM_OK)
         status = sources_pack(out, &training, &files, validation, err);
     source_fini(&training);
@@ -282,7 +286,7 @@ void gm_compose_batches_apply(struct gm_composed *out)
 
 /* Truncates the sample sizes to `seq`, and subsamples them in place: the longest stays, and evenly
    spaced others. Returns how many stay; `all_count` gets how many they represent. */
-static uint32_t sizes_thin(struct gm_buf *buffer, uint32_t seq, uint64_t *all_count)
+static uint32_t sizes_subsample(struct gm_buf *buffer, uint32_t seq, uint64_t *all_count)
 {
     struct gm_sample_size *sizes = (void *)buffer->data, longest = {0};
     const uint64_t count = buffer->size_bytes / sizeof *sizes,
@@ -290,7 +294,7 @@ static uint32_t sizes_thin(struct gm_buf *buffer, uint32_t seq, uint64_t *all_co
     uint32_t kept = 0;
     *all_count = 0;
     for (uint64_t i = 0; i < count; i++) {
-        const struct gm_sample_size size = gm_sample_size_cut(sizes[i], seq);
+        const struct gm_sample_size size = gm_sample_size_truncate(sizes[i], seq);
         if (size.targets == 0)
             continue;
         longest = size.tokens > longest.tokens ? size : longest;
@@ -309,7 +313,7 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
     /* The warning recommends the latest version, so the samples are packed by its rules. */
     const struct gm_job_traits *latest = gm_job_traits_get(gm_job_version_latest);
     uint64_t all_count;
-    const uint32_t count = sizes_thin(sizes, (uint32_t)seq_choose(out, sizes), &all_count);
+    const uint32_t count = sizes_subsample(sizes, (uint32_t)seq_choose(out, sizes), &all_count);
     struct gm_batching_request request =
         request_make(job, latest, (const void *)sizes->data, count);
     struct gm_batching packed;
@@ -322,7 +326,7 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
     const struct gm_batching row = {
         .steps = 1,
         .shards = 1,
-        .shape = {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
+        .shape = {.rows = sequences_per_sample(job), .length = (uint32_t)job->train.seq}};
     /* Truncation is assumed to remove target tokens first, so `all_count` misses some multi-turn
        conversations. Without "packing", there are at least as many samples as rows. */
     const uint64_t rows = out->dataset.fields[0].desc.dims[0];

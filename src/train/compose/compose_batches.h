@@ -16,8 +16,9 @@ enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_
 void gm_compose_batches_apply(struct gm_composed *out);
 
 /* Returns the job's request to the sample packer for these samples. Its costs are not set. */
-struct gm_batching_request gm_compose_request(const struct gm_job *job,
-                                              const struct gm_sample_size *sizes, uint64_t count);
+struct gm_batching_request gm_compose_batching_request(const struct gm_job *job,
+                                                       const struct gm_sample_size *sizes,
+                                                       uint64_t count);
 /* Assigns the samples to rows, which completes the shape in `batching`. Unless `choice` is NULL, it
    also writes the packed steps to `out`. */
 enum gm_status gm_compose_steps_place(const struct gm_sample_choice *choice,

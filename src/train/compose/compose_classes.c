@@ -12,7 +12,7 @@ __extension__ typedef unsigned __int128 wide;
 
 /* Returns the most FLOPs at which prefix sharing is worthwhile, for work that costs `flops` without
    it. */
-static wide sharing_limit(wide flops)
+static wide sharing_flops_max(wide flops)
 {
     return flops * (100 - GM_SHARING_PERCENT) / 100;
 }
@@ -55,7 +55,7 @@ static struct gm_grpo_sizes sizes_measure(const struct gm_composed *composed)
         tokens += prompt.count;
         sizes.prompt_mean = (uint32_t)(tokens / (i + 1));
         sizes.prompt_common =
-            gm_grpo_common_count(first, sizes.prompt_common, prompt.tokens, prompt.count);
+            gm_grpo_common_prefix_length(first, sizes.prompt_common, prompt.tokens, prompt.count);
     }
     return sizes;
 }
@@ -100,7 +100,7 @@ static enum gm_status shape_try(struct gm_composed *out, const struct gm_grpo_sh
         (uint32_t)gm_u64_min(gm_feed_shards_max(recipe, plain, program), shards_fitting(recipe));
     if (entry->shards_max == 0 ||
         gm_program_flops(program) >
-            sharing_limit((wide)gm_program_flops(plain) * shape->tokens / task_tokens)) {
+            sharing_flops_max((wide)gm_program_flops(plain) * shape->tokens / task_tokens)) {
         gm_program_free(program);
         *entry = (struct gm_length_class){.shards_max = 0};
         out->programs.classes[--recipe->class_count] = NULL;
@@ -148,7 +148,7 @@ static uint32_t lengths_list(uint32_t shortest_prompt, uint32_t seq, bool coarse
     return count;
 }
 
-static enum gm_status check_classes_add(struct gm_composed *out, struct gm_error *err)
+static enum gm_status rollout_classes_add(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     const struct gm_prompt_split *split = &out->prompts->split;
@@ -182,7 +182,7 @@ enum gm_status gm_compose_classes(struct gm_composed *out, struct gm_error *err)
     if (!out->job->grpo.only_answers)
         GM_TRY(update_classes_add(out, err));
     return out->recipe.fed && gm_feed_task_rows(&out->recipe) <= CHECK_ROWS_MAX
-               ? check_classes_add(out, err)
+               ? rollout_classes_add(out, err)
                : GM_OK;
 }
 
@@ -195,7 +195,8 @@ static enum gm_status class_choose(const struct gm_composed *composed,
                                    struct gm_error *err)
 {
     const uint32_t plain_count = feed->shard_count;
-    wide least = sharing_limit((wide)gm_program_flops(composed->programs.gradient) * plain_count);
+    wide least =
+        sharing_flops_max((wide)gm_program_flops(composed->programs.gradient) * plain_count);
     for (uint32_t i = 0; i < composed->recipe.class_count; i++) {
         const struct gm_length_class *entry = &composed->recipe.classes[i];
         uint32_t count = 0;

@@ -231,7 +231,7 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
 
 /* Adds the validation files' blobs to the job's list, with a reference to each. A blob that is
    already listed is skipped. */
-static enum gm_status validation_hold(struct gm_composed *out, struct gm_error *err)
+static enum gm_status validation_blobs_add(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_dataset *dataset = &out->dataset;
     for (uint32_t i = 0; i < dataset->field_count && dataset->validation[i].desc.rank > 0; i++) {
@@ -251,11 +251,11 @@ static enum gm_status blobs_list(struct gm_composed *out, struct gm_error *err)
 {
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
         GM_TRY(gm_composed_blob_add(out, &out->dataset.fields[i].root, err));
-    return validation_hold(out, err);
+    return validation_blobs_add(out, err);
 }
 
-static enum gm_status tail_compare(struct gm_composed *out, const struct gm_samples *samples,
-                                   uint64_t count, struct gm_error *err)
+static enum gm_status held_out_tail_check(struct gm_composed *out, const struct gm_samples *samples,
+                                          uint64_t count, struct gm_error *err)
 {
     bool differs;
     GM_TRY(gm_held_out_differs(samples, count, &differs, err));
@@ -275,7 +275,7 @@ static enum gm_status rows_hold_out(struct gm_composed *out, const bool *held, s
                    ? gm_held_out_move(&out->dataset, held, err)
                    : gm_held_out_draw(&out->dataset, count, job->train.seed, err);
     if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
-        return tail_compare(out, &(struct gm_samples){.data = out->dataset}, count, err);
+        return held_out_tail_check(out, &(struct gm_samples){.data = out->dataset}, count, err);
     return GM_OK;
 }
 
@@ -313,7 +313,7 @@ static enum gm_status rows_import(struct gm_composed *out, const struct paths *p
                                                .count = count,
                                                .end = digests.size_bytes / sizeof(uint64_t)};
     if (status == GM_OK && out->text.joined)
-        status = gm_compose_joined_compare(out, &documents, err);
+        status = gm_compose_joined_repeats_check(out, &documents, err);
     gm_buf_fini(&digests);
     return status;
 }
@@ -329,7 +329,7 @@ static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samp
     if (held_count == count)
         return gm_split_make(count, held_count, 1, &(struct gm_split){0}, err);
     if (held_count > 0 && out->job->data.held_out == GM_HELD_OUT_TAIL)
-        GM_TRY(tail_compare(out, samples, held_count, err));
+        GM_TRY(held_out_tail_check(out, samples, held_count, err));
     for (uint64_t i = 0, first; i < count; i++) {
         out->text.packed += !held[i];
         out->text.packed_tokens += held[i] ? 0 : gm_samples_place(samples, i, &first);
@@ -465,7 +465,7 @@ static enum gm_status files_split(const struct gm_composed *out, struct gm_split
 }
 
 /* Explains why the job has too few samples for a batch. The cause may be that many were dropped. */
-static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
+static enum gm_status too_few_samples_explain(const struct gm_composed *out, struct gm_error *err)
 {
     if (out->job->data.packing)
         return gm_json_fail(out->job->doc, "train.batch", GM_INVALID, err,
@@ -525,10 +525,11 @@ enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err)
     if (job->train.batch_open && job->train.shards == 1 && samples > 0 &&
         samples <= job->train.batch)
         batch_shrink(job, samples, apart || job->data.packing);
-    const uint64_t held_count = out->dataset.field_count == 1 ? gm_compose_held_wanted(job, samples)
-                                                              : out->split.held_count;
+    const uint64_t held_count = out->dataset.field_count == 1
+                                    ? gm_compose_holdout_count(job, samples)
+                                    : out->split.held_count;
     if (gm_split_make(samples, apart ? 0 : held_count, job->train.batch, &split, err) != GM_OK)
-        return fewness_explain(out, err);
+        return too_few_samples_explain(out, err);
     if (apart)
         GM_TRY(files_split(out, &split, err));
     gm_job_complete(job, split.train_count);

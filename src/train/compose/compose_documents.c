@@ -59,8 +59,8 @@ void gm_job_documents_release(struct gm_job_documents *documents)
 }
 
 /* The text is read again only if nearly all of the first documents are dropped or held out. */
-enum gm_status gm_composed_shown_read(const struct gm_composed *composed,
-                                      const struct gm_dataset **out, struct gm_error *err)
+enum gm_status gm_composed_preview_read(const struct gm_composed *composed,
+                                        const struct gm_dataset **out, struct gm_error *err)
 {
     struct gm_dataset *stored = &composed->documents->training.data;
     struct gm_documents again = {.kept_documents = UINT64_MAX};
@@ -87,8 +87,8 @@ enum gm_status gm_composed_shown_read(const struct gm_composed *composed,
 struct gm_seq_loss gm_composed_seq_loss(const struct gm_composed *composed, uint64_t seq)
 {
     struct gm_text_facts facts = composed->documents->facts;
-    (void)gm_documents_count(&composed->documents->training, seq, &facts);
-    (void)gm_documents_count(&composed->documents->validation, seq, &facts);
+    (void)gm_documents_truncations_count(&composed->documents->training, seq, &facts);
+    (void)gm_documents_truncations_count(&composed->documents->validation, seq, &facts);
     return (struct gm_seq_loss){facts.cut, facts.dropped, facts.documents};
 }
 

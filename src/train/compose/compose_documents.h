@@ -21,9 +21,9 @@ void gm_job_documents_release(struct gm_job_documents *documents); /* NULL is al
 
 /* Gets a dataset of tokens that includes the samples which the dry run shows (`batches.shown`). It
    reads the text again if too few tokens were kept. */
-enum gm_status gm_composed_shown_read(const struct gm_composed *composed,
-                                      const struct gm_dataset **out,
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_composed_preview_read(const struct gm_composed *composed,
+                                        const struct gm_dataset **out,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* How many of the records a sequence length would truncate, and how many it would drop. */
 struct gm_seq_loss {

@@ -17,8 +17,8 @@ enum { SHARD_TOKENS = 1024 };
 /* By default, training generates at least this many times as many batches as its evaluations. */
 enum { TRAINING_TIMES = 5 };
 
-static enum gm_status speech_open(const struct gm_composed *composed, struct gm_token_io *out,
-                                  struct gm_error *err)
+static enum gm_status token_io_open(const struct gm_composed *composed, struct gm_token_io *out,
+                                    struct gm_error *err)
 {
     const struct gm_job *job = composed->job;
     const enum gm_status status =
@@ -27,7 +27,7 @@ static enum gm_status speech_open(const struct gm_composed *composed, struct gm_
     return status == GM_NOT_FOUND && job->chat_template == NULL ? GM_OK : status;
 }
 
-static enum gm_prompt_rules rules_of(const struct gm_job *job)
+static enum gm_prompt_rules prompt_rules_choose(const struct gm_job *job)
 {
     char *record = job->grpo.record != NULL ? gm_job_path(job, job->grpo.record) : NULL;
     const bool uncorrected =
@@ -38,7 +38,7 @@ static enum gm_prompt_rules rules_of(const struct gm_job *job)
                                                  : GM_PROMPTS_VERSION_1;
 }
 
-static enum gm_status lacks_find(struct gm_job_prompts *prompts, struct gm_error *err)
+static enum gm_status missing_columns_find(struct gm_job_prompts *prompts, struct gm_error *err)
 {
     const char *name;
     json_t *value, *left = json_copy(prompts->read.columns);
@@ -68,7 +68,7 @@ static enum gm_status files_read(struct gm_job_prompts *prompts,
     struct gm_prompt_options whole = *options;
     whole.subset.count = 0;
     GM_TRY(gm_prompts_read(validation, &whole, &prompts->read, err));
-    return lacks_find(prompts, err);
+    return missing_columns_find(prompts, err);
 }
 
 /* Marks the prompts that are held out. `digests` and `held` must have room for all prompts. */
@@ -143,7 +143,7 @@ static void prompting_note(struct gm_composed *out)
 
 /* Records the statistics that the dry run shows, and the end-of-turn token that the model has to
    generate. */
-static void facts_note(struct gm_composed *out)
+static void prompt_stats_record(struct gm_composed *out)
 {
     const struct gm_prompts *prompts = &out->prompts->read;
     struct gm_text_facts *facts = &out->text;
@@ -176,7 +176,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
     if (job->train.seq > most)
         return gm_json_fail(job->doc, "train.seq", GM_INVALID, err,
                             "the model answers in at most %u positions", most);
-    GM_TRY(speech_open(out, &prompts->speech, err));
+    GM_TRY(token_io_open(out, &prompts->speech, err));
     const struct gm_prompt_options options = {
         .model = out->model,
         .speech = &prompts->speech,
@@ -184,7 +184,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .subset = {job->data.sample, job->data.sample_seed},
         .defaults = gm_compose_record_defaults(job),
         .tools = {job->grpo.tools, job->grpo.tool_turns, job->grpo.result_bytes},
-        .rules = rules_of(job),
+        .rules = prompt_rules_choose(job),
         .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 3 skips such prompts",
         .rewarded = !job->grpo.only_answers,
         .takes_long = job->traits->skips_long_prompts && !job->grpo.only_answers,
@@ -201,13 +201,13 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
     gm_mem_free(validation);
     GM_TRY(status);
     GM_TRY(prompts_split(out, options.takes_long, err));
-    facts_note(out);
+    prompt_stats_record(out);
     return GM_OK;
 }
 
 /* ---- default settings ---- */
 
-static uint64_t trained_count(const struct gm_composed *composed)
+static uint64_t training_answer_count(const struct gm_composed *composed)
 {
     const struct gm_job *job = composed->job;
     return job->grpo.only_answers ? composed->prompts->split.training_count * job->grpo.answers
@@ -241,7 +241,7 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
     const json_t *said = json_object_get(job->doc->root, "train");
     const bool sharded = json_object_get(said, "shards") != NULL;
     if (job->grpo.only_answers && !sharded) /* Unused rows of a batch would be paid for too. */
-        train->batch = gm_u64_min(train->batch, trained_count(out));
+        train->batch = gm_u64_min(train->batch, training_answer_count(out));
     if (train->seq == 0)
         train->seq = gm_u64_max(2, gm_u64_min(prompts->split.longest + job->grpo.tokens,
                                               prompts->read.positions)) -
@@ -249,7 +249,7 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
     if (train->shards == 1 && !sharded)
         train->shards = shards_choose(train);
     if (job->grpo.only_answers)
-        train->steps = (trained_count(out) + train->batch - 1) / train->batch;
+        train->steps = (training_answer_count(out) + train->batch - 1) / train->batch;
     gm_job_complete(job, prompts->split.training_count * job->grpo.answers);
     if (json_object_get(said, "eval_every") == NULL)
         train->eval_every = gm_u64_max(
@@ -347,7 +347,7 @@ struct gm_rollout_schedule gm_recipe_schedule(const struct gm_recipe *recipe)
     const uint32_t every = (uint32_t)recipe->evaluate[1].position;
     struct gm_rollout_schedule schedule = {0, every,
                                            every != 0 ? (uint32_t)recipe->evaluate[1].count : 0};
-    schedule.steps = gm_rollout_steps_of(&schedule, recipe->step_count);
+    schedule.steps = gm_rollout_update_count(&schedule, recipe->step_count);
     return schedule;
 }
 
@@ -362,7 +362,7 @@ struct gm_rollout_schedule gm_composed_schedule(const struct gm_composed *compos
                                         (uint32_t)((count + train->batch - 1) / train->batch)};
 }
 
-struct gm_recipe gm_composed_evaluations(const struct gm_composed *composed)
+struct gm_recipe gm_composed_evaluation_recipe(const struct gm_composed *composed)
 {
     struct gm_recipe view = composed->recipe;
     if (composed->prompts != NULL) {
@@ -373,7 +373,8 @@ struct gm_recipe gm_composed_evaluations(const struct gm_composed *composed)
     return view;
 }
 
-uint32_t gm_composed_first_number(const struct gm_composed *composed, struct gm_rollout_batch batch)
+uint32_t gm_composed_first_answer_number(const struct gm_composed *composed,
+                                         struct gm_rollout_batch batch)
 {
     return (batch.validation > 0 ? batch.validation - 1 : batch.updates) *
            (uint32_t)composed->job->train.batch;
@@ -382,23 +383,24 @@ uint32_t gm_composed_first_number(const struct gm_composed *composed, struct gm_
 uint32_t gm_composed_answer_count(const struct gm_composed *composed, struct gm_rollout_batch batch)
 {
     const uint64_t all = batch.validation > 0 ? gm_composed_sample_counts(composed).evaluated
-                                              : trained_count(composed);
-    return (uint32_t)gm_u64_min(composed->job->train.batch,
-                                all - gm_u64_min(all, gm_composed_first_number(composed, batch)));
+                                              : training_answer_count(composed);
+    return (uint32_t)gm_u64_min(
+        composed->job->train.batch,
+        all - gm_u64_min(all, gm_composed_first_answer_number(composed, batch)));
 }
 
-uint32_t gm_composed_group(const struct gm_composed *composed, struct gm_rollout_batch batch)
+uint32_t gm_composed_group_size(const struct gm_composed *composed, struct gm_rollout_batch batch)
 {
     return batch.validation > 0 ? 1 : (uint32_t)composed->job->grpo.answers;
 }
 
-struct gm_decode_request gm_composed_request(const struct gm_composed *composed,
-                                             struct gm_rollout_batch batch, uint32_t place,
-                                             uint64_t *index)
+struct gm_decode_request gm_composed_decode_request(const struct gm_composed *composed,
+                                                    struct gm_rollout_batch batch, uint32_t place,
+                                                    uint64_t *index)
 {
     const struct gm_prompt_split *split = &composed->prompts->split;
-    const uint32_t group = gm_composed_group(composed, batch);
-    const uint32_t number = gm_composed_first_number(composed, batch) + place;
+    const uint32_t group = gm_composed_group_size(composed, batch);
+    const uint32_t number = gm_composed_first_answer_number(composed, batch) + place;
     const uint64_t at =
         batch.validation > 0
             ? split->training_count + gm_slice_sample(&composed->recipe.evaluate[0], number)

@@ -31,23 +31,23 @@ struct gm_rollout_schedule gm_recipe_schedule(const struct gm_recipe *recipe);
 /* Returns a shallow copy of any job's recipe with its evaluation schedule, for job/best.h and
    gm_graph_evaluates. A GRPO recipe lacks that schedule, because its evaluations are not tasks of
    its graph. */
-struct gm_recipe gm_composed_evaluations(const struct gm_composed *composed);
+struct gm_recipe gm_composed_evaluation_recipe(const struct gm_composed *composed);
 
 /* Returns the number of completions in a batch. The last batch of an evaluation or of a generation
    job may have fewer than the others. */
 uint32_t gm_composed_answer_count(const struct gm_composed *composed,
                                   struct gm_rollout_batch batch);
 /* Returns how many completions are generated for each of the batch's prompts. */
-uint32_t gm_composed_group(const struct gm_composed *composed, struct gm_rollout_batch batch);
+uint32_t gm_composed_group_size(const struct gm_composed *composed, struct gm_rollout_batch batch);
 /* Returns the serial number of the batch's first completion. Every evaluation uses the same
    numbers, and therefore the same random draws. */
-uint32_t gm_composed_first_number(const struct gm_composed *composed,
-                                  struct gm_rollout_batch batch);
+uint32_t gm_composed_first_answer_number(const struct gm_composed *composed,
+                                         struct gm_rollout_batch batch);
 /* Returns the decoding request for the prompt that the batch's completion `place` belongs to. It
    covers all completions of that prompt. `index` gets the prompt's index. */
-struct gm_decode_request gm_composed_request(const struct gm_composed *composed,
-                                             struct gm_rollout_batch batch, uint32_t place,
-                                             uint64_t *index);
+struct gm_decode_request gm_composed_decode_request(const struct gm_composed *composed,
+                                                    struct gm_rollout_batch batch, uint32_t place,
+                                                    uint64_t *index);
 void gm_job_prompts_release(struct gm_job_prompts *prompts); /* NULL is allowed */
 
 #endif

@@ -29,8 +29,8 @@ static enum gm_status layout_fit(const struct gm_exported *graph, const struct g
 
 /* Checks that a site's dataset has the inputs that the model reads and the targets that it
    predicts. */
-static enum gm_status site_fit(const struct gm_composed *out, const struct gm_card *card,
-                               struct gm_error *err)
+static enum gm_status site_dataset_check(const struct gm_composed *out, const struct gm_card *card,
+                                         struct gm_error *err)
 {
     if (gm_exported_of(out->model) != NULL)
         return layout_fit(gm_exported_of(out->model), card, err);
@@ -97,8 +97,8 @@ static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_ca
 
 /* Adds a site to the recipe. A duplicate is refused, since it would spend its privacy budget twice,
    and have two votes in a median. */
-static enum gm_status site_take(struct gm_recipe *recipe, const struct gm_card *card,
-                                struct gm_error *err)
+static enum gm_status site_add(struct gm_recipe *recipe, const struct gm_card *card,
+                               struct gm_error *err)
 {
     const struct gm_hash root = gm_card_root(card);
     for (uint32_t i = 0; i < recipe->site_count; i++) {
@@ -124,9 +124,9 @@ static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
         struct gm_card card;
         enum gm_status status = gm_card_parse(&card, text == NULL ? "" : text, err);
         if (status == GM_OK)
-            status = site_fit(out, &card, err);
+            status = site_dataset_check(out, &card, err);
         if (status == GM_OK)
-            status = site_take(recipe, &card, err);
+            status = site_add(recipe, &card, err);
         if (status != GM_OK)
             return gm_error_at(err, status, "data.sets: number %u", recipe->site_count + 1);
         if (recipe->site_count == 0)

@@ -25,14 +25,14 @@ enum {
    for a backward pass. */
 static const double TASK_GROWTH = 1.25;
 
-static uint32_t sides_of(const struct gm_job *job)
+static uint32_t sequences_per_sample(const struct gm_job *job)
 {
     return job->data.batched && job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
 }
 
 /* ---- the split ---- */
 
-uint64_t gm_compose_held_wanted(const struct gm_job *job, uint64_t count)
+uint64_t gm_compose_holdout_count(const struct gm_job *job, uint64_t count)
 {
     const uint64_t share = gm_split_held_out(count, job->data.validation);
     return job->traits->caps_validation && job->data.validation_open
@@ -40,10 +40,11 @@ uint64_t gm_compose_held_wanted(const struct gm_job *job, uint64_t count)
                : share;
 }
 
-static enum gm_status share_mark(const struct gm_job *job, const struct gm_split_samples *all,
-                                 bool *held, struct gm_error *err)
+static enum gm_status held_out_share_mark(const struct gm_job *job,
+                                          const struct gm_split_samples *all, bool *held,
+                                          struct gm_error *err)
 {
-    const uint64_t wanted = gm_compose_held_wanted(job, all->count);
+    const uint64_t wanted = gm_compose_holdout_count(job, all->count);
     const struct gm_repeats_draw draw = {all->digests, all->count, wanted, all->spared,
                                          job->train.seed};
     if (job->data.held_out != GM_HELD_OUT_SHUFFLED || wanted == all->count)
@@ -58,7 +59,7 @@ static enum gm_status share_mark(const struct gm_job *job, const struct gm_split
 enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_split_samples *all,
                                      bool *held, struct gm_error *err)
 {
-    GM_TRY(share_mark(out->job, all, held, err));
+    GM_TRY(held_out_share_mark(out->job, all, held, err));
     memset(held + all->count, true, all->end - all->count);
     out->split = (struct gm_job_split){.sample_count = all->end};
     for (uint64_t i = 0; i < all->count; i++)
@@ -86,7 +87,7 @@ enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_
                                        const struct gm_samples *files, bool **held,
                                        struct gm_error *err)
 {
-    const uint32_t sides = sides_of(out->job);
+    const uint32_t sides = sequences_per_sample(out->job);
     const uint64_t count = gm_samples_count(training) / sides;
     const uint64_t end = count + (files != NULL ? gm_samples_count(files) / sides : 0);
     uint64_t *digests = gm_mem_new(end, sizeof *digests);
@@ -103,9 +104,9 @@ enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_
     return status;
 }
 
-enum gm_status gm_compose_joined_compare(struct gm_composed *out,
-                                         const struct gm_split_samples *documents,
-                                         struct gm_error *err)
+enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
+                                               const struct gm_split_samples *documents,
+                                               struct gm_error *err)
 {
     struct gm_repeats repeats;
     bool *held = gm_mem_new(documents->end, sizeof *held);
@@ -132,7 +133,7 @@ enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samp
                                    const struct gm_samples *files, uint32_t *numbers,
                                    struct gm_error *err)
 {
-    const uint32_t count = (uint32_t)(gm_samples_count(training) / sides_of(out->job));
+    const uint32_t count = (uint32_t)(gm_samples_count(training) / sequences_per_sample(out->job));
     bool *held;
     const enum gm_status status = gm_compose_samples_mark(out, training, files, &held, err);
     uint32_t next[2] = {0, count - (uint32_t)out->split.held_count};
@@ -211,7 +212,7 @@ static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample
     struct gm_batching *plan = &batches->evaluation;
     choice->count = batches->evaluated_count = (uint32_t)evaluated_count(out, choice->count);
     struct gm_batching_request request =
-        gm_compose_request(out->job, batches->sizes + out->text.packed, choice->count);
+        gm_compose_batching_request(out->job, batches->sizes + out->text.packed, choice->count);
     request.batch = choice->count;
     request.shards = request.shards_max = 1;
     request.costs = batches->costs;
@@ -280,7 +281,7 @@ enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t vali
 
 /* Returns an interval that gives about `wanted` evaluations in `steps` steps, and at least `least`
    if there are enough steps. */
-static uint32_t interval_of(uint32_t steps, uint32_t wanted, uint32_t least)
+static uint32_t eval_interval_steps(uint32_t steps, uint32_t wanted, uint32_t least)
 {
     return (uint32_t)gm_u64_max(1, gm_u64_min((steps - 1) / wanted + 1, (steps - 1) / (least - 1)));
 }
@@ -297,7 +298,7 @@ void gm_compose_evaluations_space(struct gm_composed *out)
         (double)gm_program_operations(out->programs.evaluate) * gm_evaluation_task_count(recipe);
     const double affordable = round(training * COST_PERCENT / 100 / evaluation) - 1;
     const uint32_t least = recipe->patience != 0 ? STOPPING_EVALUATIONS_MIN : EVALUATIONS_MIN;
-    recipe->evaluate_every = interval_of(
+    recipe->evaluate_every = eval_interval_steps(
         recipe->step_count, (uint32_t)fmin(fmax(affordable, least), EVALUATIONS_MAX), least);
     train->eval_every = recipe->evaluate_every * gm_u64_max(1, recipe->diloco.inner_steps);
 }

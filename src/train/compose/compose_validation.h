@@ -11,7 +11,7 @@
 /* ---- the split ---- */
 
 /* Returns how many of `count` samples the job holds out for validation if none are duplicates. */
-uint64_t gm_compose_held_wanted(const struct gm_job *job, uint64_t count);
+uint64_t gm_compose_holdout_count(const struct gm_job *job, uint64_t count);
 
 /* The digests (data/repeats.h) of a job's samples. */
 struct gm_split_samples {
@@ -32,9 +32,9 @@ enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_
 /* Checks for duplicates in a job that concatenates its documents, where equal documents no longer
    give equal rows. With validation files, it counts their documents that are also trained on.
    Otherwise it warns that duplicates may lie on both sides of the split. */
-enum gm_status gm_compose_joined_compare(struct gm_composed *out,
-                                         const struct gm_split_samples *documents,
-                                         struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_compose_joined_repeats_check(struct gm_composed *out,
+                                               const struct gm_split_samples *documents,
+                                               struct gm_error *err) GM_MUST_USE;
 /* Fills `numbers` with the indexes of the training files' samples, the held-out ones last. */
 enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,
                                    const struct gm_samples *files, uint32_t *numbers,

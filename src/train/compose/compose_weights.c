@@ -26,7 +26,7 @@ struct import {
 };
 
 /* Fills a band of rows with the same random values that the init program would give. */
-static void band_draw(const struct import *import, const struct gm_tensor_band *band)
+static void band_randomize(const struct import *import, const struct gm_tensor_band *band)
 {
     const float scale = (float)import->param->scale;
     float *values = band->data;
@@ -46,7 +46,7 @@ static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, str
 {
     const struct import *import = ctx;
     if (import->weight == NULL)
-        band_draw(import, band);
+        band_randomize(import, band);
     else
         GM_TRY(gm_weight_read(import->weight, import->param->desc.dtype, band->first, band->count,
                               band->data, err));
@@ -56,7 +56,7 @@ static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, str
 
 /* Returns whether the weights are a model pulled from the Hub, and gets its name and commit. A
    pulled model's folder is named after its commit. */
-static bool published_find(const struct gm_job *job, const struct gm_weights *weights,
+static bool hub_model_find(const struct gm_job *job, const struct gm_weights *weights,
                            struct gm_hub_model *out)
 {
     const bool adapter = weights->model->base != NULL;
@@ -77,7 +77,7 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
     if (*roots == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     *count = model->param_count;
-    const bool published = weights != NULL && published_find(out->job, weights, &out->base.model);
+    const bool published = weights != NULL && hub_model_find(out->job, weights, &out->base.model);
     for (uint32_t i = 0; i < model->param_count; i++) {
         const struct gm_param *param = &model->params[i];
         (*roots)[i] = gm_blake3(param->name, strlen(param->name));
@@ -128,7 +128,7 @@ static enum gm_status reference_append(struct gm_recipe *recipe, struct gm_error
 /* Returns whether the adapter trains full copies of base parameters. All initial values must then
    come from blobs, since no init program can copy the base, and a recipe supplies all parameters or
    none. */
-static bool has_copies(const struct gm_model *model)
+static bool trains_base_copies(const struct gm_model *model)
 {
     const struct gm_param *param;
     for (uint32_t i = 0; (param = gm_adapter_target(model->base, i)) != NULL; i++) {
@@ -140,7 +140,7 @@ static bool has_copies(const struct gm_model *model)
 
 /* Warns about rounding the weights of a fine-tuned base. Fine-tuning adds only a small update,
    which rounding to a coarser grid removes. */
-static void coarseness_warn(struct gm_job *job)
+static void tuned_base_rounding_warn(struct gm_job *job)
 {
     const bool int8 = job->profile == GM_PROFILE_INT8;
     if (job->base != NULL &&
@@ -197,7 +197,7 @@ static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_ai
     if (fixed != NULL && fixed->param_count > 0)
         GM_TRY(model_put(out, fixed, outline ? NULL : *frozen, &recipe->frozen,
                          &recipe->frozen_count, err));
-    if (!from_file && (base == NULL || !has_copies(out->model)))
+    if (!from_file && (base == NULL || !trains_base_copies(out->model)))
         return GM_OK;
     const struct gm_weights *start = from_file ? *given : *frozen;
     GM_TRY(model_put(out, out->model, outline ? NULL : start, &recipe->given, &recipe->given_count,
@@ -209,7 +209,7 @@ enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim a
                                   struct gm_error *err)
 {
     struct gm_weights *frozen = NULL, *given = NULL;
-    coarseness_warn(out->job);
+    tuned_base_rounding_warn(out->job);
     const enum gm_status status = weights_import(out, aim, &frozen, &given, err);
     gm_weights_close(given);
     gm_weights_close(frozen);

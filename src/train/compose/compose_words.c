@@ -34,7 +34,7 @@ static void GM_PRINTF(2, 3) say(const struct telling *to, const char *format, ..
     to->say(to->ctx, line);
 }
 
-static const char *unit_of(const struct gm_job *job)
+static const char *sample_unit_name(const struct gm_job *job)
 {
     return job->objective == GM_OBJECTIVE_GRPO ? "prompts" : job->data.packing ? "rows" : "samples";
 }
@@ -145,7 +145,7 @@ static void evaluation_tell(const struct gm_composed *composed, const struct tel
                        "; \"eval_batches\": %" PRIu64 " in \"train\" reads all",
                        (counts.validation + batch - 1) / batch);
     say(to, "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s%s",
-        counts.evaluated, counts.validation, unit_of(composed->job), remedy);
+        counts.evaluated, counts.validation, sample_unit_name(composed->job), remedy);
 }
 
 static void rope_warn(const struct gm_composed *composed, const struct telling *to)
@@ -163,7 +163,7 @@ static void rope_warn(const struct gm_composed *composed, const struct telling *
             most, composed->text.longest);
 }
 
-static double real_batch(const struct gm_composed *composed)
+static double mean_samples_per_step(const struct gm_composed *composed)
 {
     return (double)composed->text.packed / composed->batches.training.steps;
 }
@@ -172,7 +172,8 @@ static void batch_warn(const struct gm_composed *composed, const struct telling 
 {
     const struct gm_job_train *train = &composed->job->train;
     char remedy[LINE_SIZE] = "";
-    if (!composed->job->data.batched || real_batch(composed) <= 1.1 * (double)train->batch)
+    if (!composed->job->data.batched ||
+        mean_samples_per_step(composed) <= 1.1 * (double)train->batch)
         return;
     if (composed->batches.seq_for_batch > 0)
         gm_text_append(
@@ -187,10 +188,10 @@ static void batch_warn(const struct gm_composed *composed, const struct telling 
     say(to,
         GM_WARNING "the longest sample forces larger steps, which hold %.1f samples on average "
                    "instead of %" PRIu64 "%s",
-        real_batch(composed), train->batch, remedy);
+        mean_samples_per_step(composed), train->batch, remedy);
 }
 
-static void gain_warn(const struct gm_composed *composed, const struct telling *to)
+static void upgrade_gain_warn(const struct gm_composed *composed, const struct telling *to)
 {
     if (composed->upgrade_gain >= 1.5)
         say(to,
@@ -214,7 +215,7 @@ static void prompting_warn(const struct gm_job *job, const struct telling *to)
             variables ? "\"chat_template_kwargs\"" : "");
 }
 
-static void shared_warn(const struct gm_composed *composed, const struct telling *to)
+static void common_chat_settings_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_text_prompting *shared = &composed->text.prompting;
     const char *given = composed->job->data.system;
@@ -234,7 +235,7 @@ static void prompts_warn(const struct gm_composed *composed, const struct tellin
 {
     const struct gm_prompts *prompts = &composed->prompts->read;
     const struct gm_prompt_split *split = &composed->prompts->split;
-    gm_warnings_tell(&prompts->warnings, to->say, to->ctx);
+    gm_warnings_for_each(&prompts->warnings, to->say, to->ctx);
     char held[64] = "";
     if (split->validation_count > 0)
         (void)snprintf(held, sizeof held, " (%zu of them held out)",
@@ -265,7 +266,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
                       void *ctx)
 {
     const struct telling to = {tell, ctx};
-    gm_warnings_tell(&composed->job->warnings, tell, ctx);
+    gm_warnings_for_each(&composed->job->warnings, tell, ctx);
     if (composed->prompts != NULL)
         prompts_warn(composed, &to);
     else
@@ -274,10 +275,10 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     stopping_warn(composed, &to);
     rope_warn(composed, &to);
     batch_warn(composed, &to);
-    gain_warn(composed, &to);
+    upgrade_gain_warn(composed, &to);
     coupling_warn(composed, &to);
     prompting_warn(composed->job, &to);
-    shared_warn(composed, &to);
+    common_chat_settings_warn(composed, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
         say(&to,
             GM_WARNING "with \"join\": \"all\", samples attend to each other and are cut "
@@ -331,7 +332,7 @@ static void batches_tell(const struct gm_composed *composed, const struct tellin
     say(to,
         "packing: a step has %.1f samples in %u shard%s of %u row%s of %u tokens, with %.1f %% "
         "padding",
-        real_batch(composed), plan->shards, gm_text_s(plan->shards), shape->rows,
+        mean_samples_per_step(composed), plan->shards, gm_text_s(plan->shards), shape->rows,
         gm_text_s(shape->rows), shape->length, 100 * (1 - gm_composed_real_share(composed)));
     sharing_tell(shape, "a shard", to);
     sharing_tell(&composed->batches.evaluation.shape, "an evaluation's task", to);
@@ -409,7 +410,7 @@ static void quant_tell(const struct gm_composed *composed, const struct telling 
             gm_profile_name(composed->recipe.profile), name);
 }
 
-static void version_tell(const struct gm_recipe *recipe, const struct telling *to)
+static void old_profile_tell(const struct gm_recipe *recipe, const struct telling *to)
 {
     const enum gm_profile latest = gm_profile_latest(recipe->profile);
     if (latest == recipe->profile)
@@ -425,9 +426,9 @@ static void version_tell(const struct gm_recipe *recipe, const struct telling *t
 
 #define EMULATION "which takes a GPU 25 to 60 times as long as f32, and a CPU 5 to 9 times"
 
-void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum gm_profile native,
-                             const char *devices, void (*tell)(void *ctx, const char *line),
-                             void *ctx)
+void gm_composed_emulation_warn(const struct gm_recipe *recipe, bool adapter,
+                                enum gm_profile native, const char *devices,
+                                void (*tell)(void *ctx, const char *line), void *ctx)
 {
     const struct telling to = {tell, ctx};
     const enum gm_profile latest = gm_profile_latest(recipe->profile);
@@ -478,7 +479,7 @@ static void job_tell(const struct gm_composed *composed, struct telling to, stru
             recipe->diloco.replicas != 0 ? "replicas" : "shards", recipe->second_first,
             gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
             gm_profile_name(recipe->second_profile));
-    version_tell(recipe, &to);
+    old_profile_tell(recipe, &to);
     if (composed->prompts != NULL)
         prompts_tell(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)
@@ -494,8 +495,9 @@ static void job_tell(const struct gm_composed *composed, struct telling to, stru
         adapter_tell(composed, &to);
     if (base != NULL && gm_model_is_quantized(base))
         quant_tell(composed, &to);
-    const uint64_t batch =
-        composed->job->data.batched ? (uint64_t)llround(real_batch(composed)) : train->batch;
+    const uint64_t batch = composed->job->data.batched
+                               ? (uint64_t)llround(mean_samples_per_step(composed))
+                               : train->batch;
     say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " %s%s, %s, learning rate %g, %s",
         train->steps, gm_text_s(train->steps), batch,
         composed->prompts != NULL     ? "answer"
@@ -505,20 +507,20 @@ static void job_tell(const struct gm_composed *composed, struct telling to, stru
         update->optimizer.lr, schedules[update->schedule.kind]);
 }
 
-void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
-                      void *ctx)
+void gm_composed_describe(const struct gm_composed *composed,
+                          void (*tell)(void *ctx, const char *line), void *ctx)
 {
     job_tell(composed, (struct telling){tell, ctx}, (struct telling){tell, ctx});
 }
 
-static void line_mark(void *to, const char *line)
+static void warning_prefix_add(void *to, const char *line)
 {
     say(to, "%s%s", gm_warning_text(line) == NULL ? GM_WARNING : "", line);
 }
 
-void gm_composed_tell_marked(const struct gm_composed *composed,
-                             void (*tell)(void *ctx, const char *line), void *ctx)
+void gm_composed_describe_marked(const struct gm_composed *composed,
+                                 void (*tell)(void *ctx, const char *line), void *ctx)
 {
     struct telling to = {tell, ctx};
-    job_tell(composed, to, (struct telling){line_mark, &to});
+    job_tell(composed, to, (struct telling){warning_prefix_add, &to});
 }

@@ -51,8 +51,8 @@ static enum gm_status head_sample(struct head *head, struct gm_error *err)
 /* Decides whether a token's row is untrained. Unused rows start near zero or, after resizing, at
    the mean. Pretraining then moves them all alike, and they lie side by side at the vocabulary's
    end, so the row is also compared with its neighbors and the last row. */
-static enum gm_status row_judge(const struct head *head, uint64_t id, bool *untrained,
-                                struct gm_error *err)
+static enum gm_status row_untrained_check(const struct head *head, uint64_t id, bool *untrained,
+                                          struct gm_error *err)
 {
     const uint64_t others[] = {id - 2, id - 1, id + 1, id + 2, head->rows - 1};
     const double near = NEAR * head->spread;
@@ -68,17 +68,17 @@ static enum gm_status row_judge(const struct head *head, uint64_t id, bool *untr
     return GM_OK;
 }
 
-static enum gm_status marks_judge(const struct gm_composed *composed, struct head *head,
-                                  struct gm_error *err)
+static enum gm_status special_tokens_check(const struct gm_composed *composed, struct head *head,
+                                           struct gm_error *err)
 {
     char kinds[256] = "", kind[GM_PARAM_NAME_MAX + 1];
-    for (uint32_t i = 0; gm_adapter_kind(composed->model->base, i, kind); i++)
+    for (uint32_t i = 0; gm_adapter_linear_name_at(composed->model->base, i, kind); i++)
         (void)snprintf(kinds + strlen(kinds), sizeof kinds - strlen(kinds), "\"%.20s\", ", kind);
     GM_TRY(head_sample(head, err));
     for (uint32_t i = 0; i < composed->text.mark_count; i++) {
         const struct gm_text_mark *mark = &composed->text.marks[i];
         bool untrained;
-        GM_TRY(row_judge(head, mark->id, &untrained, err));
+        GM_TRY(row_untrained_check(head, mark->id, &untrained, err));
         if (untrained)
             gm_warn(
                 &composed->job->warnings,
@@ -110,7 +110,7 @@ enum gm_status gm_untrained_rows_warn(const struct gm_composed *composed,
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     head.row = head.mean + head.cols;
     head.other = head.row + head.cols;
-    const enum gm_status status = marks_judge(composed, &head, err);
+    const enum gm_status status = special_tokens_check(composed, &head, err);
     gm_mem_free(head.mean);
     return status;
 }

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 
-static bool room_make(void *executor)
+static bool device_memory_reclaim(void *executor)
 {
     return gm_executor_shed(executor);
 }
@@ -34,7 +34,7 @@ enum gm_status gm_step_decode(const struct gm_step *step, struct gm_decoding dec
     decoding.device = gm_executor_device(step->executor);
     decoding.weights = weights;
     decoding.profile = step->recipe->profile;
-    decoding.make_room = room_make;
+    decoding.make_room = device_memory_reclaim;
     decoding.room_ctx = step->executor;
     if (status == GM_OK)
         status = gm_decode(&decoding, requests, count, err);

@@ -18,7 +18,8 @@ static bool layer_find(const struct gm_pretrained *source, uint32_t index, struc
     const struct gm_param *param = &source->model->params[index];
     const enum gm_dtype dtype = gm_weight_desc(&source->weights->params[index]).dtype;
     const uint32_t a = gm_adapter_find(source->adapted, param);
-    if (a == UINT32_MAX || !gm_dtype_is_half(dtype) || gm_adapter_is_end(source->model, param))
+    if (a == UINT32_MAX || !gm_dtype_is_half(dtype) ||
+        gm_adapter_is_embeddings_or_head(source->model, param))
         return false;
     *out = (struct layer){.rows = param->desc.dims[0],
                           .cols = param->desc.dims[1],

@@ -24,8 +24,9 @@ struct comparison {
 
 /* Sets the tensor-core rounding `tc` on each matmul that has a constant operand, one that depends
    on no weight, sample or random number. `count` gets how many there are. */
-static enum gm_status products_round(struct gm_program *program, const struct gm_exported *graph,
-                                     uint8_t tc, uint32_t *count, struct gm_error *err)
+static enum gm_status constant_matmuls_round(struct gm_program *program,
+                                             const struct gm_exported *graph, uint8_t tc,
+                                             uint32_t *count, struct gm_error *err)
 {
     bool *constant = gm_mem_new(program->value_count, sizeof *constant);
     if (constant == NULL)
@@ -54,7 +55,7 @@ static enum gm_status gradients_compute(struct gm_exported_run *run, float *valu
                                         struct gm_error *err)
 {
     const struct gm_model *model = run->composed->model;
-    GM_TRY(gm_exported_run_do(run, run->composed->recipe.train, 0, err));
+    GM_TRY(gm_exported_run_batch(run, run->composed->recipe.train, 0, err));
     gm_exported_run_unprepare(run);
     for (uint32_t i = 0; i < model->param_count; i++) {
         GM_TRY(gm_exported_run_read(run, GM_OUTPUT_GRADIENTS + i, values, err));
@@ -87,8 +88,8 @@ static enum gm_status errors_measure(struct gm_exported_run *run, float *values,
     uint32_t products;
     GM_TRY(gradients_compute(run, values, err));
     if (c->of_products) {
-        GM_TRY(products_round(run->program, gm_exported_of(run->composed->model),
-                              gm_profile_tc(c->profile), &products, err));
+        GM_TRY(constant_matmuls_round(run->program, gm_exported_of(run->composed->model),
+                                      gm_profile_tc(c->profile), &products, err));
         GM_TRY(error_measure(run, values, &c->products_error, err));
     }
     if (!c->of_whole)
@@ -142,7 +143,7 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
     struct gm_program *program;
     uint32_t products = 0;
     GM_TRY(gm_train_grad_program(composed->model, samples, 0, &program, err));
-    const enum gm_status status = products_round(program, graph, 0, &products, err);
+    const enum gm_status status = constant_matmuls_round(program, graph, 0, &products, err);
     c.of_products = products > 0 && gm_profile_is_tensor(c.profile);
     c.of_whole = (double)gm_program_flops(program) <= WHOLE_FLOPS_MAX;
     if (status != GM_OK || !(c.of_products || c.of_whole)) {

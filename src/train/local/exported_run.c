@@ -104,8 +104,8 @@ static enum gm_status samples_put(struct gm_exported_run *run, uint32_t input,
     return status;
 }
 
-enum gm_status gm_exported_run_do(struct gm_exported_run *run, const struct gm_slice *slices,
-                                  uint64_t position, struct gm_error *err)
+enum gm_status gm_exported_run_batch(struct gm_exported_run *run, const struct gm_slice *slices,
+                                     uint64_t position, struct gm_error *err)
 {
     const struct gm_program *program = run->program;
     if (run->exec == NULL)

@@ -27,8 +27,8 @@ enum gm_status gm_exported_run_load(struct gm_exported_run *run, const char *pat
 /* Discards the prepared executable, so that the caller may change how the program's nodes round. */
 void gm_exported_run_unprepare(struct gm_exported_run *run);
 /* Runs the program on one batch, which starts at `position` in the dataset slices of x and y. */
-enum gm_status gm_exported_run_do(struct gm_exported_run *run, const struct gm_slice *slices,
-                                  uint64_t position, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_exported_run_batch(struct gm_exported_run *run, const struct gm_slice *slices,
+                                     uint64_t position, struct gm_error *err) GM_MUST_USE;
 /* Copies one whole output tensor of the last run into `out`. */
 enum gm_status gm_exported_run_read(const struct gm_exported_run *run, uint32_t output, void *out,
                                     struct gm_error *err) GM_MUST_USE;

@@ -23,10 +23,10 @@ enum gm_status gm_local_memory(const struct gm_composed *composed, const struct 
     return gm_job_memory_plan(&request, out, err);
 }
 
-enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
-                                      const struct gm_device *device, enum gm_memory_role role,
-                                      uint32_t device_count, struct gm_local_memory *out,
-                                      struct gm_error *err)
+enum gm_status gm_local_memory_plan_parallel(const struct gm_composed *composed,
+                                             const struct gm_device *device,
+                                             enum gm_memory_role role, uint32_t device_count,
+                                             struct gm_local_memory *out, struct gm_error *err)
 {
     struct gm_memory_request request = request_of(composed, device, role);
     request.device_count = device_count;

@@ -12,10 +12,11 @@ enum gm_status gm_local_memory(const struct gm_composed *composed, const struct 
 
 /* Plans the memory of one of several devices that share a job (data_parallel.h). A device that has
    room for shards but not for text generation leaves the generation to the others. */
-enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
-                                      const struct gm_device *device, enum gm_memory_role role,
-                                      uint32_t device_count, struct gm_local_memory *out,
-                                      struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_local_memory_plan_parallel(const struct gm_composed *composed,
+                                             const struct gm_device *device,
+                                             enum gm_memory_role role, uint32_t device_count,
+                                             struct gm_local_memory *out,
+                                             struct gm_error *err) GM_MUST_USE;
 
 /* Finds the least device memory with which the job runs, given `host_bytes` of host memory. */
 enum gm_status gm_local_memory_least(const struct gm_composed *composed,

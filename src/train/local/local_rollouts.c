@@ -38,7 +38,8 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_bat
     const struct gm_composed *composed = local->composed;
     for (uint32_t i = 0; i < out->count; i++) {
         uint64_t index;
-        const struct gm_decode_request request = gm_composed_request(composed, batch, i, &index);
+        const struct gm_decode_request request =
+            gm_composed_decode_request(composed, batch, i, &index);
         if (i % out->group == 0)
             requests[i / out->group] = request;
         out->list[i] = (struct gm_rollout){
@@ -49,7 +50,7 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_bat
         episodes->list[i].record = json_array_get(composed->prompts->read.records, index);
         episodes->list[i].prompt = (struct gm_token_run){request.tokens, request.count};
     }
-    out->list[0].answer.number = gm_composed_first_number(composed, batch);
+    out->list[0].answer.number = gm_composed_first_answer_number(composed, batch);
     const struct gm_step step = {.recipe = &composed->recipe,
                                  .programs = &composed->programs,
                                  .executor = local->executor,
@@ -78,7 +79,7 @@ enum gm_status gm_local_episodes_sample(struct gm_local *local, struct gm_rollou
 {
     const uint32_t count = gm_composed_answer_count(local->composed, batch);
     assert(batch.updates == local->step && count > 0);
-    *out = (struct gm_rollouts){count, gm_composed_group(local->composed, batch),
+    *out = (struct gm_rollouts){count, gm_composed_group_size(local->composed, batch),
                                 gm_mem_new(count, sizeof *out->list)};
     struct gm_decode_request *requests = gm_mem_new(out->count / out->group, sizeof *requests);
     const enum gm_status status = out->list != NULL && requests != NULL

@@ -29,7 +29,7 @@ enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement
             .name = placed->name, .executor = executor, .memory = &placed->memory};
     }
     GM_TRY(gm_data_parallel_new(now_ns, &local->parallel, err));
-    gm_data_parallel_set(local->parallel, members, placement->used_count);
+    gm_data_parallel_members_set(local->parallel, members, placement->used_count);
     return GM_OK;
 }
 

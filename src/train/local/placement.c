@@ -15,7 +15,7 @@ static bool is_preferred(const struct gm_device *a, const struct gm_device *b)
 }
 
 /* Moves a device to an earlier position in the list; the others keep their order. */
-static void promote(struct gm_placed *devices, uint32_t from, uint32_t to)
+static void device_move_forward(struct gm_placed *devices, uint32_t from, uint32_t to)
 {
     const struct gm_placed moved = devices[from];
     memmove(&devices[to + 1], &devices[to], (from - to) * sizeof moved);
@@ -29,7 +29,7 @@ static void devices_sort(struct gm_placement *placement)
         while (to > 0 &&
                is_preferred(placement->devices[i].device, placement->devices[to - 1].device))
             to--;
-        promote(placement->devices, i, to);
+        device_move_forward(placement->devices, i, to);
     }
 }
 
@@ -42,7 +42,7 @@ static enum gm_status main_choose(struct gm_placement *placement,
         GM_TRY(gm_local_memory(composed, placed->device, &placed->memory, err));
         placed->role = placed->memory.fits ? GM_PLACED_MAIN : GM_PLACED_TOO_SMALL;
         if (placed->memory.fits)
-            promote(placement->devices, i, placement->used_count++);
+            device_move_forward(placement->devices, i, placement->used_count++);
     }
     return GM_OK;
 }
@@ -57,15 +57,15 @@ enum gm_status gm_placement_choose(struct gm_placement *placement,
         placed->role = GM_PLACED_SPARE;
         if (placement->used_count == composed->recipe.shard_count)
             continue;
-        GM_TRY(gm_local_memory_spread(composed, placed->device, GM_MEMORY_SHARDS, placement->count,
-                                      &placed->memory, err));
+        GM_TRY(gm_local_memory_plan_parallel(composed, placed->device, GM_MEMORY_SHARDS,
+                                             placement->count, &placed->memory, err));
         placed->role = placed->memory.fits ? GM_PLACED_SHARDS : GM_PLACED_TOO_SMALL;
         if (placed->memory.fits)
-            promote(placement->devices, i, placement->used_count++);
+            device_move_forward(placement->devices, i, placement->used_count++);
     }
     struct gm_placed *first = &placement->devices[0];
     return placement->used_count < 2
                ? GM_OK
-               : gm_local_memory_spread(composed, first->device, GM_MEMORY_MAIN,
-                                        placement->used_count, &first->memory, err);
+               : gm_local_memory_plan_parallel(composed, first->device, GM_MEMORY_MAIN,
+                                               placement->used_count, &first->memory, err);
 }

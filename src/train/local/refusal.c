@@ -27,7 +27,7 @@ struct adviser {
     bool cuts; /* whether to suggest a shorter sequence length */
 };
 
-uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_bytes)
+uint64_t gm_size_option_format(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_bytes)
 {
     const bool small = size_bytes < UINT64_C(16) << 20;
     const uint64_t unit = small ? 1 << 10 : 1 << 20, count = (size_bytes + unit - 1) / unit;
@@ -37,7 +37,8 @@ uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_byt
 
 /* Plans the least memory that the job needs with `change`. If the changed job cannot be composed or
    planned, the result says that it does not fit. */
-static struct gm_local_memory least_of(const struct adviser *a, const struct change *change)
+static struct gm_local_memory least_memory_with_change(const struct adviser *a,
+                                                       const struct change *change)
 {
     struct gm_local_memory memory = {.fits = false};
     struct gm_composed variant;
@@ -49,7 +50,7 @@ static struct gm_local_memory least_of(const struct adviser *a, const struct cha
     return memory;
 }
 
-static bool shards_suit(const struct gm_job_train *train, uint64_t shards)
+static bool shard_count_is_valid(const struct gm_job_train *train, uint64_t shards)
 {
     const uint64_t replicas = train->diloco.outer.replicas;
     return train->batch % shards == 0 && (replicas == 0 || shards % replicas == 0);
@@ -58,13 +59,13 @@ static bool shards_suit(const struct gm_job_train *train, uint64_t shards)
 /* Returns the next larger number of shards that the job can have, at most its batch size. */
 static uint64_t shards_after(uint64_t shards, const struct gm_job_train *train)
 {
-    while (shards < train->batch && !shards_suit(train, ++shards))
+    while (shards < train->batch && !shard_count_is_valid(train, ++shards))
         continue;
     return shards;
 }
 
 /* Returns how many strengths ("doses") of a remedy can be tried. Dose 1 is the mildest change. */
-static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
+static uint32_t remedy_strength_count(const struct adviser *a, enum remedy remedy)
 {
     const struct gm_job *job = a->composed->job;
     const struct gm_model *base = a->composed->model->base;
@@ -72,7 +73,7 @@ static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
     switch (remedy) {
     case SHARDS:
         for (uint64_t shards = job->train.shards + 1; shards <= GM_RECIPE_SHARDS_MAX; shards++)
-            count += shards_suit(&job->train, shards);
+            count += shard_count_is_valid(&job->train, shards);
         return count;
     case EVALUATION:
         return !job->traits->evaluates_in_tasks && a->composed->programs.evaluate != NULL &&
@@ -86,8 +87,8 @@ static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
     }
 }
 
-static void dose_apply(const struct adviser *a, enum remedy remedy, uint32_t dose,
-                       struct change *change)
+static void remedy_apply(const struct adviser *a, enum remedy remedy, uint32_t dose,
+                         struct change *change)
 {
     const struct gm_job_train *train = &a->composed->job->train;
     char text[GM_SIZE_OPTION_CHARS];
@@ -100,14 +101,14 @@ static void dose_apply(const struct adviser *a, enum remedy remedy, uint32_t dos
     if (remedy == QUANTIZE)
         change->job.quantize = "nf4";
     if (remedy == HOST)
-        change->host_bytes = gm_size_option(text, a->host_step_bytes * dose);
+        change->host_bytes = gm_size_option_format(text, a->host_step_bytes * dose);
 }
 
-static bool dose_fits(const struct adviser *a, enum remedy remedy, uint32_t dose,
-                      struct change change)
+static bool remedy_fits(const struct adviser *a, enum remedy remedy, uint32_t dose,
+                        struct change change)
 {
-    dose_apply(a, remedy, dose, &change);
-    return least_of(a, &change).fits;
+    remedy_apply(a, remedy, dose, &change);
+    return least_memory_with_change(a, &change).fits;
 }
 
 /* Adds to `change` the mildest setting of a remedy that makes the job fit, or returns false. More
@@ -115,20 +116,20 @@ static bool dose_fits(const struct adviser *a, enum remedy remedy, uint32_t dose
    bisection. */
 static bool remedy_find(const struct adviser *a, enum remedy remedy, struct change *change)
 {
-    const uint32_t count = dose_count(a, remedy);
+    const uint32_t count = remedy_strength_count(a, remedy);
     uint32_t low = 1, high = remedy == SHARDS ? 1 : count;
-    while (high > 0 && high <= count && !dose_fits(a, remedy, high, *change))
+    while (high > 0 && high <= count && !remedy_fits(a, remedy, high, *change))
         low = ++high;
     if (high == 0 || high > count)
         return false;
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
-        if (dose_fits(a, remedy, middle, *change))
+        if (remedy_fits(a, remedy, middle, *change))
             high = middle;
         else
             low = middle + 1;
     }
-    dose_apply(a, remedy, high, change);
+    remedy_apply(a, remedy, high, change);
     return true;
 }
 
@@ -141,10 +142,10 @@ static bool combination_find(const struct adviser *a, const struct change *none,
     for (size_t i = 0; i < REMEDY_COUNT; i++) {
         struct change rest = *out;
         for (size_t k = i + 1; k < REMEDY_COUNT; k++) {
-            if (dose_count(a, order[k]) > 0)
-                dose_apply(a, order[k], dose_count(a, order[k]), &rest);
+            if (remedy_strength_count(a, order[k]) > 0)
+                remedy_apply(a, order[k], remedy_strength_count(a, order[k]), &rest);
         }
-        if (least_of(a, &rest).fits)
+        if (least_memory_with_change(a, &rest).fits)
             continue;
         if (!remedy_find(a, order[i], &rest))
             return false;
@@ -152,7 +153,7 @@ static bool combination_find(const struct adviser *a, const struct change *none,
         out->job.shards = order[i] == SHARDS ? rest.job.shards : out->job.shards;
         out->host_bytes = order[i] == HOST ? rest.host_bytes : out->host_bytes;
         if (order[i] == QUANTIZE || order[i] == EVALUATION)
-            dose_apply(a, order[i], 1, out);
+            remedy_apply(a, order[i], 1, out);
     }
     return true;
 }
@@ -163,10 +164,10 @@ static bool combination_find(const struct adviser *a, const struct change *none,
 static bool qlora_find(const struct adviser *a, const struct change *none, struct change *out)
 {
     *out = *none;
-    if (dose_count(a, QUANTIZE) == 0 || remedy_find(a, SHARDS, out))
+    if (remedy_strength_count(a, QUANTIZE) == 0 || remedy_find(a, SHARDS, out))
         return false;
-    dose_apply(a, QUANTIZE, 1, out);
-    return !least_of(a, out).fits && remedy_find(a, SHARDS, out);
+    remedy_apply(a, QUANTIZE, 1, out);
+    return !least_memory_with_change(a, out).fits && remedy_find(a, SHARDS, out);
 }
 
 static void change_append(const struct adviser *a, const struct change *change,
@@ -186,7 +187,7 @@ static void change_append(const struct adviser *a, const struct change *change,
                        gm_seq_loss_text(loss, gm_composed_seq_loss(a->composed, job->seq)));
     if (job->quantize != NULL)
         gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"quantize\": \"%s\"", job->quantize);
-    (void)gm_size_option(size, change->host_bytes);
+    (void)gm_size_option_format(size, change->host_bytes);
     if (change->host_bytes != a->info.host_memory_bytes)
         gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and --host-memory %s%s", size,
                        a->info.discrete ? "" : " on a GPU");
@@ -194,17 +195,18 @@ static void change_append(const struct adviser *a, const struct change *change,
         gm_text_append(text, GM_ERROR_TEXT_SIZE, "; or with%s", parts + strlen(" and"));
 }
 
-enum gm_status gm_local_refuse_with(const char *job_path, const struct gm_composed *composed,
-                                    const struct gm_device *device,
-                                    const struct gm_local_memory *memory, const char *seq_remedy,
-                                    struct gm_error *err)
+enum gm_status gm_local_refuse_with_remedy(const char *job_path, const struct gm_composed *composed,
+                                           const struct gm_device *device,
+                                           const struct gm_local_memory *memory,
+                                           const char *seq_remedy, struct gm_error *err)
 {
     struct adviser a = {
         .job_path = job_path, .composed = composed, .device = device, .cuts = seq_remedy == NULL};
     char text[GM_ERROR_TEXT_SIZE] = "", least[GM_SIZE_OPTION_CHARS], limit[GM_TEXT_SIZE_CHARS];
     device->ops->info(device, &a.info);
     const struct change none = {.host_bytes = a.info.host_memory_bytes};
-    const uint64_t host_bytes = least_of(&a, &(struct change){.host_bytes = UINT64_MAX}).host_bytes;
+    const uint64_t host_bytes =
+        least_memory_with_change(&a, &(struct change){.host_bytes = UINT64_MAX}).host_bytes;
     if (host_bytes > none.host_bytes)
         a.host_step_bytes = (host_bytes + STEPS - 1) / STEPS;
     struct change combination;
@@ -223,22 +225,22 @@ enum gm_status gm_local_refuse_with(const char *job_path, const struct gm_compos
         gm_text_append(text, GM_ERROR_TEXT_SIZE,
                        "; LoRA (\"adapter\": {}) needs far less than training all weights");
     if (gm_device_buffer_excess_bytes(device, memory->buffer_bytes) > 0) {
-        (void)gm_size_option(least, memory->buffer_bytes);
+        (void)gm_size_option_format(least, memory->buffer_bytes);
         return gm_error_set(err, GM_LIMIT,
                             "the job needs a buffer of %s, and this device's driver allows %s. "
                             "Try it on another device%s",
                             least, gm_text_from_size(limit, device->buffer_bytes_max), text);
     }
-    (void)gm_size_option(least, memory->peak_bytes);
+    (void)gm_size_option_format(least, memory->peak_bytes);
     return gm_error_set(err, GM_LIMIT,
                         "the job does not fit %s of memory. It fits with --memory %s, on a device "
                         "that has as much%s",
                         gm_text_from_size(limit, memory->limit_bytes), least, text);
 }
 
-enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *composed,
-                               const struct gm_device *device, const struct gm_local_memory *memory,
-                               struct gm_error *err)
+enum gm_status gm_local_refuse_too_large(const char *job_path, const struct gm_composed *composed,
+                                         const struct gm_device *device,
+                                         const struct gm_local_memory *memory, struct gm_error *err)
 {
-    return gm_local_refuse_with(job_path, composed, device, memory, NULL, err);
+    return gm_local_refuse_with_remedy(job_path, composed, device, memory, NULL, err);
 }

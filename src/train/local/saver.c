@@ -35,7 +35,7 @@ static const char *checkpoint_name(char out[static NAME_CHARS], uint32_t step)
 }
 
 /* Returns the N of a name "checkpoint-N", or 0 for any other name. */
-static uint32_t step_of(const char *name)
+static uint32_t checkpoint_name_parse(const char *name)
 {
     char again[NAME_CHARS];
     if (strncmp(name, prefix, strlen(prefix)) != 0)
@@ -128,7 +128,8 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
     const bool merge = last && saver->merge;
     const struct gm_local *local = saver->local;
     const struct gm_composed *composed = local->composed;
-    const bool changed = saver->half || is_adapter(saver) || gm_wrapper_is(composed->model);
+    const bool changed =
+        saver->half || is_adapter(saver) || gm_wrapper_is_multimodal(composed->model);
     (void)path_make(path, folder, weights_name(saver));
     GM_TRY(gm_result_files_write(gm_buf_view(&saver->files), folder, err));
     if (changed || !weights_link(saver, path))
@@ -201,10 +202,10 @@ static enum gm_status folder_write(struct gm_saver *saver, const char *name, str
     gm_tree_remove(path_make(fresh, saver->scratch, "new"));
     GM_TRY(gm_dir_make(fresh, 0755, err));
     GM_TRY(model_write(saver, fresh, false, err));
-    GM_TRY(gm_checkpoint_note_write(fresh, &saver->local->composed->recipe_name, saver->local->step,
-                                    validation_loss(saver->local),
-                                    gm_reward_history_at(saver->rewards, saver->local->step, true),
-                                    err));
+    GM_TRY(gm_checkpoint_note_write(
+        fresh, &saver->local->composed->recipe_name, saver->local->step,
+        validation_loss(saver->local),
+        gm_reward_history_mean_at(saver->rewards, saver->local->step, true), err));
     GM_TRY(folder_remove(saver, name, fresh, err));
     gm_mem_free(saver->weights);
     saver->weights = gm_path_join(path_make(folder, saver->out, name), weights_name(saver));
@@ -221,7 +222,7 @@ static uint32_t checkpoints_count(const struct gm_saver *saver, uint32_t *oldest
     (void)gm_dir_list(saver->out, &names, NULL);
     *oldest = UINT32_MAX;
     for (size_t i = 0; i < names.count; i++) {
-        const uint32_t step = step_of(names.names[i]);
+        const uint32_t step = checkpoint_name_parse(names.names[i]);
         if (step <= saver->held_step || step > saver->local->step ||
             owner_of(saver, names.names[i]) != THIS_JOB)
             continue;
@@ -232,7 +233,7 @@ static uint32_t checkpoints_count(const struct gm_saver *saver, uint32_t *oldest
     return count;
 }
 
-enum gm_status gm_saver_checkpoint(struct gm_saver *saver, struct gm_error *err)
+enum gm_status gm_saver_checkpoint_write(struct gm_saver *saver, struct gm_error *err)
 {
     char name[NAME_CHARS];
     if (saver->keep == 0)
@@ -249,12 +250,13 @@ enum gm_status gm_saver_checkpoint(struct gm_saver *saver, struct gm_error *err)
     return GM_OK;
 }
 
-enum gm_status gm_saver_best(struct gm_saver *saver, struct gm_error *err)
+enum gm_status gm_saver_best_write(struct gm_saver *saver, struct gm_error *err)
 {
     return saver->keep == 0 ? GM_OK : folder_write(saver, "best", err);
 }
 
-enum gm_status gm_saver_result(struct gm_saver *saver, struct gm_hash *params, struct gm_error *err)
+enum gm_status gm_saver_result_write(struct gm_saver *saver, struct gm_hash *params,
+                                     struct gm_error *err)
 {
     GM_TRY(model_write(saver, saver->out, true, err));
     *params = saver->params;
@@ -270,21 +272,21 @@ static uint32_t newest_find(const struct gm_saver *saver, uint32_t most)
     struct gm_names names;
     (void)gm_dir_list(saver->out, &names, NULL);
     for (size_t i = 0; i < names.count; i++) {
-        const uint32_t step = step_of(names.names[i]);
+        const uint32_t step = checkpoint_name_parse(names.names[i]);
         newest = step > newest && step <= most ? step : newest;
     }
     gm_names_fini(&names);
     return newest;
 }
 
-uint32_t gm_saver_newest(const struct gm_saver *saver)
+uint32_t gm_saver_newest_step(const struct gm_saver *saver)
 {
     return newest_find(saver, UINT32_MAX);
 }
 
 /* Returns whether gm_saver_clear would remove the file `name` in `folder`, or, if `name` is NULL,
    the model in that folder. `folder` may be NULL. */
-static bool is_cleared(const struct gm_saver *saver, const char *folder, const char *name)
+static bool would_be_removed(const struct gm_saver *saver, const char *folder, const char *name)
 {
     char parent[GM_PATH_MAX];
     return folder != NULL && ((gm_path_is_same(saver->out, folder) &&
@@ -295,18 +297,18 @@ static bool is_cleared(const struct gm_saver *saver, const char *folder, const c
 
 /* Returns an input of the job that gm_saver_clear would remove, as the job file names it, or
    NULL. */
-static const char *cleared_input(const struct gm_saver *saver)
+static const char *overwritten_input_find(const struct gm_saver *saver)
 {
     const struct gm_job *job = saver->local->composed->job;
     const char *const files[] = {job->model.config, job->model.weights, job->chat_template};
-    const char *found = is_cleared(saver, job->base, NULL)   ? job->model.base
-                        : is_cleared(saver, job->from, NULL) ? job->adapter.from
-                                                             : NULL;
+    const char *found = would_be_removed(saver, job->base, NULL)   ? job->model.base
+                        : would_be_removed(saver, job->from, NULL) ? job->adapter.from
+                                                                   : NULL;
     for (size_t i = 0; i < sizeof files / sizeof *files && found == NULL; i++) {
         char *path = files[i] != NULL ? gm_job_path(job, files[i]) : NULL;
         char *folder = path != NULL ? gm_path_folder(path) : NULL;
-        found =
-            is_cleared(saver, folder, path != NULL ? gm_path_name(path) : NULL) ? files[i] : NULL;
+        found = would_be_removed(saver, folder, path != NULL ? gm_path_name(path) : NULL) ? files[i]
+                                                                                          : NULL;
         gm_mem_free(folder);
         gm_mem_free(path);
     }
@@ -323,13 +325,14 @@ enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *
                               struct gm_error *err)
 {
     char name[NAME_CHARS];
-    const char *input = cleared_input(saver);
+    const char *input = overwritten_input_find(saver);
     if (input != NULL)
         return gm_error_set(err, GM_USAGE,
                             "%s: the job starts from %s, which --overwrite would remove; choose "
                             "another --out",
                             saver->out, input);
-    for (uint32_t step = gm_saver_newest(saver); step != 0; step = newest_find(saver, step - 1))
+    for (uint32_t step = gm_saver_newest_step(saver); step != 0;
+         step = newest_find(saver, step - 1))
         GM_TRY(own_folder_remove(saver, checkpoint_name(name, step), err));
     GM_TRY(own_folder_remove(saver, "best", err));
     return gm_result_files_remove(saver->out, saver->local->composed->job->base, kept, err);
@@ -341,14 +344,15 @@ enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *
    trains rather than midway. */
 static enum gm_status names_check(const struct gm_saver *saver, struct gm_error *err)
 {
-    const struct gm_recipe view = gm_composed_evaluations(saver->local->composed), *recipe = &view;
+    const struct gm_recipe view = gm_composed_evaluation_recipe(saver->local->composed),
+                           *recipe = &view;
     enum gm_status status = recipe->evaluate_every != 0 ? name_check(saver, "best", err) : GM_OK;
     if (recipe->save_every == 0)
         return status;
     struct gm_names names;
     (void)gm_dir_list(saver->out, &names, NULL);
     for (size_t i = 0; status == GM_OK && i < names.count; i++) {
-        if (step_of(names.names[i]) != 0)
+        if (checkpoint_name_parse(names.names[i]) != 0)
             status = name_check(saver, names.names[i], err);
     }
     gm_names_fini(&names);

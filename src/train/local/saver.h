@@ -48,13 +48,13 @@ enum gm_status gm_checkpoint_note_write(const char *folder, const struct gm_hash
                                         uint32_t step, float loss, float reward,
                                         struct gm_error *err) GM_MUST_USE;
 /* The highest N of a checkpoint-N in `out`, or 0. */
-uint32_t gm_saver_newest(const struct gm_saver *saver);
+uint32_t gm_saver_newest_step(const struct gm_saver *saver);
 
-enum gm_status gm_saver_checkpoint(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_saver_best(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_saver_checkpoint_write(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_saver_best_write(struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
 /* Writes the final result. `params` gets the hash of the weights as trained, before they are merged
    or converted to 16 bits. */
-enum gm_status gm_saver_result(struct gm_saver *saver, struct gm_hash *params,
-                               struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_saver_result_write(struct gm_saver *saver, struct gm_hash *params,
+                                     struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -18,13 +18,13 @@ void gm_parallel_member_fini(struct gm_parallel_member *member)
     *member = (struct gm_parallel_member){0};
 }
 
-bool gm_parallel_member_pins(const struct gm_parallel_member *member)
+bool gm_parallel_member_may_pin(const struct gm_parallel_member *member)
 {
     return member->memory->host_bytes == 0;
 }
 
-bool gm_parallel_member_keeps_up(const struct gm_parallel_member *member,
-                                 const struct gm_step *step)
+bool gm_parallel_member_is_like_main(const struct gm_parallel_member *member,
+                                     const struct gm_step *step)
 {
     const struct gm_device *first = gm_executor_device(step->executor),
                            *own = gm_executor_device(member->executor);
@@ -33,8 +33,8 @@ bool gm_parallel_member_keeps_up(const struct gm_parallel_member *member,
            (own->native == profile || first->native != profile || !gm_profile_is_tensor(profile));
 }
 
-enum gm_status gm_parallel_member_check(struct gm_parallel_member *member, enum gm_status status,
-                                        struct gm_error *err)
+enum gm_status gm_parallel_member_error_record(struct gm_parallel_member *member,
+                                               enum gm_status status, struct gm_error *err)
 {
     /* Divergence is the job's fault, not the device's. */
     if (status == GM_OK || status == GM_DIVERGED)
@@ -83,7 +83,7 @@ enum gm_status gm_parallel_params_send(struct gm_data_parallel *all, const struc
         outputs_equal(&before, &all->params)
             ? GM_OK
             : gm_tensor_block_pack(&all->block, step->executor, &all->params,
-                                   gm_parallel_member_pins(first), err);
+                                   gm_parallel_member_may_pin(first), err);
     gm_parallel_result_free(&before);
     if (status != GM_OK)
         gm_parallel_result_free(&all->params);
@@ -134,8 +134,8 @@ void gm_data_parallel_free(struct gm_data_parallel *all)
     gm_mem_free(all);
 }
 
-void gm_data_parallel_set(struct gm_data_parallel *all, struct gm_parallel_member *const *members,
-                          uint32_t count)
+void gm_data_parallel_members_set(struct gm_data_parallel *all,
+                                  struct gm_parallel_member *const *members, uint32_t count)
 {
     assert(count >= 1 && count <= GM_DEVICES_MAX);
     assert(all->count == 0 || members[0] == all->members[0]);
@@ -147,7 +147,7 @@ void gm_data_parallel_set(struct gm_data_parallel *all, struct gm_parallel_membe
     all->count = all->scheduler.device_count = count;
 }
 
-bool gm_data_parallel_is_spread(const struct gm_data_parallel *all)
+bool gm_data_parallel_is_multi_device(const struct gm_data_parallel *all)
 {
     return all != NULL && all->count > 1;
 }

@@ -48,10 +48,10 @@ enum gm_status gm_data_parallel_new(uint64_t (*now_ns)(void), struct gm_data_par
 void gm_data_parallel_free(struct gm_data_parallel *all);
 
 /* Sets the devices for the following steps. The first is the main device, and must never change. */
-void gm_data_parallel_set(struct gm_data_parallel *all, struct gm_parallel_member *const *members,
-                          uint32_t count);
+void gm_data_parallel_members_set(struct gm_data_parallel *all,
+                                  struct gm_parallel_member *const *members, uint32_t count);
 /* Returns whether the job runs on more than one device. `all` may be NULL. */
-bool gm_data_parallel_is_spread(const struct gm_data_parallel *all);
+bool gm_data_parallel_is_multi_device(const struct gm_data_parallel *all);
 /* Returns how many shards the device with index `member` has computed so far. */
 uint64_t gm_data_parallel_shard_count(const struct gm_data_parallel *all, uint32_t member);
 

@@ -50,7 +50,7 @@ static void tasks_run(struct sharing *sharing, struct gm_parallel_member *member
         enum gm_status status = gm_parallel_params_receive(sharing->all, member, &error);
         if (status == GM_OK)
             status = sharing->tasks.run(sharing->tasks.ctx, &step, task, &error);
-        status = gm_parallel_member_check(member, status, &error);
+        status = gm_parallel_member_error_record(member, status, &error);
         if (status != GM_OK)
             failure_note(sharing, task, status, &error);
     }
@@ -67,7 +67,7 @@ static void *helper_main(void *arg)
 enum gm_status gm_data_parallel_evaluate(struct gm_data_parallel *all, const struct gm_step *step,
                                          struct gm_parallel_tasks tasks, struct gm_error *err)
 {
-    if (!gm_data_parallel_is_spread(all) || tasks.count == 1) {
+    if (!gm_data_parallel_is_multi_device(all) || tasks.count == 1) {
         for (uint32_t task = 0; task < tasks.count; task++)
             GM_TRY(tasks.run(tasks.ctx, step, task, err));
         return GM_OK;
@@ -79,7 +79,7 @@ enum gm_status gm_data_parallel_evaluate(struct gm_data_parallel *all, const str
     for (uint32_t i = 1; i < count; i++) {
         helpers[i] = (struct helper){.sharing = &sharing, .member = all->members[i]};
         helpers[i].started =
-            gm_parallel_member_keeps_up(all->members[i], step) &&
+            gm_parallel_member_is_like_main(all->members[i], step) &&
             pthread_create(&helpers[i].thread, NULL, helper_main, &helpers[i]) == 0;
     }
     tasks_run(&sharing, all->members[0]);

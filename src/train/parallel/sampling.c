@@ -18,16 +18,16 @@ struct share {
     struct gm_error error;
 };
 
-static bool samples(const struct gm_parallel_member *member, const struct gm_step *step)
+static bool member_can_generate(const struct gm_parallel_member *member, const struct gm_step *step)
 {
     return member->executor == step->executor ||
-           (member->memory->decoding.rows > 0 && gm_parallel_member_keeps_up(member, step));
+           (member->memory->decoding.rows > 0 && gm_parallel_member_is_like_main(member, step));
 }
 
 /* Assigns the completions from `begin` up to `end` to a device's share, counting across all
    requests. Those of one prompt mostly stay together, and so share its KV cache. */
-static void share_cut(struct share *share, const struct gm_decode_request *requests, uint64_t begin,
-                      uint64_t end)
+static void share_answers_assign(struct share *share, const struct gm_decode_request *requests,
+                                 uint64_t begin, uint64_t end)
 {
     for (uint64_t at = 0; at < end; at += requests++->answer_count) {
         const uint64_t low = gm_u64_max(begin, at);
@@ -41,7 +41,8 @@ static void share_cut(struct share *share, const struct gm_decode_request *reque
     }
 }
 
-static enum gm_status answer_pass(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+static enum gm_status answer_deliver_locked(void *ctx, const struct gm_answer *answer,
+                                            struct gm_error *err)
 {
     const struct share *share = ctx;
     (void)pthread_mutex_lock(&share->all->lock);
@@ -59,13 +60,13 @@ static void share_decode(struct share *share)
         decoding.kept = &member->decoder;
     if (member->decoder.shape.rows == 0)
         member->decoder.shape = member->memory->decoding;
-    decoding.answered = answer_pass;
+    decoding.answered = answer_deliver_locked;
     decoding.ctx = share;
     step.executor = member->executor;
     enum gm_status status = gm_parallel_params_receive(share->all, member, &share->error);
     if (status == GM_OK)
         status = gm_step_decode(&step, decoding, share->requests, share->count, &share->error);
-    share->status = gm_parallel_member_check(member, status, &share->error);
+    share->status = gm_parallel_member_error_record(member, status, &share->error);
 }
 
 static void *share_main(void *arg)
@@ -97,7 +98,7 @@ enum gm_status gm_data_parallel_decode(struct gm_data_parallel *all, const struc
                                        const struct gm_decode_request *requests, size_t count,
                                        struct gm_error *err)
 {
-    if (!gm_data_parallel_is_spread(all))
+    if (!gm_data_parallel_is_multi_device(all))
         return gm_step_decode(step, decoding, requests, count, err);
     GM_TRY(gm_parallel_params_send(all, step, err));
     /* Each boundary between two devices' shares splits at most one request in two. */
@@ -111,13 +112,13 @@ enum gm_status gm_data_parallel_decode(struct gm_data_parallel *all, const struc
     for (size_t i = 0; i < count; i++)
         answers += requests[i].answer_count;
     for (uint32_t i = 0; i < all->count && used < answers; i++) {
-        if (samples(all->members[i], step))
+        if (member_can_generate(all->members[i], step))
             shares[used++] = (struct share){
                 .all = all, .member = all->members[i], .step = step, .decoding = &decoding};
     }
     for (uint32_t i = 0; i < used; parts += shares[i++].count) {
         shares[i].requests = parts;
-        share_cut(&shares[i], requests, answers * i / used, answers * (i + 1) / used);
+        share_answers_assign(&shares[i], requests, answers * i / used, answers * (i + 1) / used);
     }
     const enum gm_status status = shares_decode(shares, used, err);
     gm_mem_free(shares);

@@ -15,17 +15,17 @@ enum {
     TIE_PART = 8,
 };
 
-static uint32_t kind_of(const struct gm_shard_scheduler *scheduler, uint32_t shard)
+static uint32_t shard_profile_index(const struct gm_shard_scheduler *scheduler, uint32_t shard)
 {
     return scheduler->second_first != 0 && shard >= scheduler->second_first;
 }
 
-static bool is_due(const struct gm_shard_scheduler_pace *pace, uint64_t now_ns)
+static bool measurement_is_stale(const struct gm_shard_scheduler_pace *pace, uint64_t now_ns)
 {
     return (now_ns - pace->measured_ns) / RETRY_PACES >= pace->shard_ns;
 }
 
-static bool adder_would_stall(const struct gm_shard_scheduler *scheduler, uint32_t kind)
+static bool main_device_is_too_slow(const struct gm_shard_scheduler *scheduler, uint32_t kind)
 {
     for (uint32_t i = 1; i < scheduler->device_count; i++) {
         const uint64_t shard_ns = scheduler->devices[i].paces[kind].shard_ns;
@@ -44,26 +44,27 @@ static uint64_t end_ns_of(const struct gm_shard_scheduler_device *device, uint32
 
 /* Returns when a device would finish the next shard; the lowest value wins it. 0 asks for a new
    measurement, and UINT64_MAX rules the device out. */
-static uint64_t bid_of(const struct gm_shard_scheduler *scheduler, uint32_t index, uint32_t kind,
-                       uint64_t now_ns)
+static uint64_t finish_estimate_ns(const struct gm_shard_scheduler *scheduler, uint32_t index,
+                                   uint32_t kind, uint64_t now_ns)
 {
     const struct gm_shard_scheduler_device *device = &scheduler->devices[index];
-    if (device->pending == 0 && is_due(&device->paces[kind], now_ns))
+    if (device->pending == 0 && measurement_is_stale(&device->paces[kind], now_ns))
         return 0;
-    if (device->paces[kind].shard_ns == 0 || (index == 0 && adder_would_stall(scheduler, kind)))
+    if (device->paces[kind].shard_ns == 0 ||
+        (index == 0 && main_device_is_too_slow(scheduler, kind)))
         return UINT64_MAX;
     return end_ns_of(device, kind, now_ns);
 }
 
 /* Assigns the next shard to the device that would finish it first. At least one device must be
    idle. */
-static void assign(struct gm_shard_scheduler *scheduler, uint64_t now_ns)
+static void next_shard_assign(struct gm_shard_scheduler *scheduler, uint64_t now_ns)
 {
-    const uint32_t kind = kind_of(scheduler, scheduler->assigned);
+    const uint32_t kind = shard_profile_index(scheduler, scheduler->assigned);
     uint32_t best = 0;
     uint64_t lowest = UINT64_MAX;
     for (uint32_t i = 0; i < scheduler->device_count; i++) {
-        const uint64_t bid = bid_of(scheduler, i, kind, now_ns);
+        const uint64_t bid = finish_estimate_ns(scheduler, i, kind, now_ns);
         if (bid < lowest && lowest - bid > scheduler->devices[i].paces[kind].shard_ns / TIE_PART) {
             best = i;
             lowest = bid;
@@ -87,7 +88,7 @@ void gm_shard_scheduler_begin(struct gm_shard_scheduler *scheduler, uint64_t now
     scheduler->assigned = 0;
     while (scheduler->assigned < scheduler->device_count &&
            scheduler->assigned < scheduler->shard_count)
-        assign(scheduler, now_ns);
+        next_shard_assign(scheduler, now_ns);
 }
 
 bool gm_shard_scheduler_take(struct gm_shard_scheduler *scheduler, uint32_t device, uint64_t now_ns,
@@ -96,7 +97,7 @@ bool gm_shard_scheduler_take(struct gm_shard_scheduler *scheduler, uint32_t devi
     uint32_t *next = &scheduler->devices[device].next;
     while (*next < scheduler->shard_count) {
         if (*next == scheduler->assigned)
-            assign(scheduler, now_ns);
+            next_shard_assign(scheduler, now_ns);
         *shard = (*next)++;
         if (scheduler->owners[*shard] == device)
             return true;
@@ -109,7 +110,7 @@ uint32_t gm_shard_scheduler_owner(struct gm_shard_scheduler *scheduler, uint32_t
 {
     assert(shard <= scheduler->assigned && shard < scheduler->shard_count);
     if (shard == scheduler->assigned)
-        assign(scheduler, now_ns);
+        next_shard_assign(scheduler, now_ns);
     return scheduler->owners[shard];
 }
 
@@ -117,10 +118,11 @@ void gm_shard_scheduler_finish(struct gm_shard_scheduler *scheduler, uint32_t sh
                                uint64_t took_ns, uint64_t now_ns)
 {
     struct gm_shard_scheduler_device *device = &scheduler->devices[scheduler->owners[shard]];
-    struct gm_shard_scheduler_pace *pace = &device->paces[kind_of(scheduler, shard)];
+    struct gm_shard_scheduler_pace *pace = &device->paces[shard_profile_index(scheduler, shard)];
     assert(device->pending > 0);
     if (pace->warm)
-        pace->shard_ns = is_due(pace, now_ns) ? took_ns : (pace->shard_ns + took_ns) / 2;
+        pace->shard_ns =
+            measurement_is_stale(pace, now_ns) ? took_ns : (pace->shard_ns + took_ns) / 2;
     pace->warm = true;
     pace->measured_ns = now_ns;
     device->pending--;

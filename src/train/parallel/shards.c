@@ -41,7 +41,7 @@ struct spread {
     struct lane lanes[];
 };
 
-static bool overlaps(const struct gm_parallel_member *member)
+static bool member_overlaps_copies(const struct gm_parallel_member *member)
 {
     return member->memory->spare_results > 0;
 }
@@ -76,7 +76,7 @@ static void shard_compute(struct lane *lane, uint32_t shard, struct gm_device_ta
         status = lane->spread->shards.compute(&step, shard, &out->result, &out->error);
     gm_executor_meanwhile(member->executor, (struct gm_device_task){NULL, NULL});
     gm_executor_forget(member->executor);
-    out->status = gm_parallel_member_check(member, status, &out->error);
+    out->status = gm_parallel_member_error_record(member, status, &out->error);
     member->shard_count += status == GM_OK;
 
     (void)pthread_mutex_lock(&all->lock);
@@ -97,8 +97,8 @@ static void outcome_send(void *ctx)
     if (outcome->status == GM_OK) {
         const enum gm_status status =
             gm_tensor_block_pack(&member->block, member->executor, result,
-                                 gm_parallel_member_pins(member), &outcome->error);
-        outcome->status = gm_parallel_member_check(member, status, &outcome->error);
+                                 gm_parallel_member_may_pin(member), &outcome->error);
+        outcome->status = gm_parallel_member_error_record(member, status, &outcome->error);
     }
     for (uint32_t i = 0; i < result->output_count; i++)
         gm_executor_release(member->executor, &result->outputs[i].root, &result->outputs[i].desc);
@@ -156,7 +156,7 @@ static void *lane_main(void *arg)
         }
         lane->outcome = next;
         more = next.status == GM_OK && shard_take(lane, &shard);
-        sending.call = more && overlaps(lane->member) ? outcome_send : NULL;
+        sending.call = more && member_overlaps_copies(lane->member) ? outcome_send : NULL;
         if (sending.call == NULL)
             outcome_send_now(lane);
     }
@@ -185,7 +185,7 @@ static enum gm_status outcome_receive(struct lane *lane, struct gm_error *err)
 /* Receives earlier shards' results while the main device computes. It waits for at most half of a
    shard's time, so that a late device does not make the main one seem slow. A failure is ignored
    here, and reported when that shard's turn comes. */
-static void ahead_receive(void *ctx)
+static void results_prefetch(void *ctx)
 {
     struct spread *spread = ctx;
     struct gm_data_parallel *all = spread->all;
@@ -205,21 +205,21 @@ static void ahead_receive(void *ctx)
 /* Computes a shard on the main device. Its memory plan has room for the next reduction's operands
    and for the spare results. If this shard is done before its turn, its result takes a spare slot,
    or waits in host memory if there is no room. */
-static void own_compute(struct spread *spread, uint32_t shard)
+static void main_shard_compute(struct spread *spread, uint32_t shard)
 {
     struct lane *lane = &spread->lanes[0];
     const struct gm_local_memory *memory = lane->member->memory;
     const bool early = shard > spread->received;
     struct gm_device_task receiving = {NULL, spread};
-    if (early && overlaps(lane->member)) {
-        receiving.call = ahead_receive;
+    if (early && member_overlaps_copies(lane->member)) {
+        receiving.call = results_prefetch;
         const uint32_t fanin = gm_graph_fanin(spread->step->recipe);
         const uint32_t room = fanin - spread->received % fanin + memory->spare_results - 1;
         spread->ahead_end =
             (uint32_t)gm_u64_min(shard, spread->received + gm_u64_min(room, AHEAD_MAX));
     }
     shard_compute(lane, shard, receiving, &lane->outcome);
-    if (!early || overlaps(lane->member) ||
+    if (!early || member_overlaps_copies(lane->member) ||
         memory->peak_bytes + memory->result_bytes <= memory->limit_bytes)
         full_set(lane, true);
     else
@@ -236,10 +236,10 @@ static enum gm_status main_advance(struct spread *spread, struct gm_error *err)
     (void)pthread_mutex_lock(&all->lock);
     struct lane *owner =
         &spread->lanes[gm_shard_scheduler_owner(&all->scheduler, spread->received, all->now_ns())];
-    const bool computes =
-        !first->full &&
-        (!owner->full || (overlaps(first->member) && owner->outcome.status == GM_OK)) &&
-        gm_shard_scheduler_take(&all->scheduler, 0, all->now_ns(), &own);
+    const bool computes = !first->full &&
+                          (!owner->full || (member_overlaps_copies(first->member) &&
+                                            owner->outcome.status == GM_OK)) &&
+                          gm_shard_scheduler_take(&all->scheduler, 0, all->now_ns(), &own);
     while (!computes && !owner->full)
         (void)pthread_cond_wait(&all->changed, &all->lock);
     (void)pthread_mutex_unlock(&all->lock);
@@ -247,7 +247,7 @@ static enum gm_status main_advance(struct spread *spread, struct gm_error *err)
     gm_executor_forget(spread->step->executor);
     if (!computes)
         return outcome_receive(owner, err);
-    own_compute(spread, own);
+    main_shard_compute(spread, own);
     return GM_OK;
 }
 
@@ -268,7 +268,7 @@ static enum gm_status shard_fetch(void *ctx, uint32_t shard, struct gm_task_resu
 
 /* Stops and joins the devices' threads. After a failure, shards may still be running; their results
    are discarded. */
-static void spread_end(struct spread *spread, uint32_t lane_count)
+static void lanes_stop(struct spread *spread, uint32_t lane_count)
 {
     struct gm_data_parallel *all = spread->all;
     (void)pthread_mutex_lock(&all->lock);
@@ -288,8 +288,8 @@ static void spread_end(struct spread *spread, uint32_t lane_count)
         gm_task_result_drop(spread->step->executor, &spread->ahead[i]);
 }
 
-static enum gm_status spread_run(struct spread *spread, struct gm_step_results *out,
-                                 struct gm_error *err)
+static enum gm_status lanes_run(struct spread *spread, struct gm_step_results *out,
+                                struct gm_error *err)
 {
     struct gm_data_parallel *all = spread->all;
     uint32_t count = 0;
@@ -305,7 +305,7 @@ static enum gm_status spread_run(struct spread *spread, struct gm_step_results *
     const enum gm_status status =
         count == all->count ? gm_step_reduce(spread->step, shard_fetch, spread, out, err)
                             : gm_error_set(err, GM_NO_MEMORY, "cannot start a device's thread");
-    spread_end(spread, count);
+    lanes_stop(spread, count);
     return status;
 }
 
@@ -320,7 +320,7 @@ enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *all, const struc
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     *spread = (struct spread){.all = all, .step = step, .shards = shards};
     all->scheduler.owners = (uint8_t *)&spread->lanes[all->count];
-    const enum gm_status status = spread_run(spread, out, err);
+    const enum gm_status status = lanes_run(spread, out, err);
     all->scheduler.owners = NULL;
     gm_mem_free(spread);
     return status;

@@ -27,15 +27,16 @@ struct gm_data_parallel {
 void gm_parallel_result_free(struct gm_task_result *result);
 /* Returns whether the device may pin host memory for transfers. It may not if its memory plan needs
    host memory itself. */
-bool gm_parallel_member_pins(const struct gm_parallel_member *member);
+bool gm_parallel_member_may_pin(const struct gm_parallel_member *member);
 /* Returns whether a device is of the same kind as the main one. Where work is not divided by
    measured speeds, a CPU beside a GPU, or a GPU that has to emulate the profile, would only cause a
    delay. */
-bool gm_parallel_member_keeps_up(const struct gm_parallel_member *member,
-                                 const struct gm_step *step);
+bool gm_parallel_member_is_like_main(const struct gm_parallel_member *member,
+                                     const struct gm_step *step);
 /* Records a failure in the member, prefixes the message with its name, and returns `status`. */
-enum gm_status gm_parallel_member_check(struct gm_parallel_member *member, enum gm_status status,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_parallel_member_error_record(struct gm_parallel_member *member,
+                                               enum gm_status status,
+                                               struct gm_error *err) GM_MUST_USE;
 
 /* Copies the step's parameters to host memory, unless they are there already. */
 enum gm_status gm_parallel_params_send(struct gm_data_parallel *all, const struct gm_step *step,

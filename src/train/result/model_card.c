@@ -38,7 +38,7 @@ struct card {
     struct gm_buf text;
 };
 
-static void word_set(char word[WORD_CHARS], const char *text)
+static void safe_text_copy(char word[WORD_CHARS], const char *text)
 {
     (void)snprintf(word, WORD_CHARS, "%s", text == NULL ? "" : text);
     for (char *at = word; *at != '\0'; at++) {
@@ -47,7 +47,7 @@ static void word_set(char word[WORD_CHARS], const char *text)
     }
 }
 
-GM_PRINTF(2, 3) static void put(struct card *card, const char *format, ...)
+GM_PRINTF(2, 3) static void card_printf(struct card *card, const char *format, ...)
 {
     char line[4096];
     va_list args;
@@ -59,8 +59,7 @@ GM_PRINTF(2, 3) static void put(struct card *card, const char *format, ...)
 
 /* ---- files ---- */
 
-/* Returns the text of the folder's README.md, which the caller frees, or NULL if it is
-   unreadable. */
+/* Returns the text of the folder's README.md, which the caller frees, or NULL if unreadable. */
 static char *readme_read(const char *folder)
 {
     struct gm_buf text;
@@ -89,8 +88,7 @@ static size_t seal_make(char seal[SEAL_CHARS], const void *text, size_t size_byt
     return strlen(seal);
 }
 
-/* Returns whether the card ends with the hash line ("seal") of the rest, and so is ours and
-   unedited. If so, it cuts that line off. */
+/* Cuts off the last line and returns true if it is the rest's hash, as in an unedited card. */
 static bool seal_remove(char *text)
 {
     char seal[SEAL_CHARS];
@@ -149,14 +147,14 @@ static void metadata_find(const char *text, const char *key, char word[WORD_CHAR
 
 /* Records the base model's name, revision and licence. `folder` is its local folder, or NULL. If
    the name is a path, only its last part is shown. */
-static void base_note(struct card *card, const char *name, const char *folder, bool pulled)
+static void base_details_set(struct card *card, const char *name, const char *folder, bool pulled)
 {
     struct gm_hub_model model;
     card->published = (folder != NULL ? pulled : strchr(name, '/') != NULL) &&
                       gm_hub_model_read(name, NULL, &model, NULL) == GM_OK;
-    word_set(card->base, card->published ? model.name : gm_path_last_part(name));
+    safe_text_copy(card->base, card->published ? model.name : gm_path_last_part(name));
     if (card->published && (folder != NULL || strchr(name, '@') != NULL))
-        word_set(card->revision, folder != NULL ? gm_path_last_part(folder) : model.revision);
+        safe_text_copy(card->revision, folder != NULL ? gm_path_last_part(folder) : model.revision);
     char *text = folder == NULL ? NULL : readme_read(folder);
     metadata_find(text, "\nlicense:", card->license);
     metadata_find(text, "\nlicense_name:", card->license_name);
@@ -177,7 +175,7 @@ static void base_find(struct card *card, const char *adapter, const char *base)
     const char *name = revision == NULL ? path : pinned;
     if (gm_pretrained_find(path, name, &folder, &pulled, NULL) != GM_OK)
         folder = NULL;
-    base_note(card, folder != NULL && !pulled ? path : name, folder, pulled);
+    base_details_set(card, folder != NULL && !pulled ? path : name, folder, pulled);
     gm_mem_free(folder);
 }
 
@@ -186,46 +184,48 @@ static void base_find(struct card *card, const char *adapter, const char *base)
 static void metadata_put(struct card *card)
 {
     const bool adapter = card->adapter != NULL && !card->merged;
-    put(card, "---\n");
+    card_printf(card, "---\n");
     if (card->published)
-        put(card, "base_model: \"%s\"\nbase_model_relation: %s\n", card->base,
-            adapter ? "adapter" : "finetune");
+        card_printf(card, "base_model: \"%s\"\nbase_model_relation: %s\n", card->base,
+                    adapter ? "adapter" : "finetune");
     if (card->license[0] != '\0')
-        put(card, "license: \"%s\"\n", card->license);
+        card_printf(card, "license: \"%s\"\n", card->license);
     if (card->license_name[0] != '\0')
-        put(card, "license_name: \"%s\"\n", card->license_name);
+        card_printf(card, "license_name: \"%s\"\n", card->license_name);
     if (card->language)
-        put(card, "library_name: %s\npipeline_tag: text-generation\n",
-            adapter ? "peft" : "transformers");
-    put(card, "tags:\n- gradmill\n%s---\n", adapter ? "- lora\n" : "");
+        card_printf(card, "library_name: %s\npipeline_tag: text-generation\n",
+                    adapter ? "peft" : "transformers");
+    card_printf(card, "tags:\n- gradmill\n%s---\n", adapter ? "- lora\n" : "");
 }
 
 static void summary_put(struct card *card, const struct gm_provenance *record)
 {
     const char *assurance = json_string_value(json_object_get(record->broker, "assurance"));
     metadata_put(card);
-    put(card, "\n# `%s`\n\n", card->name);
+    card_printf(card, "\n# `%s`\n\n", card->name);
     if (assurance != NULL && assurance[0] != '\0')
-        put(card, "**Verification.** %s\n", assurance);
+        card_printf(card, "**Verification.** %s\n", assurance);
     if (card->adapter == NULL)
-        put(card, "This model was trained with Gradmill.\n\n");
+        card_printf(card, "This model was trained with Gradmill.\n\n");
     else if (card->merged)
-        put(card, "%s\n\n", merged_line);
+        card_printf(card, "%s\n\n", merged_line);
     else
-        put(card, "This LoRA adapter was trained with Gradmill.\n\n");
+        card_printf(card, "This LoRA adapter was trained with Gradmill.\n\n");
     if (card->base[0] != '\0')
-        put(card, "%s%s`%s`\n", base_line, card->published ? "" : "the local folder ", card->base);
+        card_printf(card, "%s%s`%s`\n", base_line, card->published ? "" : "the local folder ",
+                    card->base);
     if (card->revision[0] != '\0')
-        put(card, "%s%s`\n", revision_line, card->revision);
+        card_printf(card, "%s%s`\n", revision_line, card->revision);
     if (card->license[0] != '\0')
-        put(card, "- License of the base model: `%s`\n",
-            card->license_name[0] != '\0' ? card->license_name : card->license);
+        card_printf(card, "- License of the base model: `%s`\n",
+                    card->license_name[0] != '\0' ? card->license_name : card->license);
     if (card->adapter != NULL)
-        put(card, "- LoRA: rank %g, alpha %g\n",
-            json_number_value(json_object_get(card->adapter->root, "r")),
-            json_number_value(json_object_get(card->adapter->root, "lora_alpha")));
+        card_printf(card, "- LoRA: rank %g, alpha %g\n",
+                    json_number_value(json_object_get(card->adapter->root, "r")),
+                    json_number_value(json_object_get(card->adapter->root, "lora_alpha")));
     if (!card->merged && text_get(card->adapter, "exclude_modules") != NULL)
-        put(card,
+        card_printf(
+            card,
             "- Load the base with `AutoModelForImageTextToText`: the adapter has the names of "
             "that class.\n");
 }
@@ -249,7 +249,7 @@ static void paths_shorten(json_t *value)
     json_array_foreach(value, i, each) paths_shorten(each);
 }
 
-char *gm_model_card_job(const struct gm_job *job)
+char *gm_model_card_job_format(const struct gm_job *job)
 {
     json_t *root = json_deep_copy(job->doc->root);
     /* Leave the default batch out: unlike an explicit one, it shrinks to fit a small dataset. */
@@ -287,17 +287,17 @@ static void job_put(struct card *card, const json_t *job)
     char *text = gm_provenance_dump(job);
     if (text == NULL)
         card->text.status = GM_NO_MEMORY;
-    put(card, "\n```json\n");
+    card_printf(card, "\n```json\n");
     gm_buf_append(&card->text, text, text == NULL ? 0 : strlen(text));
-    put(card, "\n```\n");
+    card_printf(card, "\n```\n");
     gm_mem_free(text);
 }
 
-static void word_put(struct card *card, const char *what, const char *text)
+static void list_item_put(struct card *card, const char *what, const char *text)
 {
     char word[WORD_CHARS];
-    word_set(word, text);
-    put(card, "- %s: `%s`\n", what, word);
+    safe_text_copy(word, text);
+    card_printf(card, "- %s: `%s`\n", what, word);
 }
 
 /* Writes one metric: a loss, or a mean reward with the mean of each reward function. */
@@ -307,11 +307,11 @@ static void figure_put(struct card *card, const char *what, const json_t *figure
     const char *name;
     json_t *value, *mean = json_object_get(figure, "mean");
     if (figure != NULL)
-        put(card, "- %s: %.4f\n", what, json_number_value(mean != NULL ? mean : figure));
+        card_printf(card, "- %s: %.4f\n", what, json_number_value(mean != NULL ? mean : figure));
     json_object_foreach(json_object_get(figure, "functions"), name, value)
     {
-        word_set(word, name);
-        put(card, "  - `%s`: %.4f\n", word, json_number_value(value));
+        safe_text_copy(word, name);
+        card_printf(card, "  - `%s`: %.4f\n", word, json_number_value(value));
     }
 }
 
@@ -343,18 +343,19 @@ static void graph_put(struct card *card)
 {
     const json_t *notes = json_object_get(card->graph, "notes");
     const char *source = json_string_value(json_object_get(card->graph, "source"));
-    put(card, "`config.json` is the graph of a model that was exported from PyTorch, and "
-              "`model.safetensors` has its trained parameters, but no frozen ones. The Python "
-              "package's `load_into` copies them into that model.\n\n");
+    card_printf(card,
+                "`config.json` is the graph of a model that was exported from PyTorch, and "
+                "`model.safetensors` has its trained parameters, but no frozen ones. The Python "
+                "package's `load_into` copies them into that model.\n\n");
     if (source != NULL)
-        word_put(card, "Exported from", source);
+        list_item_put(card, "Exported from", source);
     for (size_t i = 0; i < json_array_size(notes); i++) {
         const char *text = json_string_value(json_array_get(notes, i));
         char note[1024];
         (void)snprintf(note, sizeof note, "%s", text != NULL ? text : "");
         for (char *at = note; *at != '\0'; at++)
             *at = (char)(*at >= ' ' && *at <= '~' && *at != '`' ? *at : '?');
-        put(card, "- Unlike in PyTorch: `%s`\n", note);
+        card_printf(card, "- Unlike in PyTorch: `%s`\n", note);
     }
 }
 
@@ -366,96 +367,107 @@ static void figures_put(struct card *card, const struct gm_provenance *record)
         json_unpack(json_object_get(figures, "diloco"), "{s:i, s:i, s:i}", "replicas", &replicas,
                     "inner_steps", &inner_steps, "steps", &steps) == 0;
     if (rounds)
-        put(card, "- DiLoCo: %d replicas, %d inner steps in a round, %d steps in all\n", replicas,
-            inner_steps, steps);
-    put(card, "- %s: %lld of %lld\n", rounds ? "Rounds" : "Steps", record->step,
-        json_integer_value(json_object_get(figures, "steps")));
+        card_printf(card, "- DiLoCo: %d replicas, %d inner steps in a round, %d steps in all\n",
+                    replicas, inner_steps, steps);
+    card_printf(card, "- %s: %lld of %lld\n", rounds ? "Rounds" : "Steps", record->step,
+                json_integer_value(json_object_get(figures, "steps")));
     for (size_t i = 0; i < FIGURE_LINES; i++)
         figure_put(card, figure_lines[i][0], json_object_get(figures, figure_lines[i][1]));
-    word_put(card, job_hash_label, record->job_hash);
-    word_put(card, params_label, json_string_value(json_object_get(figures, "params")));
+    list_item_put(card, job_hash_label, record->job_hash);
+    list_item_put(card, params_label, json_string_value(json_object_get(figures, "params")));
 }
 
 static void command_put(struct card *card, const struct gm_provenance *record)
 {
     char usage[GM_INPUT_USAGE_CHARS];
-    put(card, "\n```sh\ngradmill verify FOLDER");
+    card_printf(card, "\n```sh\ngradmill verify FOLDER");
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
-        if (gm_input_role_holder(role, record->job) == NULL || card->graph != NULL)
+        if (gm_input_role_section(role, record->job) == NULL || card->graph != NULL)
             continue;
         if (role == gm_input_roles && card->published)
-            put(card, " --base %s%s%s", card->base, card->revision[0] != '\0' ? "@" : "",
-                card->revision);
+            card_printf(card, " --base %s%s%s", card->base, card->revision[0] != '\0' ? "@" : "",
+                        card->revision);
         else
-            put(card, " %s%s", gm_input_role_usage(role, usage),
-                role->kind == GM_INPUT_LOG ? "FOLDER/rollouts.jsonl" : "PATH");
+            card_printf(card, " %s%s", gm_input_role_option(role, usage),
+                        role->kind == GM_INPUT_LOG ? "FOLDER/rollouts.jsonl" : "PATH");
     }
-    put(card, "%s --replay all\n```\n\n", card->graph != NULL ? " --input folder=EXPORTED" : "");
+    card_printf(card, "%s --replay all\n```\n\n",
+                card->graph != NULL ? " --input folder=EXPORTED" : "");
 }
 
-static void check_put(struct card *card, const struct gm_provenance *record, const char *profile)
+static void verification_section_put(struct card *card, const struct gm_provenance *record,
+                                     const char *profile)
 {
-    put(card, "\n## How to check it\n\n`gradmill verify FOLDER` compares the files with their "
-              "digests in `provenance.json`. That does not check the training.\n");
+    card_printf(card,
+                "\n## How to check it\n\n`gradmill verify FOLDER` compares the files with their "
+                "digests in `provenance.json`. That does not check the training.\n");
     if (strcmp(profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0) {
-        put(card, "\nThis is a federated job. Its data stayed at the sites, which added secret "
-                  "noise, so it cannot be reproduced.\n");
+        card_printf(card,
+                    "\nThis is a federated job. Its data stayed at the sites, which added secret "
+                    "noise, so it cannot be reproduced.\n");
     } else if (record->job == NULL) {
-        put(card, "\nThese weights were fetched from a broker, which does not keep the job file. "
-                  "They can be replayed if `gradmill fetch` is given the buyer's own job file as "
-                  "`--job`.\n");
+        card_printf(card,
+                    "\nThese weights were fetched from a broker, which does not keep the job file. "
+                    "They can be replayed if `gradmill fetch` is given the buyer's own job file as "
+                    "`--job`.\n");
     } else if (strcmp(profile, gm_profile_name(GM_PROFILE_FAST)) == 0) {
-        put(card, "\nUnder the profile `fast/1` the weights depend on the devices, so they cannot "
+        card_printf(
+            card, "\nUnder the profile `fast/1` the weights depend on the devices, so they cannot "
                   "be replayed.\n");
     } else {
-        put(card, "With your own copies of the inputs, this command trains the job again:\n");
+        card_printf(card,
+                    "With your own copies of the inputs, this command trains the job again:\n");
         command_put(card, record);
-        put(card,
-            "It gives the same files on any machine%s. Use it instead of running the job "
-            "yourself, because it opens only the paths that you name.\n",
-            gm_provenance_reports(record, "doubtful") ||
-                    gm_provenance_reports(record, "unconfirmed")
-                ? ", unless these were forged"
-                : "");
+        card_printf(card,
+                    "It gives the same files on any machine%s. Use it instead of running the job "
+                    "yourself, because it opens only the paths that you name.\n",
+                    gm_provenance_reports(record, "doubtful") ||
+                            gm_provenance_reports(record, "unconfirmed")
+                        ? ", unless these were forged"
+                        : "");
     }
 }
 
 static void training_put(struct card *card, const struct gm_provenance *record)
 {
     char profile[WORD_CHARS];
-    word_set(profile, json_string_value(json_object_get(record->figures, "profile")));
-    put(card, "%s\n", training_heading);
+    safe_text_copy(profile, json_string_value(json_object_get(record->figures, "profile")));
+    card_printf(card, "%s\n", training_heading);
     if (record->job != NULL)
-        put(card, "- Method: %s of %s\n- Profile: `%s`\n", method_of(record->job),
-            card->adapter != NULL ? "a LoRA adapter"
-            : card->graph != NULL ? "the graph's parameters"
-                                  : "all weights",
-            profile);
+        card_printf(card, "- Method: %s of %s\n- Profile: `%s`\n", method_of(record->job),
+                    card->adapter != NULL ? "a LoRA adapter"
+                    : card->graph != NULL ? "the graph's parameters"
+                                          : "all weights",
+                    profile);
     figures_put(card, record);
     if (record->warning != NULL)
-        put(card, "\n**Warning:** %s.\n", record->warning);
+        card_printf(card, "\n**Warning:** %s.\n", record->warning);
     if (gm_provenance_reports(record, "doubtful"))
-        put(card,
+        card_printf(
+            card,
             "\n**These weights are doubtful.** They include unchecked results of a worker who "
             "was contradicted or caught cheating. `gradmill recheck` resolves the doubt.\n");
     if (record->job != NULL) {
-        put(card, "\nThis is the job. Paths outside its folder are cut to their last part.\n");
+        card_printf(card,
+                    "\nThis is the job. Paths outside its folder are cut to their last part.\n");
         job_put(card, record->job);
     }
-    check_put(card, record, profile);
+    verification_section_put(card, record, profile);
 }
 
 /* Only a site knows its noise and what it has spent, so the card can name no epsilon. */
 static void privacy_put(struct card *card, const struct gm_run_facts *run)
 {
     const struct gm_recipe *recipe = run->federated;
-    put(card,
+    card_printf(
+        card,
         "\n## Privacy\n\nThe sites trained with person-level differential privacy (DP-SGD). Each "
         "site's policy sets its noise and its budget of epsilon and delta, and `gradmill data "
         "show` at the site gives the epsilon that all jobs have spent. The guarantee does not "
         "cover the starting weights or the validation data, and does not make the model "
         "anonymous.\n\n");
-    put(card,
+    card_printf(
+        card,
         "- Sites: %u\n- Noisy steps at each site: at most %llu\n"
         "- Expected people in a site's step: %u\n- Clipping norm: %g\n- Secure aggregation: %s\n",
         recipe->site_count, (unsigned long long)(run->step * gm_u64_max(recipe->local.count, 1)),
@@ -473,13 +485,13 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     card.language = card.adapter != NULL || (type != NULL && strstr(type, "gradmill-") != type);
     card.graph = config != NULL && gm_exported_is_config(config->root) ? config->root : NULL;
     gm_buf_init(&card.text, CARD_MAX);
-    word_set(card.name, run->name);
+    safe_text_copy(card.name, run->name);
     if (run->job != NULL && run->job->base != NULL)
-        base_note(&card, run->job->model.base, run->job->base, run->job->base_pulled);
+        base_details_set(&card, run->job->model.base, run->job->base, run->job->base_pulled);
     else
         base_find(&card, folder, NULL);
     if (card.published && gm_inputs_base_commit(record->inputs) != NULL)
-        word_set(card.revision, gm_inputs_base_commit(record->inputs));
+        safe_text_copy(card.revision, gm_inputs_base_commit(record->inputs));
     summary_put(&card, record);
     if (card.graph != NULL)
         graph_put(&card);
@@ -501,8 +513,7 @@ static const char *value_next(const char *text, const char *label)
     return at != NULL ? at + strlen(lead) : NULL;
 }
 
-/* Returns whether the card shows another value for a metric. A publisher may have rounded it, so
-   only the digits that it has are compared. */
+/* Returns whether the card shows another value for a metric, apart from a publisher's rounding. */
 static bool figure_differs(const char *text, const char *label, const json_t *figure)
 {
     const json_t *mean = json_object_get(figure, "mean");
@@ -529,7 +540,7 @@ static bool hash_differs(const char *text, const char *label, const char *hash)
     return at != NULL && hash != NULL && strncmp(at + (at[0] == '`'), hash, strlen(hash)) != 0;
 }
 
-static const char *claim_find(const char *text, const struct gm_provenance *record)
+static const char *contradiction_find(const char *text, const struct gm_provenance *record)
 {
     for (size_t i = 0; i < FIGURE_LINES; i++) {
         if (figure_differs(text, figure_lines[i][0],
@@ -547,7 +558,7 @@ static const char *claim_find(const char *text, const struct gm_provenance *reco
 const char *gm_model_card_contradiction(const char *folder, const struct gm_provenance *record)
 {
     char *text = record->figures != NULL ? readme_read(folder) : NULL;
-    const char *claim = text != NULL ? claim_find(text, record) : NULL;
+    const char *claim = text != NULL ? contradiction_find(text, record) : NULL;
     json_t *job = record->job != NULL ? gm_model_card_job_read(folder) : NULL;
     if (claim == NULL && json_object_get(job, "data") != NULL && !json_equal(job, record->job))
         claim = "the job";
@@ -560,30 +571,30 @@ const char *gm_model_card_contradiction(const char *folder, const struct gm_prov
 
 /* Writes the training section for a merge without a provenance record. It still quotes the job,
    from which `eval` and `init` learn how the adapter was prompted. */
-static void unchecked_put(struct card *card, const char *adapter)
+static void unverified_training_put(struct card *card, const char *adapter)
 {
     json_t *job = gm_model_card_job_read(adapter);
-    put(card, "%s\nNo record shows how the files that were merged had been trained.\n",
-        training_heading);
+    card_printf(card, "%s\nNo record shows how the files that were merged had been trained.\n",
+                training_heading);
     if (job != NULL) {
-        put(card, "Their model card named this job, which was not checked.\n");
+        card_printf(card, "Their model card named this job, which was not checked.\n");
         job_put(card, job);
     }
     json_decref(job);
 }
 
-enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
-                                    const struct gm_provenance *record, struct gm_error *err)
+enum gm_status gm_model_card_write_merged(const char *folder, const char *adapter, const char *base,
+                                          const struct gm_provenance *record, struct gm_error *err)
 {
     struct card card = {.adapter = gm_json_find(adapter, gm_adapter_config_file), .language = true};
     card.merged = card.adapter != NULL; /* Without an adapter, only a vision tower was added. */
     gm_buf_init(&card.text, CARD_MAX);
-    word_set(card.name, gm_path_last_part(folder));
+    safe_text_copy(card.name, gm_path_last_part(folder));
     base_find(&card, adapter, base);
     summary_put(&card, record);
     if (record->figures != NULL)
         training_put(&card, record);
     else
-        unchecked_put(&card, adapter);
+        unverified_training_put(&card, adapter);
     return card_finish(&card, folder, err);
 }

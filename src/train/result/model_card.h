@@ -14,7 +14,7 @@ bool gm_model_card_says(const char *folder, enum gm_card_kind kind);
 
 /* Returns the text of the job file with its defaults filled in, which the caller frees, or NULL if
    memory runs out. Absolute paths are cut to their last part, since results get published. */
-char *gm_model_card_job(const struct gm_job *job) GM_MUST_USE;
+char *gm_model_card_job_format(const struct gm_job *job) GM_MUST_USE;
 /* Returns the job file that is quoted in the folder's model card, or NULL. */
 json_t *gm_model_card_job_read(const char *folder) GM_MUST_USE;
 /* Writes the base model's revision from the folder's model card into `out`, and returns `out`. It
@@ -32,8 +32,8 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
                                    struct gm_error *err) GM_MUST_USE;
 /* Writes the model card of a model that was merged from the folder `adapter`. `record` is the
    merged model's provenance, and `base` has the same meaning as in gm_pretrained_open. */
-enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
-                                    const struct gm_provenance *record,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_model_card_write_merged(const char *folder, const char *adapter, const char *base,
+                                          const struct gm_provenance *record,
+                                          struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -35,7 +35,7 @@ static bool states_are_valid(const struct gm_provenance *record)
            json_array_size(record->states) <= GM_PROVENANCE_STATES_MAX;
 }
 
-static enum gm_status run_take(struct gm_provenance *out, json_t *run, struct gm_error *err)
+static enum gm_status run_unpack(struct gm_provenance *out, json_t *run, struct gm_error *err)
 {
     json_error_t fault;
     if (json_unpack_ex(run, &fault, 0, "{s:{s:o, s:o, s:s, s?s, s?o, s?o}}", "annotations",
@@ -53,7 +53,8 @@ static enum gm_status run_take(struct gm_provenance *out, json_t *run, struct gm
 }
 
 /* Fills `out` from the record's JSON. It takes ownership of `root`, even on failure. */
-static enum gm_status root_take(struct gm_provenance *out, json_t *root, struct gm_error *err)
+static enum gm_status statement_unpack(struct gm_provenance *out, json_t *root,
+                                       struct gm_error *err)
 {
     const char *types[3];
     json_t *definition, *byproducts;
@@ -78,13 +79,13 @@ static enum gm_status root_take(struct gm_provenance *out, json_t *root, struct 
         (out->job != NULL && !json_is_object(out->job)) || !gm_inputs_are_valid(out->inputs))
         return gm_error_set(err, GM_INVALID, "its job, its step or its inputs are malformed");
     return out->job != NULL || json_array_size(byproducts) > 0
-               ? run_take(out, json_array_get(byproducts, 0), err)
+               ? run_unpack(out, json_array_get(byproducts, 0), err)
                : GM_OK;
 }
 
-static enum gm_status record_take(struct gm_provenance *out, json_t *root, struct gm_error *err)
+static enum gm_status record_unpack(struct gm_provenance *out, json_t *root, struct gm_error *err)
 {
-    enum gm_status status = root_take(out, root, err);
+    enum gm_status status = statement_unpack(out, root, err);
     if (status == GM_OK && !gm_subject_is_valid(out->files))
         status = gm_error_set(err, GM_INVALID,
                               "its subject must list weights, and only files of a result, each "
@@ -110,7 +111,7 @@ enum gm_status gm_provenance_parse(struct gm_bytes text, struct gm_provenance *o
     json_t *root;
     *out = (struct gm_provenance){.root = NULL};
     GM_TRY(text_decode(text, &root, err));
-    return record_take(out, root, err);
+    return record_unpack(out, root, err);
 }
 
 static enum gm_status file_decode(const char *path, struct gm_buf *text, json_t **out,
@@ -147,7 +148,7 @@ enum gm_status gm_provenance_read(const char *folder, struct gm_provenance *out,
     json_t *root;
     *out = (struct gm_provenance){.root = NULL};
     GM_TRY(gm_provenance_load(folder, gm_provenance_file, &root, err));
-    const enum gm_status status = record_take(out, root, err);
+    const enum gm_status status = record_unpack(out, root, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s/%s", folder, gm_provenance_file);
 }
 
@@ -166,7 +167,7 @@ bool gm_provenance_reports(const struct gm_provenance *record, const char *flag)
 
 /* Returns a metric as JSON, or NULL if it is unknown. Nine digits identify any float, and keep the
    text short. */
-static json_t *figure(float value)
+static json_t *metric_json(float value)
 {
     char text[32];
     (void)snprintf(text, sizeof text, "%.9g", (double)value);
@@ -181,8 +182,8 @@ static json_t *reward_json(const struct gm_reward_history *rewards, uint64_t ste
     json_t *functions = json_object();
     for (uint32_t i = 0; i < rewards->name_count; i++)
         (void)json_object_set_new(functions, rewards->names[i],
-                                  figure(gm_mean_value(point->functions[i])));
-    return json_pack("{s:o, s:o}", "mean", figure(gm_mean_value(point->reward)), "functions",
+                                  metric_json(gm_mean_value(point->functions[i])));
+    return json_pack("{s:o, s:o}", "mean", metric_json(gm_mean_value(point->reward)), "functions",
                      functions);
 }
 
@@ -191,20 +192,20 @@ static json_t *figures_json(const struct gm_run_facts *run)
     const struct gm_diloco *diloco = &run->diloco;
     const struct gm_reward_history *rewards = run->rewards;
     char hex[GM_HASH_HEX_SIZE];
-    return json_pack("{s:s, s:s, s:I, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}",
-                     "params", gm_hash_hex(hex, &run->params), "profile",
-                     gm_profile_name(run->profile), "steps", (json_int_t)run->step_count, "diloco",
-                     diloco->replicas == 0
-                         ? NULL
-                         : json_pack("{s:i, s:i, s:i}", "replicas", diloco->replicas, "inner_steps",
-                                     diloco->inner_steps, "steps", diloco->step_count),
-                     "loss_first", run->step > 0 ? figure(run->loss_first) : NULL, "loss_last",
-                     figure(run->loss_last), "loss_validation_first", figure(run->loss_start),
-                     "loss_validation", figure(run->loss_validation), "reward_first",
-                     run->step > 0 ? reward_json(rewards, 1, false) : NULL, "reward_last",
-                     reward_json(rewards, run->step, false), "reward_validation_first",
-                     reward_json(rewards, 0, true), "reward_validation",
-                     reward_json(rewards, run->step, true));
+    return json_pack(
+        "{s:s, s:s, s:I, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*}", "params",
+        gm_hash_hex(hex, &run->params), "profile", gm_profile_name(run->profile), "steps",
+        (json_int_t)run->step_count, "diloco",
+        diloco->replicas == 0
+            ? NULL
+            : json_pack("{s:i, s:i, s:i}", "replicas", diloco->replicas, "inner_steps",
+                        diloco->inner_steps, "steps", diloco->step_count),
+        "loss_first", run->step > 0 ? metric_json(run->loss_first) : NULL, "loss_last",
+        metric_json(run->loss_last), "loss_validation_first", metric_json(run->loss_start),
+        "loss_validation", metric_json(run->loss_validation), "reward_first",
+        run->step > 0 ? reward_json(rewards, 1, false) : NULL, "reward_last",
+        reward_json(rewards, run->step, false), "reward_validation_first",
+        reward_json(rewards, 0, true), "reward_validation", reward_json(rewards, run->step, true));
 }
 
 static json_t *byproducts_json(const struct gm_run_facts *run)
@@ -212,12 +213,13 @@ static json_t *byproducts_json(const struct gm_run_facts *run)
     char params[GM_HASH_HEX_SIZE], job[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
     if (run->step_count == 0)
         return json_array();
-    return json_pack(
-        "[{s:s, s:{s:s}, s:{s:o, s:o, s:s, s:s*, s:O*, s:O*}}]", "name", "run", "digest", "blake3",
-        gm_hash_hex(params, &run->params), "annotations", "figures", figures_json(run), "states",
-        run->states != NULL ? json_incref(run->states) : json_array(), "job_hash",
-        gm_hash_hex(job, &run->job_hash), "warning", gm_run_decline(run, decline) ? decline : NULL,
-        "broker", run->broker, "samples", json_object_get(run->origin, "samples"));
+    return json_pack("[{s:s, s:{s:s}, s:{s:o, s:o, s:s, s:s*, s:O*, s:O*}}]", "name", "run",
+                     "digest", "blake3", gm_hash_hex(params, &run->params), "annotations",
+                     "figures", figures_json(run), "states",
+                     run->states != NULL ? json_incref(run->states) : json_array(), "job_hash",
+                     gm_hash_hex(job, &run->job_hash), "warning",
+                     gm_run_got_worse(run, decline) ? decline : NULL, "broker", run->broker,
+                     "samples", json_object_get(run->origin, "samples"));
 }
 
 static enum gm_status rewards_add(json_t *inputs, const char *folder, struct gm_error *err)
@@ -246,7 +248,7 @@ enum gm_status gm_provenance_make(const struct gm_run_facts *run, struct gm_prov
                   definition, "runDetails", "builder", "id", "urn:gradmill", "version", "gradmill",
                   run->release, "byproducts", byproducts_json(run));
     *out = (struct gm_provenance){.root = NULL};
-    GM_TRY(root != NULL ? root_take(out, root, err)
+    GM_TRY(root != NULL ? statement_unpack(out, root, err)
                         : gm_error_no_memory_for(err, gm_provenance_file));
     return run->rewards_folder != NULL && gm_run_is_rewarded(run)
                ? rewards_add(out->inputs, run->rewards_folder, err)
@@ -261,7 +263,7 @@ enum gm_status gm_provenance_merge(struct gm_provenance *record, bool half, stru
                                json_pack("{s:b, s:b}", "later_merge", true, "later_half", half)) !=
         0)
         return gm_error_no_memory_for(err, gm_provenance_file);
-    return root_take(record, record->root, err);
+    return statement_unpack(record, record->root, err);
 }
 
 char *gm_provenance_dump(const json_t *value)

@@ -34,7 +34,7 @@ struct gm_provenance {
     json_t *figures;
     json_t *states; /* `states` and `broker` are described in struct gm_run_facts. */
     json_t *broker;
-    json_t *samples; /* from gm_result_samples; NULL in records of earlier releases */
+    json_t *samples; /* from gm_result_samples_describe; NULL in records of earlier releases */
     const char *job_hash, *warning;
 };
 

@@ -43,7 +43,7 @@ static const char *const installed_patterns[] = {"*requirements*", "CMakeLists.t
 
 /* Returns whether the name matches a pattern, ignoring case: on Windows and macOS, a loader that
    asks for config.json also gets Config.JSON. */
-static bool matches(const char *const *patterns, const char *name)
+static bool name_matches_any(const char *const *patterns, const char *name)
 {
     char folded_name[GM_PATH_MAX], folded_pattern[GM_PATH_MAX];
     assert(strlen(name) < GM_PATH_MAX); /* The name comes from a folder's listing. */
@@ -138,8 +138,8 @@ bool gm_file_is_inert(const char *folder, const char *name)
     char head[HEAD_BYTES + 1];
     head_read(folder, name, head);
     return is_apple_double(folder, name) ||
-           (matches(inert_patterns, name) && !matches(installed_patterns, name) &&
-            !matches(foreign_patterns, name) && !matches(beginnings, head));
+           (name_matches_any(inert_patterns, name) && !name_matches_any(installed_patterns, name) &&
+            !name_matches_any(foreign_patterns, name) && !name_matches_any(beginnings, head));
 }
 
 /* Returns a hint for the message about a changed file if Git may have changed it, or else "". */
@@ -153,14 +153,16 @@ static const char *change_explain(const char *folder, const char *name)
                                         : "";
 }
 
-static enum gm_status additions_check(const char *folder, const json_t *list, struct gm_error *err)
+static enum gm_status unlisted_files_check(const char *folder, const json_t *list,
+                                           struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     struct gm_names names;
     GM_TRY(gm_error_reword(err, gm_dir_list(folder, &names, err), folder, "cannot open"));
     for (size_t i = 0; status == GM_OK && i < names.count; i++) {
         const char *name = names.names[i];
-        if ((matches(gm_subject_names, name) || matches(foreign_patterns, name)) &&
+        if ((name_matches_any(gm_subject_names, name) ||
+             name_matches_any(foreign_patterns, name)) &&
             gm_subject_digest(list, name) == NULL && !is_apple_double(folder, name))
             status = gm_error_set(
                 err, GM_UNTRUSTED,
@@ -173,7 +175,7 @@ static enum gm_status additions_check(const char *folder, const json_t *list, st
 enum gm_status gm_subject_check(const char *folder, const json_t *list,
                                 const atomic_bool *cancelled, struct gm_error *err)
 {
-    GM_TRY(additions_check(folder, list, err));
+    GM_TRY(unlisted_files_check(folder, list, err));
     json_t *found = json_array();
     enum gm_status status = gm_subject_list(folder, cancelled, found, err);
     for (const char *const *name = gm_subject_names; status == GM_OK && *name != NULL; name++) {

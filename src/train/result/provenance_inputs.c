@@ -29,15 +29,15 @@ const struct gm_input_role gm_input_roles[] = {
     {NULL, NULL, NULL, GM_INPUT_FILE, NULL},
 };
 
-json_t *gm_input_role_holder(const struct gm_input_role *role, json_t *job)
+json_t *gm_input_role_section(const struct gm_input_role *role, json_t *job)
 {
     json_t *holder = role->section != NULL ? json_object_get(job, role->section) : job;
     const json_t *value = json_object_get(holder, role->field);
     return json_is_string(value) || json_is_array(value) ? holder : NULL;
 }
 
-const char *gm_input_role_usage(const struct gm_input_role *role,
-                                char out[static GM_INPUT_USAGE_CHARS])
+const char *gm_input_role_option(const struct gm_input_role *role,
+                                 char out[static GM_INPUT_USAGE_CHARS])
 {
     const bool own = role == gm_input_roles || strcmp(role->name, "data") == 0;
     (void)snprintf(out, GM_INPUT_USAGE_CHARS, own ? "--%s " : "--input %s=", role->name);
@@ -146,7 +146,7 @@ static enum gm_status roles_add(json_t *list, const struct gm_job *job, json_t *
                                 const atomic_bool *cancelled, struct gm_error *err)
 {
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
-        json_t *value = json_object_get(gm_input_role_holder(role, written), role->field);
+        json_t *value = json_object_get(gm_input_role_section(role, written), role->field);
         if (value != NULL && role->kind != GM_INPUT_LOG)
             GM_TRY(role_add(list, role, job, json_string_value(value), cancelled, err));
         paths_cut(value);
@@ -156,7 +156,7 @@ static enum gm_status roles_add(json_t *list, const struct gm_job *job, json_t *
 
 /* Makes the job name the file of rewards that its run records, from which a GRPO job is replayed.
    Returns false if memory runs out. */
-static bool record_name(json_t *job)
+static bool rewards_file_set(json_t *job)
 {
     json_t *objective = json_object_get(job, "objective");
     if (json_is_string(objective) &&
@@ -183,7 +183,7 @@ enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cance
                                "as_released", source.as_released, "commit",
                                job->base_pulled ? gm_path_last_part(job->base) : NULL);
     const enum gm_status status =
-        origin == NULL || (job->objective == GM_OBJECTIVE_GRPO && !record_name(written->root))
+        origin == NULL || (job->objective == GM_OBJECTIVE_GRPO && !rewards_file_set(written->root))
             ? gm_error_no_memory(err)
             : roles_add(json_object_get(origin, "inputs"), job, written->root, cancelled, err);
     *out = status == GM_OK ? json_incref(origin) : NULL;
@@ -309,7 +309,7 @@ bool gm_inputs_are_valid(const json_t *list)
 /* Returns the table format, if any, that a file's extension selects. */
 static enum gm_text_format table_kind(const char *name)
 {
-    const enum gm_text_format format = gm_text_format_named(name);
+    const enum gm_text_format format = gm_text_format_from_extension(name);
     return format == GM_FORMAT_JSON ? GM_FORMAT_PLAIN : format;
 }
 
@@ -317,8 +317,8 @@ static enum gm_text_format table_kind(const char *name)
    for the job, the record has the digests of the converted files. */
 static const char *conversion_advice(const char *recorded, const char *given)
 {
-    const bool converted = gm_text_format_named(recorded) == GM_FORMAT_JSON &&
-                           gm_text_format_named(given) == GM_FORMAT_PLAIN;
+    const bool converted = gm_text_format_from_extension(recorded) == GM_FORMAT_JSON &&
+                           gm_text_format_from_extension(given) == GM_FORMAT_PLAIN;
     return converted ? "; for Parquet or Arrow, name the JSON Lines that gradmill-convert writes, "
                        "with --format 1 for a result of an earlier release"
                      : "";

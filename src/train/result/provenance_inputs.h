@@ -30,12 +30,12 @@ extern const struct gm_input_role gm_input_roles[];
 
 /* Returns the JSON object in the job file that has the role's field, or NULL if the job names no
    path for it. */
-json_t *gm_input_role_holder(const struct gm_input_role *role, json_t *job);
+json_t *gm_input_role_section(const struct gm_input_role *role, json_t *job);
 enum { GM_INPUT_USAGE_CHARS = 32 };
 /* Returns the option of `verify` that precedes the role's path, such as "--data " or "--input
    x=". */
-const char *gm_input_role_usage(const struct gm_input_role *role,
-                                char out[static GM_INPUT_USAGE_CHARS]);
+const char *gm_input_role_option(const struct gm_input_role *role,
+                                 char out[static GM_INPUT_USAGE_CHARS]);
 /* Returns the last component of a path, including any trailing slashes. */
 const char *gm_path_last_part(const char *path);
 

@@ -86,7 +86,7 @@ static enum gm_status file_add(json_t *files, const char *name, char *path, stru
 static enum gm_status files_add(json_t *files, const struct gm_model *model, const char *folder,
                                 struct gm_error *err)
 {
-    for (int i = 0; i < (gm_wrapper_is(model) ? OVERRIDES : PROCESSOR_TEMPLATE); i++) {
+    for (int i = 0; i < (gm_wrapper_is_multimodal(model) ? OVERRIDES : PROCESSOR_TEMPLATE); i++) {
         const enum gm_status status =
             file_add(files, names[i], gm_path_join(folder, names[i]), err);
         /* A licence or other optional file that is not UTF-8 is skipped, and fails no job. */
@@ -97,12 +97,12 @@ static enum gm_status files_add(json_t *files, const struct gm_model *model, con
 }
 
 /* Lets an adapter's files, and a template in its tokenizer's config, override the base's. */
-static enum gm_status own_files_add(json_t *files, const struct gm_model *model, const char *base,
-                                    const char *adapter, struct gm_error *err)
+static enum gm_status adapter_files_add(json_t *files, const struct gm_model *model,
+                                        const char *base, const char *adapter, struct gm_error *err)
 {
     json_t *own = json_object();
     enum gm_status status = files_add(own, model, adapter, err);
-    if (!gm_model_files_config_fits(adapter, base)) {
+    if (!gm_model_files_adapter_config_fits(adapter, base)) {
         (void)json_object_del(own, names[TOKENIZER_CONFIG]);
         (void)json_object_del(own, names[SPECIAL_TOKENS]);
     }
@@ -186,8 +186,8 @@ static json_t *stops_list(const json_t *config)
 
 /* Adds a stop token to the generation config. If there is none, it starts from the token ids in the
    model's config, as transformers does. */
-static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint32_t token,
-                               struct gm_error *err)
+static enum gm_status stop_token_add(json_t *files, const struct gm_model *model, uint32_t token,
+                                     struct gm_error *err)
 {
     const char *text = json_string_value(json_object_get(files, names[GENERATION]));
     json_t *use = text == NULL ? NULL : json_loads(text, 0, NULL);
@@ -226,8 +226,8 @@ static enum gm_status stops_inherit(json_t *files, const struct gm_model *model,
     if (use != NULL) {
         json_t *stops = stops_list(use->root);
         for (size_t i = 0; i < json_array_size(stops) && status == GM_OK; i++)
-            status =
-                stop_add(files, model, (uint32_t)json_integer_value(json_array_get(stops, i)), err);
+            status = stop_token_add(files, model,
+                                    (uint32_t)json_integer_value(json_array_get(stops, i)), err);
         json_decref(stops);
     }
     gm_json_free(use);
@@ -277,10 +277,10 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     json_t *files = json_object();
     enum gm_status status = files_add(files, model, job->base, err);
     if (status == GM_OK && job->tokenizer_from)
-        status = own_files_add(files, model, job->base, job->from, err);
+        status = adapter_files_add(files, model, job->base, job->from, err);
     if (status == GM_OK && model->base != NULL && json_object_size(job->model.overrides) > 0)
         status = json_set(files, OVERRIDES, job->model.overrides, err);
-    if (status == GM_OK && model->base == NULL && gm_wrapper_is(model))
+    if (status == GM_OK && model->base == NULL && gm_wrapper_is_multimodal(model))
         status = tower_note_add(files, base_name != NULL ? base_name : job->model.base, err);
     if (status == GM_OK && job->chat_template != NULL)
         status = template_add(files, job, err);
@@ -289,7 +289,7 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     if (status == GM_OK && job->adapter.from != NULL)
         status = stops_inherit(files, whole, job->from, err);
     if (status == GM_OK && turn_end != GM_TOKEN_NONE)
-        status = stop_add(files, whole, turn_end, err);
+        status = stop_token_add(files, whole, turn_end, err);
     if (status == GM_OK)
         status = config_pack(model->config_text, files, base_name, out, err);
     json_decref(files);
@@ -382,13 +382,13 @@ static enum gm_status files_write(const json_t *files, const char *folder, struc
 }
 
 /* Corrects the weights' type in a config, and returns whether it had named another type. */
-static bool type_mend(json_t *config, const char *right)
+static bool config_dtype_fix(json_t *config, const char *right)
 {
     static const char *const fields[] = {"dtype", "torch_dtype"}; /* new and old field name */
     bool changed = false;
     if (json_object_get(config, "text_config") != NULL) {
-        changed = type_mend(json_object_get(config, "text_config"), right);
-        changed = type_mend(json_object_get(config, "vision_config"), right) || changed;
+        changed = config_dtype_fix(json_object_get(config, "text_config"), right);
+        changed = config_dtype_fix(json_object_get(config, "vision_config"), right) || changed;
     }
     for (int i = 0; i < 2; i++) {
         const char *type = json_string_value(json_object_get(config, fields[i]));
@@ -435,7 +435,7 @@ enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
     const bool opened = json_object_del(config, inside) == 0;
     if (opened) /* A merged model's weights are no longer quantized. */
         (void)json_object_del(config, "quantization_config");
-    const bool mended = type_mend(config, "float32");
+    const bool mended = config_dtype_fix(config, "float32");
     const char *name = is_adapter(config) ? gm_adapter_config_file : "config.json";
     struct gm_buf text;
     gm_buf_init(&text, FILE_MAX);
@@ -450,7 +450,7 @@ enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
     return status;
 }
 
-char *gm_result_files_weights(const char *folder)
+char *gm_result_weights_path(const char *folder)
 {
     char *adapter = gm_path_join(folder, gm_adapter_weights_file);
     if (adapter == NULL || gm_path_exists(adapter))
@@ -459,7 +459,7 @@ char *gm_result_files_weights(const char *folder)
     return gm_path_join(folder, "model.safetensors");
 }
 
-enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
+enum gm_status gm_result_config_set_bf16(const char *folder, struct gm_error *err)
 {
     struct gm_buf text, out;
     char *path = gm_path_join(folder, "config.json");
@@ -470,7 +470,7 @@ enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
     json_t *config =
         status == GM_OK ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL) : NULL;
     if (config != NULL && !gm_exported_is_config(config)) { /* Exported graphs have no "dtype". */
-        if (!type_mend(config, "bfloat16"))
+        if (!config_dtype_fix(config, "bfloat16"))
             (void)json_object_set_new(config, "dtype", json_string("bfloat16"));
         status = json_append(config, JSON_INDENT(2), &out, err);
         if (status == GM_OK)
@@ -492,8 +492,8 @@ bool gm_result_files_lack_tower(const char *folder)
 }
 
 /* Adds the prompt defaults. An adapter from another program has none, but may use its base's. */
-static enum gm_status record_add(json_t *files, const char *base, const char *adapter,
-                                 struct gm_error *err)
+static enum gm_status prompt_defaults_add(json_t *files, const char *base, const char *adapter,
+                                          struct gm_error *err)
 {
     const char *folder = adapter;
     if (!gm_pretrained_has(adapter, names[PROMPTING]) && template_has_defaults(base) &&
@@ -517,9 +517,9 @@ enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *b
     gm_buf_init(&packed, SIZE_MAX);
     enum gm_status status = files_add(files, whole, base, err);
     if (status == GM_OK)
-        status = own_files_add(files, whole, base, adapter, err);
+        status = adapter_files_add(files, whole, base, adapter, err);
     if (status == GM_OK)
-        status = record_add(files, base, adapter, err);
+        status = prompt_defaults_add(files, base, adapter, err);
     if (status == GM_OK)
         status = config_pack(whole->config_text, files, NULL, &packed, err);
     if (status == GM_OK)
@@ -562,7 +562,7 @@ static void kept_warn(const char *folder, const char *name, const char *base,
 }
 
 /* Renames the old tokenizer.model, which would pass for the new result's and be copied on. */
-static void sentencepiece_retire(const char *folder, struct gm_warnings *kept)
+static void old_sentencepiece_rename(const char *folder, struct gm_warnings *kept)
 {
     char *path = gm_path_join(folder, gm_sentencepiece_file),
          *retired = gm_path_join(folder, "tokenizer.model.old");
@@ -582,7 +582,7 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
     if (!gm_model_card_says(folder, GM_CARD_ANY))
         kept_warn(folder, "README.md", NULL, kept);
     if (base == NULL || !gm_pretrained_has(base, gm_sentencepiece_file))
-        sentencepiece_retire(folder, kept);
+        old_sentencepiece_rename(folder, kept);
     if (gm_result_file_is_replaced(folder, names[ORIGINAL_TEMPLATE]))
         GM_TRY(gm_result_file_remove(folder, names[ORIGINAL_TEMPLATE], err));
     for (int i = 0; i < ORIGINAL_TEMPLATE; i++) {

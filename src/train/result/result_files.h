@@ -30,7 +30,7 @@ enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *b
                                      const char *adapter, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 /* Makes the folder's config.json say that the weights are bfloat16. */
-enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_config_set_bf16(const char *folder, struct gm_error *err) GM_MUST_USE;
 
 /* The name of the file that says which base has the vision tower that the weights still lack. */
 extern const char gm_result_tower_file[];
@@ -57,6 +57,6 @@ bool gm_result_file_is_replaced(const char *folder, const char *name);
 
 /* Returns the path of the folder's weights file, a model's or an adapter's. The caller frees it.
    Returns NULL if memory runs out. */
-char *gm_result_files_weights(const char *folder) GM_MUST_USE;
+char *gm_result_weights_path(const char *folder) GM_MUST_USE;
 
 #endif

@@ -82,7 +82,7 @@ static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_er
     const bool joins = gm_result_files_lack_tower(folder) &&
                        gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK &&
                        tower_open(folder, result.model, NULL, &base, NULL) == GM_OK;
-    char *path = gm_result_files_weights(folder);
+    char *path = gm_result_weights_path(folder);
     enum gm_status status = path == NULL ? gm_error_no_memory_for(err, "a model's files") : GM_OK;
     if (status == GM_OK && (half || joins))
         status = gm_result_weights_rewrite(path, base.weights, half, err);
@@ -92,7 +92,7 @@ static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_er
     if (status == GM_OK && joins)
         status = gm_result_file_remove(folder, gm_result_tower_file, err);
     return status == GM_OK && half && !gm_pretrained_has(folder, gm_adapter_weights_file)
-               ? gm_result_files_halve(folder, err)
+               ? gm_result_config_set_bf16(folder, err)
                : status;
 }
 
@@ -112,8 +112,8 @@ static bool config_untie(json_t *config)
 
 /* Makes the model that merging gives. Its embedding and head are untied if the adapter made them
    differ. */
-static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
-                                 struct gm_error *err)
+static enum gm_status merged_model_make(const struct gm_pretrained *model, struct gm_model **out,
+                                        struct gm_error *err)
 {
     json_t *config = json_loads(model->model->config_text, 0, NULL);
     const bool done =
@@ -139,7 +139,7 @@ static enum gm_status merged_write(const struct gm_pretrained *model,
     struct gm_rounding rounding = {0};
     char *path = gm_path_join(order->out, "model.safetensors");
     enum gm_status status = path == NULL ? gm_error_no_memory_for(err, "a model's files")
-                                         : whole_make(model, &whole, err);
+                                         : merged_model_make(model, &whole, err);
     if (status == GM_OK)
         status = gm_result_weights_merge(model, whole, path, tower->weights,
                                          order->half ? &rounding : NULL, err);
@@ -148,7 +148,7 @@ static enum gm_status merged_write(const struct gm_pretrained *model,
     if (status == GM_OK)
         status = gm_sentencepiece_copy(order->out, order->adapter, tower->folder, NULL, err);
     if (status == GM_OK && order->half)
-        status = gm_result_files_halve(order->out, err);
+        status = gm_result_config_set_bf16(order->out, err);
     if (status == GM_OK && order->half && tower != model &&
         gm_model_element_count(tower->model) == gm_model_element_count(model->model)) {
         /* Both models have the same parameters, so the base's weights are in the same order. */
@@ -163,8 +163,8 @@ static enum gm_status merged_write(const struct gm_pretrained *model,
     return status;
 }
 
-static enum gm_status out_make(const struct gm_merge_order *order, const char *base,
-                               struct gm_result_notes *notes, struct gm_error *err)
+static enum gm_status output_folder_prepare(const struct gm_merge_order *order, const char *base,
+                                            struct gm_result_notes *notes, struct gm_error *err)
 {
     const char *const taken[] = {gm_adapter_config_file, "model.safetensors", "config.json"};
     const char *out = order->out;
@@ -192,14 +192,14 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
 {
     struct gm_pretrained tower;
     if (model->adapted != NULL) {
-        GM_TRY(out_make(order, model->folder, notes, err));
+        GM_TRY(output_folder_prepare(order, model->folder, notes, err));
         return merged_write(model, model, order, notes, err);
     }
     if (!gm_result_files_lack_tower(order->adapter))
         return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model",
                             order->adapter);
     GM_TRY(tower_open(order->adapter, model->model, order->base, &tower, err));
-    enum gm_status status = out_make(order, tower.folder, notes, err);
+    enum gm_status status = output_folder_prepare(order, tower.folder, notes, err);
     if (status == GM_OK)
         status = merged_write(model, &tower, order, notes, err);
     gm_pretrained_close(&tower);
@@ -266,7 +266,7 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
     char pinned[GM_RESULT_BASE_CHARS];
     base = order->base != NULL ? order->base : gm_result_base_find(order->adapter, pinned);
     if (status == GM_OK)
-        status = gm_model_card_derive(order->out, order->adapter, base, &record, err);
+        status = gm_model_card_write_merged(order->out, order->adapter, base, &record, err);
     gm_provenance_fini(&record);
     return status;
 }
@@ -341,8 +341,8 @@ static enum gm_status base_rename(const char *folder, const char *base, struct g
 
 /* Returns the base that the adapter was trained on as NAME@COMMIT, or NULL to use the name in the
    adapter's config. A `pull` during the run may have moved that name to another commit. */
-static const char *adapter_base(const char *folder, const json_t *origin,
-                                char out[static GM_RESULT_BASE_CHARS])
+static const char *trained_base_find(const char *folder, const json_t *origin,
+                                     char out[static GM_RESULT_BASE_CHARS])
 {
     char *found = NULL;
     const json_t *model = json_object_get(json_object_get(origin, "job"), "model");
@@ -372,8 +372,8 @@ static enum gm_status base_files_add(const char *folder, const char *base, const
     return status;
 }
 
-static enum gm_status folder_describe(const char *folder, const struct gm_run_facts *run,
-                                      struct gm_provenance *record, struct gm_error *err)
+static enum gm_status metadata_files_write(const char *folder, const struct gm_run_facts *run,
+                                           struct gm_provenance *record, struct gm_error *err)
 {
     GM_TRY(gm_provenance_make(run, record, err));
     GM_TRY(gm_model_card_write(folder, run, record, err));
@@ -391,37 +391,37 @@ enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *r
     const bool heard = notes != NULL;
     notes = heard ? notes : &unheard;
     *notes = (struct gm_result_notes){.update_kept = NAN};
-    if (gm_run_decline(run, decline))
+    if (gm_run_got_worse(run, decline))
         gm_warn(&notes->warnings, "%s", decline);
     GM_TRY(
         base_rename(folder, json_string_value(json_object_get(run->origin, "base_folder")), err));
-    const char *base = adapter_base(folder, run->origin, pinned);
+    const char *base = trained_base_find(folder, run->origin, pinned);
     GM_TRY(base_files_add(folder, base, run->job, &notes->warnings, err));
     if (heard && run->half && !run->merge)
         GM_TRY(rounding_measure(folder, base, run->job, notes, err));
     GM_TRY(run->merge ? adapter_merge(folder, base, run->half, notes, err)
                       : folder_rewrite(folder, run->half, err));
     struct gm_provenance record;
-    const enum gm_status status = folder_describe(folder, run, &record, err);
+    const enum gm_status status = metadata_files_write(folder, run, &record, err);
     gm_provenance_fini(&record);
     return status;
 }
 
 /* ---- a result without its weights ---- */
 
-static enum gm_status sketch_merge(const struct gm_composed *composed, const char *adapter,
-                                   const char *folder, struct gm_error *err)
+static enum gm_status skeleton_merge(const struct gm_composed *composed, const char *adapter,
+                                     const char *folder, struct gm_error *err)
 {
     const struct gm_pretrained model = {
         .folder = composed->job->base, .model = composed->model->base, .adapted = composed->model};
     struct gm_model *whole = NULL;
-    GM_TRY(whole_make(&model, &whole, err));
+    GM_TRY(merged_model_make(&model, &whole, err));
     const enum gm_status status = gm_result_files_merge(whole, model.folder, adapter, folder, err);
     gm_model_free(whole);
     return status == GM_OK ? gm_result_files_adapter_remove(folder, err) : status;
 }
 
-json_t *gm_result_samples(const struct gm_composed *composed)
+json_t *gm_result_samples_describe(const struct gm_composed *composed)
 {
     return composed->job->data.kind == GM_DATA_TEXT
                ? json_pack("{s:b, s:I}", "plain", composed->text.prompting.plain, "tokens",
@@ -432,16 +432,16 @@ json_t *gm_result_samples(const struct gm_composed *composed)
 static enum gm_status samples_check(const struct gm_composed *composed, const json_t *claimed,
                                     struct gm_error *err)
 {
-    json_t *own = gm_result_samples(composed);
+    json_t *own = gm_result_samples_describe(composed);
     const bool same = claimed == NULL || json_equal(claimed, own);
     json_decref(own);
     return same ? GM_OK
                 : gm_error_set(err, GM_UNTRUSTED, "the recorded \"samples\" are not the job's");
 }
 
-enum gm_status gm_result_sketch(const struct gm_composed *composed,
-                                const struct gm_provenance *record, const char *first,
-                                const char *merged, struct gm_error *err)
+enum gm_status gm_result_skeleton_write(const struct gm_composed *composed,
+                                        const struct gm_provenance *record, const char *first,
+                                        const char *merged, struct gm_error *err)
 {
     const struct gm_export export = record->export;
     const struct gm_job *job = composed->job;
@@ -457,15 +457,15 @@ enum gm_status gm_result_sketch(const struct gm_composed *composed,
     gm_buf_fini(&files);
     GM_TRY(status);
     if (merges)
-        GM_TRY(sketch_merge(composed, first, out, err));
+        GM_TRY(skeleton_merge(composed, first, out, err));
     if (job->base != NULL)
         GM_TRY(gm_sentencepiece_copy(out, job->from, job->base, NULL, err));
     if ((merges || !adapter) && (export.later_merge ? export.later_half : export.half))
-        GM_TRY(gm_result_files_halve(out, err));
+        GM_TRY(gm_result_config_set_bf16(out, err));
     char *path =
         gm_path_join(out, adapter && !merges ? gm_adapter_weights_file : "model.safetensors");
     status = path != NULL ? gm_file_write(path, 0644, (struct gm_bytes){NULL, 0}, err)
                           : gm_error_no_memory_for(err, "a model's files");
     gm_mem_free(path);
-    return status == GM_OK ? gm_result_modelfile_repeat(out, record, err) : status;
+    return status == GM_OK ? gm_result_modelfile_reproduce(out, record, err) : status;
 }

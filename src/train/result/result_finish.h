@@ -37,14 +37,14 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
 /* Returns the description of the job's samples that the provenance record keeps for the Modelfile:
    whether their prompts are "plain", and how many "tokens" each may have. Returns NULL unless the
    samples are text. */
-json_t *gm_result_samples(const struct gm_composed *composed) GM_MUST_USE;
+json_t *gm_result_samples_describe(const struct gm_composed *composed) GM_MUST_USE;
 
 /* Writes the files that a job's result will have if it is exported as `record` says, but with an
    empty weights file and no fingerprint of the base. They end up in the folder `first`, or after a
    later merge in `merged`; both must exist. Returns GM_UNTRUSTED if the record describes other
    samples. */
-enum gm_status gm_result_sketch(const struct gm_composed *composed,
-                                const struct gm_provenance *record, const char *first,
-                                const char *merged, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_skeleton_write(const struct gm_composed *composed,
+                                        const struct gm_provenance *record, const char *first,
+                                        const char *merged, struct gm_error *err) GM_MUST_USE;
 
 #endif

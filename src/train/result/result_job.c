@@ -59,13 +59,13 @@ static void prompting_add(json_t *job, const char *folder)
 
 /* Cuts paths on network servers down to their file names. Callers look for the job's inputs, and an
    untrusted record must not make them contact a server. */
-static void servers_drop(json_t *paths)
+static void network_paths_strip(json_t *paths)
 {
     const char *path = json_string_value(paths);
     if (path != NULL && gm_path_is_on_server(path))
         (void)json_string_set(paths, gm_path_name(path)); /* Jansson copies before it frees. */
     for (size_t i = 0; i < json_array_size(paths); i++)
-        servers_drop(json_array_get(paths, i));
+        network_paths_strip(json_array_get(paths, i));
 }
 
 void gm_result_job_read(const char *folder, struct gm_result_job *out)
@@ -90,7 +90,7 @@ void gm_result_job_read(const char *folder, struct gm_result_job *out)
         out->job = json_object();
     }
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++)
-        servers_drop(json_object_get(gm_input_role_holder(role, out->job), role->field));
+        network_paths_strip(json_object_get(gm_input_role_section(role, out->job), role->field));
     prompting_add(out->job, folder);
     base_pin(out, folder);
 }
@@ -137,7 +137,7 @@ bool gm_result_job_had_input(const struct gm_result_job *result, const char *rol
 char *gm_result_locate(const char *path)
 {
     char *folder;
-    return !gm_path_exists(path) && gm_hub_find_any(path, &folder, NULL) == GM_OK
+    return !gm_path_exists(path) && gm_hub_find_model_or_adapter(path, &folder, NULL) == GM_OK
                ? folder
                : gm_mem_copy_text(path);
 }

@@ -102,7 +102,7 @@ static bool file_begins(const char *folder, const char *head)
     return begins;
 }
 
-static bool is_users(const char *folder)
+static bool modelfile_is_user_written(const char *folder)
 {
     return gm_pretrained_has(folder, gm_modelfile_name) && !file_begins(folder, FIRST_LINE);
 }
@@ -134,7 +134,7 @@ enum gm_status gm_result_modelfile_update(const char *folder, const struct gm_pr
 {
     if (file_begins(folder, heads[GM_MODELFILE_GGUF]))
         GM_TRY(gm_result_file_remove(folder, gm_gguf_name, err));
-    return is_users(folder) ? GM_OK : file_write(folder, record, form, err);
+    return modelfile_is_user_written(folder) ? GM_OK : file_write(folder, record, form, err);
 }
 
 enum gm_status gm_result_modelfile_remove(const char *folder, struct gm_warnings *kept,
@@ -149,7 +149,7 @@ enum gm_status gm_result_modelfile_remove(const char *folder, struct gm_warnings
 
 void gm_result_modelfile_gguf_check(const char *folder, struct gm_warnings *warnings)
 {
-    if (is_users(folder))
+    if (modelfile_is_user_written(folder))
         gm_warn(warnings, "%s/%s is your own, and stays as it is; it needs the line FROM ./%s",
                 folder, gm_modelfile_name, gm_gguf_name);
     else if (!file_begins(folder, heads[GM_MODELFILE_GGUF]))
@@ -196,10 +196,10 @@ static enum gm_status record_amend(struct gm_provenance *record, const char *fol
     return gm_provenance_save(record->root, folder, gm_provenance_file, err);
 }
 
-enum gm_status gm_result_modelfile_redirect(const char *folder, struct gm_error *err)
+enum gm_status gm_result_modelfile_use_gguf(const char *folder, struct gm_error *err)
 {
     struct gm_provenance record = {.root = NULL};
-    if (is_users(folder))
+    if (modelfile_is_user_written(folder))
         return GM_OK;
     if (gm_pretrained_has(folder, gm_provenance_file))
         GM_TRY(gm_provenance_read(folder, &record, err));
@@ -210,8 +210,8 @@ enum gm_status gm_result_modelfile_redirect(const char *folder, struct gm_error 
     return status;
 }
 
-enum gm_status gm_result_modelfile_repeat(const char *folder, const struct gm_provenance *record,
-                                          struct gm_error *err)
+enum gm_status gm_result_modelfile_reproduce(const char *folder, const struct gm_provenance *record,
+                                             struct gm_error *err)
 {
     const char *listed = gm_subject_digest(record->files, gm_modelfile_name);
     char hex[GM_HASH_HEX_SIZE];

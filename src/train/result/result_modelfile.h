@@ -29,13 +29,13 @@ enum gm_status gm_result_modelfile_update(const char *folder, const struct gm_pr
 enum gm_status gm_result_modelfile_remove(const char *folder, struct gm_warnings *kept,
                                           struct gm_error *err) GM_MUST_USE;
 /* Makes a finished folder's Modelfile name the GGUF file, and updates the provenance record. */
-enum gm_status gm_result_modelfile_redirect(const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_modelfile_use_gguf(const char *folder, struct gm_error *err) GM_MUST_USE;
 /* Warns unless the folder has a Modelfile that Gradmill wrote and that names the GGUF file. */
 void gm_result_modelfile_gguf_check(const char *folder, struct gm_warnings *warnings);
 
 /* Rewrites the Modelfile in a verifier's folder in the form whose digest `record` lists, if any
    form has that digest. */
-enum gm_status gm_result_modelfile_repeat(const char *folder, const struct gm_provenance *record,
-                                          struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_modelfile_reproduce(const char *folder, const struct gm_provenance *record,
+                                             struct gm_error *err) GM_MUST_USE;
 
 #endif

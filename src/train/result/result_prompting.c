@@ -25,7 +25,7 @@ uint64_t gm_prompting_job_version(const char *folder)
     return version > 0 ? (uint64_t)version : 0;
 }
 
-static struct gm_bytes source_of(const struct gm_model_files *model)
+static struct gm_bytes default_template_text(const struct gm_model_files *model)
 {
     return gm_json_bytes(json_object_get(model->templates, "default"));
 }
@@ -34,9 +34,9 @@ bool gm_prompting_is_original(const char *folder, const struct gm_model_files *g
                               const struct gm_model_files *result)
 {
     json_t *record = gm_prompting_read(folder);
-    const struct gm_bytes original = gm_chat_defaults_strip(source_of(result), record);
+    const struct gm_bytes original = gm_chat_defaults_strip(default_template_text(result), record);
     json_decref(record);
-    return gm_bytes_equal(source_of(given), original);
+    return gm_bytes_equal(default_template_text(given), original);
 }
 
 json_t *gm_prompting_beyond_template(const char *folder, const json_t *job)
@@ -86,11 +86,11 @@ static enum gm_status template_make(const struct gm_job *job, const struct gm_mo
                                     json_t *const earlier[2], struct gm_prompting *out,
                                     struct gm_error *err)
 {
-    struct gm_bytes original = source_of(model);
+    struct gm_bytes original = default_template_text(model);
     struct gm_buf text;
     for (int i = 0; i < 2; i++)
         GM_TRY(defaults_inherit(out->record, &original, earlier[i], err));
-    const bool inherits = original.size_bytes < source_of(model).size_bytes;
+    const bool inherits = original.size_bytes < default_template_text(model).size_bytes;
     if (original.size_bytes == 0 || !gm_chat_defaults_exist(out->record) ||
         (!job->traits->records_prompting && !inherits))
         return GM_OK;

@@ -13,7 +13,7 @@ uint16_t gm_rounding_bf16(float value)
     return (uint16_t)((bits + 0x7fff + (bits >> 16 & 1)) >> 16);
 }
 
-static double rounded(float value)
+static double bf16_round_trip(float value)
 {
     const uint32_t bits = (uint32_t)gm_rounding_bf16(value) << 16;
     memcpy(&value, &bits, sizeof value);
@@ -27,7 +27,7 @@ void gm_rounding_add(struct gm_rounding *rounding, const float *start, const flo
 {
     for (uint64_t i = 0; i < count; i++) {
         const double update = (double)trained[i] - (double)start[i];
-        rounding->kept += (rounded(trained[i]) - rounded(start[i])) * update;
+        rounding->kept += (bf16_round_trip(trained[i]) - bf16_round_trip(start[i])) * update;
         rounding->whole += update * update;
     }
 }

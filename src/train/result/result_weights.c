@@ -32,8 +32,8 @@ struct plan {
 
 enum { PART = 1 << 16 };
 
-static enum gm_status halves_write(const float *values, uint64_t count,
-                                   struct gm_safetensors_writer *writer, struct gm_error *err)
+static enum gm_status bf16_values_write(const float *values, uint64_t count,
+                                        struct gm_safetensors_writer *writer, struct gm_error *err)
 {
     uint8_t halves[2 * PART];
     for (uint64_t first = 0; first < count; first += PART) {
@@ -66,7 +66,7 @@ static enum gm_status source_write(const struct piece *piece, struct gm_safetens
                       : gm_weight_read(source, GM_DTYPE_F32, first, part, values, err);
         if (status == GM_OK)
             status = !same && piece->desc.dtype == GM_DTYPE_BF16
-                         ? halves_write(values, part, writer, err)
+                         ? bf16_values_write(values, part, writer, err)
                          : gm_safetensors_writer_write(writer, values, part * (same ? 2 : 4), err);
     }
     gm_mem_free(values);
@@ -91,8 +91,9 @@ static enum gm_status update_measure(const struct plan *plan, uint32_t target, c
     return status;
 }
 
-static enum gm_status target_write(const struct plan *plan, const struct piece *piece,
-                                   struct gm_safetensors_writer *writer, struct gm_error *err)
+static enum gm_status merged_tensor_write(const struct plan *plan, const struct piece *piece,
+                                          struct gm_safetensors_writer *writer,
+                                          struct gm_error *err)
 {
     const uint64_t count = gm_tensor_count(&piece->desc);
     float *data = gm_mem_new(count, sizeof *data);
@@ -103,7 +104,7 @@ static enum gm_status target_write(const struct plan *plan, const struct piece *
         status = update_measure(plan, piece->target, data, err);
     if (status == GM_OK)
         status = piece->desc.dtype == GM_DTYPE_BF16
-                     ? halves_write(data, count, writer, err)
+                     ? bf16_values_write(data, count, writer, err)
                      : gm_safetensors_writer_write(writer, data, count * sizeof *data, err);
     gm_mem_free(data);
     return status;
@@ -115,7 +116,8 @@ static enum gm_status target_write(const struct plan *plan, const struct piece *
 static enum gm_status plan_init(struct plan *plan, uint32_t count, const struct gm_weights *tower,
                                 bool half, struct gm_error *err)
 {
-    *plan = (struct plan){.tower = tower != NULL && gm_wrapper_is(tower->model) ? tower : NULL,
+    *plan = (struct plan){.tower = tower != NULL && gm_wrapper_is_multimodal(tower->model) ? tower
+                                                                                           : NULL,
                           .dtype = half ? GM_DTYPE_BF16 : GM_DTYPE_F32};
     plan->pieces = gm_mem_new((size_t)count + (plan->tower != NULL ? tower->file->count : 0),
                               sizeof *plan->pieces);
@@ -126,7 +128,7 @@ static struct piece *piece_add(struct plan *plan, const char *name, struct gm_te
 {
     struct piece *piece = &plan->pieces[plan->count++];
     if (plan->tower != NULL)
-        gm_wrapper_spell(piece->name, plan->tower->model, plan->tower->file, name);
+        gm_wrapper_tensor_name(piece->name, plan->tower->model, plan->tower->file, name);
     else
         (void)snprintf(piece->name, sizeof piece->name, "%s", name);
     piece->desc = desc;
@@ -146,8 +148,8 @@ static void source_add(struct plan *plan, const struct gm_weight *source)
 /* Adds the weights of an expert or a router. They keep the base's layout and names, so that every
    program that reads the base can read them. Quantized values are written as bf16, which is
    exact. */
-static enum gm_status routed_add(struct plan *plan, const struct gm_weight *weight,
-                                 struct gm_error *err)
+static enum gm_status expert_weights_add(struct plan *plan, const struct gm_weight *weight,
+                                         struct gm_error *err)
 {
     for (uint32_t i = 0; i < gm_u64_max(weight->stack.members, 1); i++) {
         struct gm_weight source = *weight;
@@ -216,7 +218,7 @@ static enum gm_status plan_finish(struct plan *plan, const char *path, struct gm
     for (uint32_t i = 0; i < plan->count && status == GM_OK; i++) {
         const struct piece *piece = &plan->pieces[i];
         status = piece->source.entry != NULL ? source_write(piece, writer, err)
-                                             : target_write(plan, piece, writer, err);
+                                             : merged_tensor_write(plan, piece, writer, err);
     }
     gm_mem_free(plan->pieces);
     if (status == GM_OK)
@@ -257,7 +259,7 @@ enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
         const struct gm_param *param = &whole->params[i];
         const uint32_t found = gm_model_param_find(model->model, param->name);
         if (param->routed)
-            status = routed_add(&plan, &model->weights->params[found], err);
+            status = expert_weights_add(&plan, &model->weights->params[found], err);
         else
             piece_add(&plan, param->name, param->desc)->target =
                 found != UINT32_MAX ? found : model->model->param_count;

@@ -23,10 +23,10 @@ struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards)
     return best;
 }
 
-static bool reward_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
+static bool reward_got_worse(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
 {
-    double means[] = {gm_reward_history_at(run->rewards, 0, true),
-                      gm_reward_history_at(run->rewards, run->step, true)};
+    double means[] = {gm_reward_history_mean_at(run->rewards, 0, true),
+                      gm_reward_history_mean_at(run->rewards, run->step, true)};
     const bool validated = !isnan(means[0]) && !isnan(means[1]);
     const bool fell =
         validated ? means[1] < means[0] : gm_reward_history_falls(run->rewards, run->step, means);
@@ -43,10 +43,10 @@ static bool reward_decline(const struct gm_run_facts *run, char text[static GM_R
 
 /* Without validation, only the losses of two different batches can be compared, so the loss must
    rise by half to count as worse. */
-bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
+bool gm_run_got_worse(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
 {
     if (gm_run_is_rewarded(run))
-        return reward_decline(run, text);
+        return reward_got_worse(run, text);
     const bool validated = !isnan(run->loss_start) && !isnan(run->loss_validation);
     const double from = validated ? run->loss_start : run->loss_first;
     const double to = validated ? run->loss_validation : run->loss_last;

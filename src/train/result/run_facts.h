@@ -39,6 +39,6 @@ struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards);
 
 enum { GM_RUN_DECLINE_CHARS = 256 };
 /* Whether the weights are worse than those that the run started from; `text` then says how much. */
-bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS]);
+bool gm_run_got_worse(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS]);
 
 #endif

@@ -49,7 +49,7 @@ static uint64_t clock_ms(void)
 }
 
 /* Warns once if the time limit is too short for a step. The caller holds the lock. */
-static void shortness_warn(struct gm_deadline *deadline)
+static void limit_too_short_warn(struct gm_deadline *deadline)
 {
     if (deadline->warned || !gm_deadline_is_too_short(&deadline->state, clock_ms()))
         return;
@@ -67,8 +67,8 @@ static void *alarm_main(void *arg)
     (void)pthread_mutex_lock(&deadline->lock);
     while (!deadline->closing) {
         struct timespec until;
-        shortness_warn(deadline);
-        (void)gm_deadline_stops(deadline, 0);
+        limit_too_short_warn(deadline);
+        (void)gm_deadline_must_stop(deadline, 0);
         gm_clock_deadline(&until, POLL_MS);
         (void)pthread_cond_timedwait(&deadline->changed, &deadline->lock, &until);
     }
@@ -145,22 +145,22 @@ enum gm_status gm_deadline_end(struct gm_deadline *deadline, enum gm_status stat
                                          : status;
 }
 
-void gm_deadline_advance(struct gm_deadline *deadline)
+void gm_deadline_progress_note(struct gm_deadline *deadline)
 {
     (void)pthread_mutex_lock(&deadline->lock);
-    shortness_warn(deadline);
+    limit_too_short_warn(deadline);
     deadline->state.advanced = true;
     (void)pthread_mutex_unlock(&deadline->lock);
 }
 
-void gm_deadline_save_expect(struct gm_deadline *deadline, uint64_t save_ms)
+void gm_deadline_save_time_set(struct gm_deadline *deadline, uint64_t save_ms)
 {
     (void)pthread_mutex_lock(&deadline->lock);
     deadline->state.save_ms = save_ms;
     (void)pthread_mutex_unlock(&deadline->lock);
 }
 
-bool gm_deadline_stops(struct gm_deadline *deadline, uint64_t work_ms)
+bool gm_deadline_must_stop(struct gm_deadline *deadline, uint64_t work_ms)
 {
     if (deadline->state.limit.given && (atomic_load(deadline->call->cancelled) ||
                                         !gm_deadline_allows(&deadline->state, work_ms, clock_ms())))

@@ -54,10 +54,10 @@ enum gm_status gm_deadline_start(struct gm_deadline *deadline, struct gm_call *c
 enum gm_status gm_deadline_end(struct gm_deadline *deadline, enum gm_status status,
                                struct gm_error *err) GM_MUST_USE;
 
-void gm_deadline_advance(struct gm_deadline *deadline);
-void gm_deadline_save_expect(struct gm_deadline *deadline, uint64_t save_ms);
+void gm_deadline_progress_note(struct gm_deadline *deadline);
+void gm_deadline_save_time_set(struct gm_deadline *deadline, uint64_t save_ms);
 /* Returns whether the call must stop instead of starting work of `work_ms`. Once true, it stays
    true. Without a time limit option it is always false. */
-bool gm_deadline_stops(struct gm_deadline *deadline, uint64_t work_ms);
+bool gm_deadline_must_stop(struct gm_deadline *deadline, uint64_t work_ms);
 
 #endif

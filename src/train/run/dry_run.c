@@ -44,7 +44,7 @@ static void line_tell(void *ctx, const char *line)
                                       "line", gm_value_text(line)));
 }
 
-static void GM_PRINTF(2, 3) tell(struct telling *to, const char *format, ...)
+static void GM_PRINTF(2, 3) line_printf(struct telling *to, const char *format, ...)
 {
     char line[LINE_SIZE];
     va_list arguments;
@@ -60,8 +60,8 @@ static double recompute_share(const struct gm_local_memory *memory)
                                    : (double)memory->recompute_flops / (double)memory->step_flops;
 }
 
-void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
-                     const struct gm_placed *placed)
+void gm_dry_run_events_send(struct gm_call *call, const struct gm_composed *composed,
+                            const struct gm_placed *placed)
 {
     struct telling to = {call, json_object()};
     const struct gm_device *device = placed->device;
@@ -74,44 +74,48 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
     struct gm_device_info info;
     device->ops->info(device, &info);
     gm_composed_warn(composed, warning_note, &to);
-    gm_composed_tell(composed, line_tell, &to);
-    tell(&to, "%s: %" PRIu64 " parameters in %u tensor%s on %s, %u thread%s, %s", recipe->name,
-         gm_model_element_count(composed->model), recipe->param_count,
-         gm_text_s(recipe->param_count), info.name, info.thread_count, gm_text_s(info.thread_count),
-         gm_profile_name(recipe->profile));
-    tell(&to,
-         "memory: %s at the peak: weights, optimizer and gradients %s, intermediate "
-         "values %s, overhead %s%s",
-         gm_text_from_size(total, memory->peak_bytes),
-         gm_text_from_size(tensors, memory->tensor_bytes),
-         gm_text_from_size(arenas, memory->arena_bytes),
-         gm_text_from_size(overhead, memory->overhead_bytes),
-         memory->fits && device->graph_node_bytes != 0 ? " with CUDA graphs, which are optional"
-                                                       : "");
+    gm_composed_describe(composed, line_tell, &to);
+    line_printf(&to, "%s: %" PRIu64 " parameters in %u tensor%s on %s, %u thread%s, %s",
+                recipe->name, gm_model_element_count(composed->model), recipe->param_count,
+                gm_text_s(recipe->param_count), info.name, info.thread_count,
+                gm_text_s(info.thread_count), gm_profile_name(recipe->profile));
+    line_printf(&to,
+                "memory: %s at the peak: weights, optimizer and gradients %s, intermediate "
+                "values %s, overhead %s%s",
+                gm_text_from_size(total, memory->peak_bytes),
+                gm_text_from_size(tensors, memory->tensor_bytes),
+                gm_text_from_size(arenas, memory->arena_bytes),
+                gm_text_from_size(overhead, memory->overhead_bytes),
+                memory->fits && device->graph_node_bytes != 0
+                    ? " with CUDA graphs, which are optional"
+                    : "");
     if (memory->fits && !memory->steady)
-        tell(&to, "memory is so tight that every step frees and allocates it, which costs time");
+        line_printf(&to,
+                    "memory is so tight that every step frees and allocates it, which costs time");
     if (composed->prompts != NULL)
-        tell(&to, "sampling: %u answer%s at a time, in %s of that memory with their KV cache",
-             memory->decoding.rows, gm_text_s(memory->decoding.rows),
-             gm_text_from_size(total, memory->decoding_bytes));
+        line_printf(&to,
+                    "sampling: %u answer%s at a time, in %s of that memory with their KV cache",
+                    memory->decoding.rows, gm_text_s(memory->decoding.rows),
+                    gm_text_from_size(total, memory->decoding_bytes));
     if (!memory->fits && composed->prompts != NULL)
-        tell(&to, "sampling needs all weights and one answer's KV cache on the device");
+        line_printf(&to, "sampling needs all weights and one answer's KV cache on the device");
     if (memory->fits && recompute_share(memory) >= 0.0005)
-        tell(&to, "to fit %s, activations are recomputed: %.1f %% more operations",
-             gm_text_from_size(total, memory->limit_bytes), 100 * recompute_share(memory));
+        line_printf(&to, "to fit %s, activations are recomputed: %.1f %% more operations",
+                    gm_text_from_size(total, memory->limit_bytes), 100 * recompute_share(memory));
     if (memory->host_bytes > 0)
-        tell(&to, "host memory: %s of frozen weights and activations",
-             gm_text_from_size(host, memory->host_bytes));
+        line_printf(&to, "host memory: %s of frozen weights and activations",
+                    gm_text_from_size(host, memory->host_bytes));
     if (memory->fits && memory->parks)
-        tell(&to, "to save memory, the outer optimizer's state waits on the disk during a round");
-    gm_composed_tell_native(recipe, composed->model->base != NULL && composed->prompts == NULL,
-                            device->native, info.name, notes.tell, notes.ctx);
+        line_printf(&to,
+                    "to save memory, the outer optimizer's state waits on the disk during a round");
+    gm_composed_emulation_warn(recipe, composed->model->base != NULL && composed->prompts == NULL,
+                               device->native, info.name, notes.tell, notes.ctx);
     json_decref(to.warnings);
 }
 
 /* ---- a dataset of text ---- */
 
-static json_t *whole(uint64_t number)
+static json_t *u64_json(uint64_t number)
 {
     return json_integer((json_int_t)number);
 }
@@ -123,7 +127,7 @@ static json_t *span_json(const struct gm_text_spans *spans, const struct gm_text
     const struct gm_bytes text = {span->size_bytes > 0 ? spans->text.data + span->from : NULL,
                                   span->size_bytes};
     return json_pack("{s:b, s:o, s:o, s:o*}", "learned", span->learned, "tokens",
-                     whole(span->tokens), "text",
+                     u64_json(span->tokens), "text",
                      gm_json_text((const char *)text.data, text.size_bytes), "bytes",
                      gm_utf8_valid(text) ? NULL : gm_json_hex(text.data, text.size_bytes));
 }
@@ -141,7 +145,7 @@ static enum gm_status samples_add(json_t *samples, const struct gm_composed *com
     _Static_assert(2 * PAIRS <= GM_SHOWN_SEQUENCES, "a packed job keeps their places");
     const struct gm_dataset *tokens = &composed->dataset;
     if (composed->job->data.batched)
-        GM_TRY(gm_composed_shown_read(composed, &tokens, err));
+        GM_TRY(gm_composed_preview_read(composed, &tokens, err));
     for (uint64_t i = 0; i < most && i / halves < count; i++) {
         const uint64_t position = i / halves, half = i % halves;
         struct gm_text_spans spans;
@@ -158,7 +162,7 @@ static enum gm_status samples_add(json_t *samples, const struct gm_composed *com
             failed |= json_array_append_new(list, span_json(&spans, &spans.spans[k]));
         gm_text_spans_fini(&spans);
         failed |= json_array_append_new(
-            samples, json_pack("{s:o, s:s*, s:o}", "sample", whole(position + 1), "side",
+            samples, json_pack("{s:o, s:s*, s:o}", "sample", u64_json(position + 1), "side",
                                halves == 2 ? sides[half] : NULL, "spans", list));
         if (failed != 0)
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -176,9 +180,9 @@ static json_t *lengths_json(const struct gm_text_facts *facts)
     for (unsigned i = 0; i < end; i++) {
         const uint64_t most = (uint64_t)1 << i;
         if (facts->lengths[i] > 0 || json_array_size(bins) > 0)
-            (void)json_array_append_new(bins, json_pack("{s:o, s:o, s:o}", "min",
-                                                        whole(most / 2 + 1), "max", whole(most),
-                                                        "documents", whole(facts->lengths[i])));
+            (void)json_array_append_new(
+                bins, json_pack("{s:o, s:o, s:o}", "min", u64_json(most / 2 + 1), "max",
+                                u64_json(most), "documents", u64_json(facts->lengths[i])));
     }
     return bins;
 }
@@ -189,14 +193,14 @@ static json_t *text_json(const struct gm_composed *composed, json_t *samples)
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
     return json_pack(
         "{s:o, s:o, s:{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:O}}",
-        "data_tokens", whole(facts->tokens), "data_targets", whole(facts->targets), "data",
-        "documents", whole(facts->documents), "training_samples", whole(counts.training),
-        "validation_samples", whole(counts.validation), "evaluated_samples",
-        whole(counts.evaluated), "repeated_samples", whole(composed->split.repeats.repeated),
-        "leaked_samples", whole(composed->split.repeats.leaked), "truncated", whole(facts->cut),
-        "end_mark_cut", whole(facts->unfinished), "dropped", whole(facts->dropped), "empty",
-        whole(facts->empty), "tail_differs", facts->unlike_tail > 0, "lengths", lengths_json(facts),
-        "samples", samples);
+        "data_tokens", u64_json(facts->tokens), "data_targets", u64_json(facts->targets), "data",
+        "documents", u64_json(facts->documents), "training_samples", u64_json(counts.training),
+        "validation_samples", u64_json(counts.validation), "evaluated_samples",
+        u64_json(counts.evaluated), "repeated_samples", u64_json(composed->split.repeats.repeated),
+        "leaked_samples", u64_json(composed->split.repeats.leaked), "truncated",
+        u64_json(facts->cut), "end_mark_cut", u64_json(facts->unfinished), "dropped",
+        u64_json(facts->dropped), "empty", u64_json(facts->empty), "tail_differs",
+        facts->unlike_tail > 0, "lengths", lengths_json(facts), "samples", samples);
 }
 
 static enum gm_status text_add(json_t *report, const struct gm_composed *composed,
@@ -248,19 +252,19 @@ static enum gm_status prompts_add(json_t *report, const struct gm_composed *comp
     for (uint32_t i = 0; i < SAMPLES && i < prompts->split.training_count; i++) {
         uint64_t index;
         const struct gm_decode_request prompt =
-            gm_composed_request(composed, (struct gm_rollout_batch){0, 0},
-                                i * (uint32_t)composed->job->grpo.answers, &index);
+            gm_composed_decode_request(composed, (struct gm_rollout_batch){0, 0},
+                                       i * (uint32_t)composed->job->grpo.answers, &index);
         failed |= json_array_append_new(
-            samples, json_pack("{s:o, s:o, s:[o]}", "sample", whole(i + 1), "index", whole(index),
-                               "spans", prompt_json(&prompts->speech, &prompt)));
+            samples, json_pack("{s:o, s:o, s:[o]}", "sample", u64_json(i + 1), "index",
+                               u64_json(index), "spans", prompt_json(&prompts->speech, &prompt)));
     }
     json_object_foreach(prompts->read.columns, name, value) failed |=
         json_array_append_new(columns, json_string(name));
     failed |= json_object_update_new(report, text_json(composed, samples));
-    failed |=
-        json_object_update_new(report, json_pack("{s:o, s:O*, s:o}", "columns", columns,
-                                                 "validation_lacks", prompts->validation_lacks,
-                                                 "sampling_bytes", whole(memory->decoding_bytes)));
+    failed |= json_object_update_new(report,
+                                     json_pack("{s:o, s:O*, s:o}", "columns", columns,
+                                               "validation_lacks", prompts->validation_lacks,
+                                               "sampling_bytes", u64_json(memory->decoding_bytes)));
     json_decref(samples);
     return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
@@ -275,10 +279,10 @@ static json_t *packed_json(const struct gm_composed *composed)
     if (!composed->job->data.batched)
         return NULL;
     return json_pack("{s:f, s:o, s:o, s:o, s:o*}", "batch",
-                     (double)composed->text.packed / plan->steps, "rows", whole(shape->rows),
-                     "row_tokens", whole(shape->length), "head_positions",
-                     whole(gm_packed_head_tokens(shape)), "distinct_tokens",
-                     shape->distinct > 0 ? whole(shape->distinct) : NULL);
+                     (double)composed->text.packed / plan->steps, "rows", u64_json(shape->rows),
+                     "row_tokens", u64_json(shape->length), "head_positions",
+                     u64_json(gm_packed_head_tokens(shape)), "distinct_tokens",
+                     shape->distinct > 0 ? u64_json(shape->distinct) : NULL);
 }
 
 static json_t *report_json(const struct gm_composed *composed, const struct gm_local_memory *memory,
@@ -288,20 +292,20 @@ static json_t *report_json(const struct gm_composed *composed, const struct gm_l
     const struct gm_job_train *train = &composed->job->train;
     const uint64_t tokens = train->steps * gm_composed_step_tokens(composed);
     const double evaluation_flops = gm_evaluation_job_operations(recipe, &composed->programs);
-    json_t *report =
-        json_pack("{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}",
-                  "profile", gm_profile_name(recipe->profile), "steps", whole(recipe->step_count),
-                  "tokens", whole(tokens), "flops",
-                  (double)memory->step_flops * (double)train->steps + evaluation_flops, "fits",
-                  memory->fits, "peak_bytes", whole(memory->peak_bytes), "limit_bytes",
-                  whole(memory->limit_bytes), "least_bytes", whole(least_bytes), "host_bytes",
-                  whole(memory->host_bytes), "recompute_share", recompute_share(memory), "batch",
-                  whole(train->batch), "seq", composed->model->tokens ? whole(train->seq) : NULL,
-                  "shards", whole(train->shards), "packing", composed->job->data.packing);
+    json_t *report = json_pack(
+        "{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}", "profile",
+        gm_profile_name(recipe->profile), "steps", u64_json(recipe->step_count), "tokens",
+        u64_json(tokens), "flops",
+        (double)memory->step_flops * (double)train->steps + evaluation_flops, "fits", memory->fits,
+        "peak_bytes", u64_json(memory->peak_bytes), "limit_bytes", u64_json(memory->limit_bytes),
+        "least_bytes", u64_json(least_bytes), "host_bytes", u64_json(memory->host_bytes),
+        "recompute_share", recompute_share(memory), "batch", u64_json(train->batch), "seq",
+        composed->model->tokens ? u64_json(train->seq) : NULL, "shards", u64_json(train->shards),
+        "packing", composed->job->data.packing);
     (void)json_object_update_new(
         report,
-        json_pack("{s:o, s:o, s:o*}", "version", whole(composed->job->version), "real_tokens",
-                  whole((uint64_t)llround((double)tokens * gm_composed_real_share(composed))),
+        json_pack("{s:o, s:o, s:o*}", "version", u64_json(composed->job->version), "real_tokens",
+                  u64_json((uint64_t)llround((double)tokens * gm_composed_real_share(composed))),
                   "packed", packed_json(composed)));
     return gm_value_diloco_add(report, &recipe->diloco);
 }
@@ -328,9 +332,10 @@ enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
     if (report == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     *out = report;
-    gm_dry_run_tell(call, composed, placed);
-    return placed->memory.fits ? GM_OK
-                               : gm_local_refuse(job_path, composed, device, &placed->memory, err);
+    gm_dry_run_events_send(call, composed, placed);
+    return placed->memory.fits
+               ? GM_OK
+               : gm_local_refuse_too_large(job_path, composed, device, &placed->memory, err);
 }
 
 enum gm_status gm_outline_use(struct gm_call *call, const struct gm_job_source *job,

@@ -7,8 +7,8 @@
 
 /* Sends "log" events about the job's data, model, device and memory. Their field "line" is the
    sentence as the command line shows it. */
-void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
-                     const struct gm_placed *placed);
+void gm_dry_run_events_send(struct gm_call *call, const struct gm_composed *composed,
+                            const struct gm_placed *placed);
 
 /* Sends the events that describe the job, and makes the dry run's result, which the caller frees
    even on failure. Returns GM_LIMIT if the job does not fit the device. */

@@ -100,7 +100,7 @@ static void event_write(struct gm_file *file, uint32_t step, uint8_t key, const 
     checked_write(gm_file_stdio(file), event.data, event.size_bytes);
 }
 
-static void earlier_remove(const char *runs)
+static void old_event_files_remove(const char *runs)
 {
     struct gm_names names;
     (void)gm_dir_list(runs, &names, NULL);
@@ -124,7 +124,7 @@ struct gm_file *gm_event_file_open(const char *folder, uint32_t step)
     char name[64];
     char *runs = gm_path_join(folder, "runs");
     if (runs != NULL && step == 0)
-        earlier_remove(runs);
+        old_event_files_remove(runs);
     /* The name has the time, since TensorBoard reads the files in the order of their names. */
     (void)snprintf(name, sizeof name, "events.out.tfevents.%.6f%s", now_unix_s(), ending);
     char *path =

@@ -22,7 +22,7 @@ struct finished {
 };
 
 /* provenance.json is the last file of a result to be written. */
-bool gm_finished_is_in(const char *folder)
+bool gm_finished_run_exists(const char *folder)
 {
     return gm_pretrained_has(folder, gm_provenance_file);
 }
@@ -43,11 +43,11 @@ static enum gm_status best_read(struct finished *run, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status sameness_check(struct gm_call *call, struct finished *run,
+static enum gm_status same_run_check(struct gm_call *call, struct finished *run,
                                      struct gm_error *err)
 {
     const struct gm_provenance *record = &run->record;
-    const struct gm_recipe evaluations = gm_composed_evaluations(run->composed);
+    const struct gm_recipe evaluations = gm_composed_evaluation_recipe(run->composed);
     char hex[GM_HASH_HEX_SIZE];
     if (record->job_hash == NULL ||
         strcmp(record->job_hash, gm_hash_hex(hex, &run->composed->recipe_name)) != 0)
@@ -92,13 +92,13 @@ static json_t *result_json(const struct finished *run)
     return gm_reward_outcome_add(result, &run->rewards, (uint32_t)step);
 }
 
-enum gm_status gm_finished_take(struct gm_call *call, const char *folder,
-                                const struct gm_composed *composed, struct gm_error *err)
+enum gm_status gm_finished_result_adopt(struct gm_call *call, const char *folder,
+                                        const struct gm_composed *composed, struct gm_error *err)
 {
     struct finished run = {.folder = folder, .composed = composed};
     enum gm_status status = gm_provenance_read(folder, &run.record, err);
     if (status == GM_OK)
-        status = sameness_check(call, &run, err);
+        status = same_run_check(call, &run, err);
     if (status == GM_OK) {
         gm_call_log(call, GM_LOG_INFO, "%s already holds the finished run of this job", folder);
         status = gm_call_result(call, result_json(&run), err);

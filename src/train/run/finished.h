@@ -7,11 +7,11 @@
 #include "train/compose/compose.h"
 
 /* Returns whether the folder has a completely written result. */
-bool gm_finished_is_in(const char *folder);
+bool gm_finished_run_exists(const char *folder);
 /* Sets the call's result to that of the folder's finished run. Returns GM_EXISTS if that run is of
    another job, was written with other options, or its files have changed. */
-enum gm_status gm_finished_take(struct gm_call *call, const char *folder,
-                                const struct gm_composed *composed,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_finished_result_adopt(struct gm_call *call, const char *folder,
+                                        const struct gm_composed *composed,
+                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

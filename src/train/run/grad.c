@@ -46,8 +46,8 @@ static enum gm_status file_report(json_t *result, const char *name, const char *
     return json_object_set_new(result, name, file) == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
-static enum gm_status report(const struct grad *grad, const struct gm_grad_figures *figures,
-                             struct gm_error *err)
+static enum gm_status grad_result_set(const struct grad *grad,
+                                      const struct gm_grad_figures *figures, struct gm_error *err)
 {
     static const char *const names[FILES] = {"gradients", "weights", "batch"};
     json_t *result = json_pack("{s:I, s:f, s:I}", "step", (json_int_t)grad->local->step, "loss",
@@ -78,7 +78,7 @@ static enum gm_status gradients_make(struct grad *grad, struct gm_error *err)
         GM_TRY(gm_local_write_model(grad->local, grad->paths[WEIGHTS], &name, err));
     if (grad->paths[BATCH] != NULL)
         GM_TRY(gm_grad_write_batch(grad->local, grad->paths[BATCH], err));
-    return report(grad, &figures, err);
+    return grad_result_set(grad, &figures, err);
 }
 
 static void line_log(void *call, const char *line)

@@ -44,7 +44,7 @@ static bool entry_read(const char *line, struct entry *out)
 
 /* Collects the lines of the old log that a run resumed at `step` keeps. GRPO's evaluation at that
    step is dropped, since it will be repeated. */
-static void old_read(struct gm_loss_log *log, uint32_t step, struct gm_buf *out)
+static void kept_lines_read(struct gm_loss_log *log, uint32_t step, struct gm_buf *out)
 {
     char line[LINE_SIZE];
     struct entry entry;
@@ -113,7 +113,7 @@ void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step
     if (log->path == NULL)
         return;
     gm_buf_init(&old, SIZE_MAX);
-    old_read(log, step, &old);
+    kept_lines_read(log, step, &old);
     const unsigned flags = GM_FILE_WRITE | GM_FILE_CREATE | GM_FILE_APPEND | GM_FILE_STDIO;
     if (gm_file_write(log->path, 0644, gm_buf_view(&old), NULL) != GM_OK ||
         gm_file_open(log->path, flags, &log->file, NULL) != GM_OK)
@@ -338,7 +338,7 @@ static void line_put(struct gm_buf *out, const struct curve *curve, uint32_t fun
 }
 
 /* Draws the curve of each reward function, with its name below the axis. */
-static void functions_put(struct gm_buf *out, const struct curve *curve)
+static void reward_curves_put(struct gm_buf *out, const struct curve *curve)
 {
     static const char *const colours[] = {"#2e7d32", "#8e24aa", "#00838f",
                                           "#c2185b", "#827717", "#5d4037"};
@@ -376,7 +376,7 @@ static void drawing_make(struct gm_buf *out, const struct curve *curve, const ch
     axes_put(out, curve);
     line_put(out, curve, 0, false, "#1f5fa8");
     line_put(out, curve, 0, true, "#b8500f");
-    functions_put(out, curve);
+    reward_curves_put(out, curve);
     gm_plot_put(out, "</g>\n</svg>\n");
 }
 

@@ -34,13 +34,13 @@ static enum gm_status size_check(const json_t *origin, struct gm_error *err)
                         json_array_size(json_object_get(origin, "inputs")));
 }
 
-json_t *gm_origin_of(struct gm_call *call, const struct gm_composed *composed)
+json_t *gm_origin_make_or_warn(struct gm_call *call, const struct gm_composed *composed)
 {
     struct gm_error why;
     json_t *origin;
     if (gm_origin_make(composed->job, NULL, &origin, &why) == GM_OK &&
         size_check(origin, &why) == GM_OK) {
-        (void)json_object_set_new(origin, "samples", gm_result_samples(composed));
+        (void)json_object_set_new(origin, "samples", gm_result_samples_describe(composed));
         return origin;
     }
     gm_call_log(call, GM_LOG_WARN, "the result's provenance will lack its job: %s", why.text);
@@ -55,13 +55,13 @@ static bool cache_save(const json_t *origin, const struct gm_hash *recipe, struc
            gm_provenance_save(origin, path, origin_file, err) == GM_OK;
 }
 
-void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder,
+void gm_origin_save(struct gm_call *call, const struct gm_composed *composed, const char *folder,
                     bool as_local)
 {
     char base[GM_PATH_MAX];
     const struct gm_job *job = composed->job;
     struct gm_error why = {.text = "there is no cache folder"};
-    json_t *origin = job != NULL ? gm_origin_of(call, composed) : NULL;
+    json_t *origin = job != NULL ? gm_origin_make_or_warn(call, composed) : NULL;
     if (as_local && origin != NULL && job->base != NULL && !job->base_pulled &&
         gm_path_resolve(job->base, base, NULL) == GM_OK)
         (void)json_object_set_new(origin, "base_folder", json_string(base));
@@ -105,8 +105,8 @@ static json_t *note_make(const struct gm_key_public *broker)
     return json_pack("{s:o}", "broker", gm_json_hex(broker->bytes, sizeof broker->bytes));
 }
 
-bool gm_origin_is_elsewhere(const struct gm_hash *recipe, const uint8_t job[static GM_ID_BYTES],
-                            const struct gm_key_public *broker)
+bool gm_origin_has_other_broker(const struct gm_hash *recipe, const uint8_t job[static GM_ID_BYTES],
+                                const struct gm_key_public *broker)
 {
     char path[GM_PATH_MAX], name[NOTE_CHARS];
     json_t *noted = NULL, *asked = note_make(broker);
@@ -118,8 +118,8 @@ bool gm_origin_is_elsewhere(const struct gm_hash *recipe, const uint8_t job[stat
     return elsewhere;
 }
 
-void gm_origin_mark_own(const struct gm_hash *recipe, const uint8_t job[static GM_ID_BYTES],
-                        const struct gm_key_public *broker)
+void gm_origin_broker_record(const struct gm_hash *recipe, const uint8_t job[static GM_ID_BYTES],
+                             const struct gm_key_public *broker)
 {
     char path[GM_PATH_MAX], name[NOTE_CHARS];
     json_t *origin = gm_origin_find(recipe, NULL);
@@ -152,7 +152,7 @@ static enum gm_status source_match(struct gm_call *call, const struct gm_job_sou
         if (!gm_hash_equal(&composed.recipe_name, recipe))
             status = gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
         else if (origin != NULL)
-            *origin = gm_origin_of(call, &composed);
+            *origin = gm_origin_make_or_warn(call, &composed);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);

@@ -23,7 +23,7 @@ enum gm_status gm_resume_folder_open(struct gm_args *args, const char *out, bool
         return gm_error_set(err, GM_USAGE, "give only one of --resume and --overwrite");
     GM_TRY(gm_train_over_ssh_refuse(out, err));
     const bool stopped = gm_pretrained_has(out, "state/checkpoint.cbor");
-    const bool used = stopped || gm_finished_is_in(out);
+    const bool used = stopped || gm_finished_run_exists(out);
     GM_TRY(gm_outdir_open(dir, out,
                           continues && used ? GM_OUTDIR_CONTINUE
                           : resume          ? GM_OUTDIR_RESUME
@@ -153,7 +153,7 @@ static void options_compare(struct gm_call *call, const struct gm_json *run,
 static void start_over_tell(struct gm_call *call, const struct gm_outdir *dir,
                             const struct gm_saver *saver, const struct gm_error *why)
 {
-    const uint32_t newest = gm_saver_newest(saver);
+    const uint32_t newest = gm_saver_newest_step(saver);
     char unused[256] = "";
     if (newest != 0)
         (void)snprintf(unused, sizeof unused,
@@ -227,14 +227,14 @@ enum gm_status gm_resume_result_discard(const struct gm_outdir *dir, const struc
                 : gm_outdir_result_check(dir, GM_OUTDIR_RESUME, err);
 }
 
-bool gm_train_over_ssh_is_in(const char *out)
+bool gm_train_ssh_run_exists(const char *out)
 {
     return gm_pretrained_has(out, "pool/" GM_PRIVATE_POOL_MARK);
 }
 
 enum gm_status gm_train_over_ssh_refuse(const char *out, struct gm_error *err)
 {
-    if (!gm_train_over_ssh_is_in(out))
+    if (!gm_train_ssh_run_exists(out))
         return GM_OK;
     return gm_error_set(err, GM_EXISTS,
                         "%s has an unfinished run over SSH: repeat its command with --ssh, or name "

@@ -12,7 +12,7 @@
 #define GM_PRIVATE_POOL_MARK "private"
 
 /* Returns whether the output folder has an unfinished run that was started with --ssh. */
-bool gm_train_over_ssh_is_in(const char *out);
+bool gm_train_ssh_run_exists(const char *out);
 /* Returns GM_EXISTS if the output folder has an unfinished run that was started with --ssh. */
 enum gm_status gm_train_over_ssh_refuse(const char *out, struct gm_error *err) GM_MUST_USE;
 

@@ -100,9 +100,9 @@ static enum gm_status reward_check(const json_t *line, double reward, struct gm_
 
 /* Stores an answer's rewards and their weighted sum in its line. The sum is compensated, so rewards
    that cancel leave no rounding error for GRPO to learn from. */
-static enum gm_status line_reward(const struct gm_call *call, const json_t *weights,
-                                  const double *rewards, size_t stride, json_t *line,
-                                  struct gm_error *err)
+static enum gm_status line_rewards_set(const struct gm_call *call, const json_t *weights,
+                                       const double *rewards, size_t stride, json_t *line,
+                                       struct gm_error *err)
 {
     size_t named;
     const char *const *names = gm_call_reward_names(call, &named);
@@ -145,8 +145,8 @@ enum gm_status gm_reward_call(struct gm_call *call, const struct gm_composed *co
     enum gm_status status =
         gm_call_reward(call, batch_make(composed, rollouts, lines), rewards, rollouts->count, err);
     for (uint32_t i = 0; status == GM_OK && i < rollouts->count; i++)
-        status = line_reward(call, composed->job->grpo.reward_weights, rewards + i, rollouts->count,
-                             json_array_get(lines, i), err);
+        status = line_rewards_set(call, composed->job->grpo.reward_weights, rewards + i,
+                                  rollouts->count, json_array_get(lines, i), err);
     gm_mem_free(rewards);
     return status;
 }

@@ -25,7 +25,7 @@ struct tool_batch {
 
 static const char record_name[] = "rollouts.jsonl", line_begins[] = "{\"step\":";
 
-static bool goes_on(const struct gm_reward_source *source)
+static bool run_keeps_record(const struct gm_reward_source *source)
 {
     return source->composed->recipe.fed || gm_args_has(&source->call->args, "--resume");
 }
@@ -42,7 +42,7 @@ struct gm_best gm_reward_best_read(const char *folder)
     return best;
 }
 
-static void saved_note(struct gm_reward_history *history, struct gm_best best)
+static void saved_best_set(struct gm_reward_history *history, struct gm_best best)
 {
     history->saved_step = best.step;
     history->saved_reward = -best.loss;
@@ -59,7 +59,7 @@ static enum gm_status line_check(const struct gm_reward_source *source, const ch
 
 /* Checks the rewards in this run's existing record before anything is trained or paid for. Damaged
    lines are reported later, when the run reaches them. */
-static enum gm_status own_check(const struct gm_reward_source *source, struct gm_error *err)
+static enum gm_status own_record_check(const struct gm_reward_source *source, struct gm_error *err)
 {
     struct gm_json_lines lines = {.file = NULL};
     json_t *line;
@@ -103,9 +103,9 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
     if (record != NULL && gm_path_is_same(source->paths[GIVEN], source->paths[OWN]))
         return gm_error_set(err, GM_USAGE, "%s is the job's record, so --out needs another folder",
                             source->paths[OWN]);
-    source->continues = goes_on(source);
+    source->continues = run_keeps_record(source);
     if (source->continues)
-        return own_check(source, err);
+        return own_record_check(source, err);
     if (gm_args_has(&call->args, "--overwrite"))
         return GM_OK;
     return gm_error_set(err, GM_EXISTS,
@@ -116,8 +116,8 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
 enum gm_status gm_reward_source_begin(struct gm_reward_source *source, struct gm_error *err)
 {
     GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
-    saved_note(&source->history, gm_reward_best_read(source->folder));
-    return goes_on(source) ? GM_OK : gm_json_lines_cut(&source->own, err);
+    saved_best_set(&source->history, gm_reward_best_read(source->folder));
+    return run_keeps_record(source) ? GM_OK : gm_json_lines_truncate(&source->own, err);
 }
 
 void gm_reward_source_close(struct gm_reward_source *source)
@@ -231,23 +231,23 @@ enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_histor
         path != NULL ? gm_json_lines_open(&lines, path, NULL, err) : gm_error_no_memory(err);
     if (status == GM_OK)
         status = lines_skip(&lines, UINT64_MAX, history, err);
-    saved_note(history, gm_reward_best_read(folder));
+    saved_best_set(history, gm_reward_best_read(folder));
     gm_json_lines_close(&lines);
     gm_mem_free(path);
     return status;
 }
 
 /* Checks that a recorded line has the same answer as `sampled`, and copies its rewards there. */
-static enum gm_status line_take(const struct gm_reward_source *source, const char *path,
-                                uint64_t line_number, const json_t *line, json_t *sampled,
-                                struct gm_error *err)
+static enum gm_status recorded_reward_copy(const struct gm_reward_source *source, const char *path,
+                                           uint64_t line_number, const json_t *line,
+                                           json_t *sampled, struct gm_error *err)
 {
     static const char *const fields[] = {"step",       "validation", "index",
                                          "tokens",     "completion", "tool_results",
                                          "tool_spans", "tool_calls", "tool_failures"};
     json_t *number = json_object_get(line, "reward"), *named = json_object_get(line, "rewards");
-    gm_episode_trim_like(json_object_get(sampled, "completion"),
-                         json_object_get(line, "completion"));
+    gm_episode_trim_as_recorded(json_object_get(sampled, "completion"),
+                                json_object_get(line, "completion"));
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         const json_t *was = json_object_get(line, fields[i]),
                      *is = json_object_get(sampled, fields[i]);
@@ -280,14 +280,14 @@ static enum gm_status batch_read(const struct gm_reward_source *source, struct g
     for (size_t i = 0; *found && i < json_array_size(sampled); i++) {
         json_t *line;
         GM_TRY(gm_json_lines_read(lines, &line, err));
-        status = line != NULL ? line_take(source, lines->path, lines->count, line,
-                                          json_array_get(sampled, i), err)
+        status = line != NULL ? recorded_reward_copy(source, lines->path, lines->count, line,
+                                                     json_array_get(sampled, i), err)
                               : GM_OK;
         *found = line != NULL && status == GM_OK;
         json_decref(line);
     }
     if (!*found)
-        gm_json_lines_disown(lines, &before);
+        gm_json_lines_uncount(lines, &before);
     return status;
 }
 
@@ -298,7 +298,7 @@ enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_
         gm_json_lines_close(&source->own);
         gm_json_lines_close(&source->given);
         gm_reward_history_fini(&source->history);
-        saved_note(&source->history, gm_reward_best_read(source->folder));
+        saved_best_set(&source->history, gm_reward_best_read(source->folder));
         if (source->paths[GIVEN] != NULL)
             GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
         GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
@@ -311,13 +311,14 @@ enum gm_status gm_reward_source_resume(struct gm_reward_source *source, uint32_t
                                        struct gm_best best, struct gm_error *err)
 {
     GM_TRY(gm_reward_source_begin(source, err));
-    saved_note(&source->history, best);
+    saved_best_set(&source->history, best);
     return gm_reward_source_seek(source, (struct gm_rollout_batch){step, 1}, err);
 }
 
 /* ---- rewarding a batch ---- */
 
-static enum gm_status record_ended(const struct gm_reward_source *source, struct gm_error *err)
+static enum gm_status record_exhausted_error(const struct gm_reward_source *source,
+                                             struct gm_error *err)
 {
     return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
 }
@@ -349,12 +350,13 @@ static enum gm_status rewards_find(struct gm_reward_source *source, const struct
     const struct gm_json_lines *record = tools->record;
     const int digits = tools->episodes != NULL ? DBL_DECIMAL_DIG : GM_F32_DIGITS;
     for (uint32_t i = 0; record != NULL && i < rollouts->count; i++)
-        GM_TRY(line_take(source, record->path, record->count - rollouts->count + i + 1,
-                         json_array_get(tools->lines, i), json_array_get(sampled, i), err));
+        GM_TRY(recorded_reward_copy(source, record->path, record->count - rollouts->count + i + 1,
+                                    json_array_get(tools->lines, i), json_array_get(sampled, i),
+                                    err));
     if (tools->episodes == NULL)
         GM_TRY(records_search(source, sampled, &record, err));
     if (record == NULL && !gm_call_has_reward(source->call))
-        return record_ended(source, err);
+        return record_exhausted_error(source, err);
     if (record == NULL)
         GM_TRY(gm_reward_call(source->call, source->composed, rollouts, sampled, err));
     for (uint32_t i = 0; record != &source->own && i < rollouts->count; i++)
@@ -379,7 +381,7 @@ static enum gm_status lines_reward(struct gm_reward_source *source, struct gm_ro
     return GM_OK;
 }
 
-static void gap_note(struct gm_reward_source *source, uint32_t steps)
+static void missing_answers_warn(struct gm_reward_source *source, uint32_t steps)
 {
     if (source->has_gap ||
         source->history.trained_count == steps * source->composed->job->train.batch)
@@ -390,8 +392,8 @@ static void gap_note(struct gm_reward_source *source, uint32_t steps)
                 source->own.path);
 }
 
-static void flatness_note(struct gm_reward_source *source, uint32_t step,
-                          const struct gm_rollouts *rollouts)
+static void no_advantage_warn(struct gm_reward_source *source, uint32_t step,
+                              const struct gm_rollouts *rollouts)
 {
     const struct gm_job *job = source->composed->job;
     const struct gm_rollout_metrics figures = gm_rollouts_metrics(rollouts);
@@ -421,8 +423,8 @@ static enum gm_status batch_reward(struct gm_reward_source *source, struct gm_ro
     json_decref(sampled);
     source->next_place++;
     if (status == GM_OK && batch.validation == 0) {
-        gap_note(source, batch.updates + 1);
-        flatness_note(source, batch.updates + 1, rollouts);
+        missing_answers_warn(source, batch.updates + 1);
+        no_advantage_warn(source, batch.updates + 1, rollouts);
     }
     return status;
 }
@@ -436,8 +438,8 @@ enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_r
 
 /* Reads the recorded lines of a batch with tools. If the file ends within the batch, they are
    discarded, and all tools are called again. */
-static enum gm_status lines_recall(struct gm_json_lines *lines, uint32_t count,
-                                   struct tool_batch *tools, struct gm_error *err)
+static enum gm_status tool_lines_read(struct gm_json_lines *lines, uint32_t count,
+                                      struct tool_batch *tools, struct gm_error *err)
 {
     const struct gm_json_lines before = *lines;
     (void)json_array_clear(tools->lines);
@@ -445,7 +447,7 @@ static enum gm_status lines_recall(struct gm_json_lines *lines, uint32_t count,
         json_t *line;
         GM_TRY(gm_json_lines_read(lines, &line, err));
         if (line == NULL) {
-            gm_json_lines_disown(lines, &before);
+            gm_json_lines_uncount(lines, &before);
             return GM_OK;
         }
         GM_TRY(gm_json_append(tools->lines, line, err));
@@ -460,21 +462,21 @@ static enum gm_status episodes_begin(struct gm_reward_source *source, struct gm_
     const struct gm_composed *composed = source->composed;
     const uint32_t count = gm_composed_answer_count(composed, batch);
     tools->lines = json_array();
-    GM_TRY(lines_recall(&source->own, count, tools, err));
+    GM_TRY(tool_lines_read(&source->own, count, tools, err));
     if (tools->record == NULL && source->given.file != NULL) {
         GM_TRY(lines_skip(&source->given, source->next_place, NULL, err));
-        GM_TRY(lines_recall(&source->given, count, tools, err));
+        GM_TRY(tool_lines_read(&source->given, count, tools, err));
     }
     const bool replays = tools->record != NULL;
     if (!replays && !gm_call_has_reward(source->call))
-        return record_ended(source, err);
+        return record_exhausted_error(source, err);
     if (!replays && !gm_call_has_tools(source->call))
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s has no further steps, and later ones need the tools' functions",
                             source->paths[GIVEN]);
-    tools->episodes =
-        gm_episodes_new(&composed->prompts->read.toolset, gm_composed_first_number(composed, batch),
-                        count, replays ? NULL : gm_call_tools, source->call);
+    tools->episodes = gm_episodes_new(&composed->prompts->read.toolset,
+                                      gm_composed_first_answer_number(composed, batch), count,
+                                      replays ? NULL : gm_call_tools, source->call);
     if (tools->episodes == NULL)
         return gm_error_no_memory(err);
     for (uint32_t i = 0; replays && i < count; i++)
@@ -505,14 +507,14 @@ enum gm_status gm_reward_source_retract(struct gm_reward_source *source,
                                         struct gm_rollout_batch batch, struct gm_error *err)
 {
     GM_TRY(gm_reward_source_seek(source, batch, err));
-    return gm_json_lines_cut(&source->own, err);
+    return gm_json_lines_truncate(&source->own, err);
 }
 
 enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t steps,
                                     struct gm_error *err)
 {
     GM_TRY(gm_reward_source_seek(source, (struct gm_rollout_batch){steps, 0}, err));
-    gap_note(source, steps);
+    missing_answers_warn(source, steps);
     return gm_json_lines_sync(&source->own, err);
 }
 
@@ -520,7 +522,7 @@ enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t st
 
 uint32_t gm_reward_last_step(const struct gm_reward_source *source, struct gm_best best)
 {
-    struct gm_recipe view = gm_composed_evaluations(source->composed);
+    struct gm_recipe view = gm_composed_evaluation_recipe(source->composed);
     const struct gm_reward_point *points = source->history.points;
     for (size_t i = source->history.count;
          view.patience != 0 && i-- > 0 && points[i].step > best.step;)
@@ -546,8 +548,8 @@ json_t *gm_reward_outcome_add(json_t *object, const struct gm_reward_history *hi
     if (best.step != 0)
         (void)json_object_update_new(
             object, json_pack("{s:o, s:I, s:o}", "reward_validation_first",
-                              gm_value_number(gm_reward_history_at(history, 0, true)), "best_step",
-                              (json_int_t)best.step, "best_reward_validation",
+                              gm_value_number(gm_reward_history_mean_at(history, 0, true)),
+                              "best_step", (json_int_t)best.step, "best_reward_validation",
                               gm_value_number(-best.loss)));
     return gm_reward_point_add(object, history, step, true);
 }

@@ -51,7 +51,7 @@ static enum gm_status tensor_hash(struct gm_local *local, uint32_t index, uint8_
     return GM_OK;
 }
 
-enum gm_status gm_states_note(json_t *states, struct gm_local *local, struct gm_error *err)
+enum gm_status gm_states_append(json_t *states, struct gm_local *local, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &local->composed->recipe;
     if (!gm_profile_is_exact(recipe->profile) || gm_states_find(states, local->step) != NULL)
@@ -75,7 +75,7 @@ enum gm_status gm_states_check(const json_t *states, struct gm_local *local, str
     if (listed == NULL)
         return GM_OK;
     json_t *own = json_array();
-    enum gm_status status = gm_states_note(own, local, err);
+    enum gm_status status = gm_states_append(own, local, err);
     if (status == GM_OK && !json_equal(listed, json_array_get(own, 0)))
         status = gm_error_set(err, GM_UNTRUSTED, "the state is not the recorded one");
     json_decref(own);

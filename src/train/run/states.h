@@ -13,8 +13,8 @@ const json_t *gm_states_find(const json_t *states, uint32_t step);
 
 /* Appends the current state's root to the list, unless it is listed already, or the job's numeric
    profile is not reproducible. */
-enum gm_status gm_states_note(json_t *states, struct gm_local *local,
-                              struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_states_append(json_t *states, struct gm_local *local,
+                                struct gm_error *err) GM_MUST_USE;
 /* Returns GM_UNTRUSTED if the list has another root for the current step than the job's state
    has. */
 enum gm_status gm_states_check(const json_t *states, struct gm_local *local,

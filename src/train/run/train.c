@@ -63,26 +63,28 @@ static enum gm_status checkpoint_save(struct gm_training *train, struct gm_error
     train->saved_ns = gm_clock_monotonic_ns();
     train->unsaved = false;
     train->save_ms = gm_u64_max(train->save_ms, since_ms(begin_ns));
-    gm_deadline_save_expect(train->deadline, train->save_ms);
+    gm_deadline_save_time_set(train->deadline, train->save_ms);
     return GM_OK;
 }
 
 /* Call this before work that cannot be interrupted. It saves the state if the grace period requires
    that, and returns GM_CANCELLED if the run must stop instead of starting the work. */
-static enum gm_status work_admit(struct gm_training *train, uint64_t work_ms, struct gm_error *err)
+static enum gm_status deadline_check(struct gm_training *train, uint64_t work_ms,
+                                     struct gm_error *err)
 {
     if (train->unsaved && gm_deadline_outlasts_grace(&train->deadline->state, work_ms))
         GM_TRY(checkpoint_save(train, err));
-    return gm_deadline_stops(train->deadline, work_ms) ? gm_error_set(err, GM_CANCELLED, "stopped")
-                                                       : GM_OK;
+    return gm_deadline_must_stop(train->deadline, work_ms)
+               ? gm_error_set(err, GM_CANCELLED, "stopped")
+               : GM_OK;
 }
 
-static enum gm_status folder_save(struct gm_training *train, struct gm_error *err)
+static enum gm_status model_checkpoint_save(struct gm_training *train, struct gm_error *err)
 {
     char name[32];
     if (train->saver.keep == 0)
         return GM_OK;
-    GM_TRY(gm_saver_checkpoint(&train->saver, err));
+    GM_TRY(gm_saver_checkpoint_write(&train->saver, err));
     (void)snprintf(name, sizeof name, "checkpoint-%u", train->local->step);
     gm_call_event(train->call, json_pack("{s:s, s:I, s:o}", "event", "checkpoint", "step",
                                          (json_int_t)train->local->step, "path",
@@ -108,7 +110,7 @@ static enum gm_status evaluate(struct gm_training *train, struct gm_error *err)
         return GM_OK;
     /* If the run stops now, NaN makes a resumed run evaluate first. */
     local->loss_validation = NAN;
-    GM_TRY(work_admit(train, evaluation_expect_ms(train), err));
+    GM_TRY(deadline_check(train, evaluation_expect_ms(train), err));
     const uint64_t begin_ns = gm_clock_monotonic_ns();
     GM_TRY(gm_local_evaluate(local, err));
     train->evaluation_ms = gm_u64_max(train->evaluation_ms, since_ms(begin_ns));
@@ -119,7 +121,7 @@ static enum gm_status evaluate(struct gm_training *train, struct gm_error *err)
         train->saver.loss_start = local->loss_validation;
     const bool best = local->step > 0 && local->best.step == local->step;
     if (best)
-        GM_TRY(gm_saver_best(&train->saver, err));
+        GM_TRY(gm_saver_best_write(&train->saver, err));
     gm_call_event(train->call, json_pack("{s:s, s:I, s:o, s:b, s:b, s:o*}", "event", "evaluation",
                                          "step", (json_int_t)local->step, "loss_validation",
                                          gm_value_number(local->loss_validation), "best", best,
@@ -156,7 +158,7 @@ static enum gm_status step_run(struct gm_training *train, struct gm_error *err)
     GM_TRY(gm_training_has_rollouts(train) ? batch_run(train, 0, err) : gm_local_step(local, err));
     train->step_ms = gm_u64_max(train->step_ms, since_ms(begin_ns));
     train->unsaved = true;
-    gm_deadline_advance(train->deadline);
+    gm_deadline_progress_note(train->deadline);
     const struct gm_step_metrics figures = {
         .loss = local->loss_last,
         .learning_rate = gm_graph_learning_rate(update, end - 1),
@@ -172,11 +174,11 @@ static enum gm_status step_run(struct gm_training *train, struct gm_error *err)
     if (train->replay != NULL)
         GM_TRY(gm_states_check(train->replay->record->states, local, err));
     else if (local->step % train->composed.recipe.checkpoint_every == 0)
-        GM_TRY(gm_states_note(train->saver.states, local, err));
+        GM_TRY(gm_states_append(train->saver.states, local, err));
     return GM_OK;
 }
 
-static bool folder_due(const struct gm_training *train)
+static bool model_checkpoint_due(const struct gm_training *train)
 {
     const uint32_t save_every = train->composed.recipe.save_every;
     return save_every != 0 && train->local->step % save_every == 0;
@@ -191,8 +193,8 @@ static enum gm_status steps_stop(struct gm_training *train, struct gm_error *err
     const bool has_model = step > 0 && !has_limit(train);
     if (train->unsaved || !has_limit(train))
         GM_TRY(checkpoint_save(train, err));
-    if (has_model && !folder_due(train))
-        GM_TRY(folder_save(train, err));
+    if (has_model && !model_checkpoint_due(train))
+        GM_TRY(model_checkpoint_save(train, err));
     json_t *result = json_pack("{s:I, s:I}", "step", (json_int_t)step, "steps",
                                (json_int_t)train->composed.recipe.step_count);
     GM_TRY(gm_call_result(train->call, gm_training_rounds_add(train, result), err));
@@ -234,8 +236,8 @@ static enum gm_status rewards_evaluate(struct gm_training *train, struct gm_erro
                                                       : steps_fail(train, true, err);
     }
     gm_loss_log_validation_reward(&train->log, step);
-    if (gm_best_add(&train->local->best, step, -gm_reward_history_at(history, step, true)))
-        GM_TRY(gm_saver_best(&train->saver, err));
+    if (gm_best_add(&train->local->best, step, -gm_reward_history_mean_at(history, step, true)))
+        GM_TRY(gm_saver_best_write(&train->saver, err));
     gm_reward_evaluation_tell(&train->rewards, step, train->local->best.step,
                               gm_training_is_done(train));
     return GM_OK;
@@ -249,7 +251,8 @@ static enum gm_status step_conclude(struct gm_training *train, struct gm_error *
     const enum gm_status status = evaluate(train, err);
     if (status != GM_OK)
         return status == GM_CANCELLED ? steps_stop(train, err) : status;
-    return train->local->step > 0 && folder_due(train) ? folder_save(train, err) : GM_OK;
+    return train->local->step > 0 && model_checkpoint_due(train) ? model_checkpoint_save(train, err)
+                                                                 : GM_OK;
 }
 
 static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
@@ -261,7 +264,7 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
     GM_TRY(rewards_evaluate(train, err));
     while (!gm_training_is_done(train)) {
         const uint32_t before = local->step;
-        enum gm_status status = work_admit(train, train->step_ms, err);
+        enum gm_status status = deadline_check(train, train->step_ms, err);
         if (status == GM_OK)
             status = step_run(train, err);
         const bool intact = local->step == before && local->state_held;
@@ -282,8 +285,8 @@ static enum gm_status steps_run(struct gm_training *train, struct gm_error *err)
     /* Stop if no time is left to write the result. Merging takes about as long as the preparation,
        since both go through the whole base. Otherwise save the last step's state, by which a run
        that is killed while it writes its result is recognized later. */
-    if (gm_deadline_stops(train->deadline, train->deadline->state.save_ms +
-                                               (train->saver.merge ? train->prepare_ms : 0)))
+    if (gm_deadline_must_stop(train->deadline, train->deadline->state.save_ms +
+                                                   (train->saver.merge ? train->prepare_ms : 0)))
         return steps_stop(train, err);
     return train->unsaved ? checkpoint_save(train, err) : GM_OK;
 }
@@ -298,7 +301,7 @@ static enum gm_status folder_open(struct gm_training *train, struct gm_error *er
     train->replaces = gm_args_has(train->args, "--overwrite") &&
                       (gm_path_exists(dir->model) || gm_path_exists(dir->adapter) ||
                        gm_path_exists(dir->checkpoint) ||
-                       gm_saver_newest(&(struct gm_saver){.out = dir->path}) != 0);
+                       gm_saver_newest_step(&(struct gm_saver){.out = dir->path}) != 0);
     GM_TRY(gm_blob_store_open(dir->blobs, 0, &train->store, err));
     gm_blob_store_cancel_on(train->store, train->deadline->interrupted);
     const struct gm_job_source source =
@@ -328,11 +331,12 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
     /* A run that is resumed or replayed has passed this check before. */
     if (train->replay == NULL && (train->replaces || !gm_path_exists(train->dir.checkpoint)))
         GM_TRY(gm_exported_precision_check(&train->composed, err));
-    gm_dry_run_tell(train->call, &train->composed, first);
+    gm_dry_run_events_send(train->call, &train->composed, first);
     if (!first->memory.fits)
-        return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
+        return gm_local_refuse_too_large(job_path, &train->composed, first->device, &first->memory,
+                                         err);
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
-    train->evaluations = gm_composed_evaluations(&train->composed);
+    train->evaluations = gm_composed_evaluation_recipe(&train->composed);
     gm_blob_store_cancel_on(train->store, NULL); /* A cancelled run must still be able to save. */
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
     train->local->watch =
@@ -347,13 +351,13 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
                                      .rewards = &train->rewards.history,
                                      .half = gm_args_has(train->args, "--half")};
     if (train->replay == NULL)
-        train->saver.origin = gm_origin_of(train->call, &train->composed);
+        train->saver.origin = gm_origin_make_or_warn(train->call, &train->composed);
     GM_TRY(gm_saver_begin(&train->saver, err));
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
 }
 
 /* Runs the steps under the profiler. The profile is reported even if the run is interrupted. */
-static enum gm_status steps_profiled(struct gm_training *train, struct gm_error *err)
+static enum gm_status steps_run_profiled(struct gm_training *train, struct gm_error *err)
 {
     const struct gm_placement *placement = &train->devices.placement;
     GM_TRY(gm_train_profile_begin(train->call, placement, train->profilers, err));
@@ -369,7 +373,8 @@ static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
     const uint64_t begin_ns = gm_clock_monotonic_ns();
     struct gm_hash params;
     enum gm_status status = folder_open(train, err);
-    train->finds_result = status == GM_OK && train->continues && gm_finished_is_in(train->dir.path);
+    train->finds_result =
+        status == GM_OK && train->continues && gm_finished_run_exists(train->dir.path);
     if (status == GM_OK)
         status = train->finds_result
                      ? gm_composed_complete(train->part.source.path, &train->composed, err)
@@ -380,7 +385,7 @@ static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
     if (train->part.composed != NULL)
         train->part.composed(train->part.ctx, &train->composed);
     if (train->finds_result)
-        return gm_finished_take(train->call, train->dir.path, &train->composed, err);
+        return gm_finished_result_adopt(train->call, train->dir.path, &train->composed, err);
     /* The old result is cleared this late, so that a job which cannot start leaves it alone. */
     if (train->replaces)
         GM_TRY(gm_resume_clear(train->call, &train->dir, &train->saver, err));
@@ -394,7 +399,7 @@ static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
     gm_blob_store_sweep(train->store);
     /* Until a save has been timed, its duration is estimated from that of loading the job. */
     train->prepare_ms = since_ms(begin_ns);
-    gm_deadline_save_expect(train->deadline, train->prepare_ms / 2);
+    gm_deadline_save_time_set(train->deadline, train->prepare_ms / 2);
     train->start_ns = gm_clock_monotonic_ns();
     train->saved_ns = train->start_ns;
     train->start_step = train->local->step;
@@ -402,15 +407,15 @@ static enum gm_status train_do(struct gm_training *train, struct gm_error *err)
     train->log.rounds = gm_training_has_rounds(train);
     train->log.rewards = &train->rewards.history;
     train->saver.loss_start = train->log.loss_start;
-    status = steps_profiled(train, err);
+    status = steps_run_profiled(train, err);
     gm_loss_log_close(&train->log, train->dir.path, train->composed.recipe.name);
     GM_TRY(status);
     if (gm_training_has_rollouts(train))
         GM_TRY(gm_reward_source_end(&train->rewards, train->local->step, err));
     if (train->replay == NULL)
-        GM_TRY(gm_states_note(train->saver.states, train->local, err));
-    GM_TRY(gm_saver_result(&train->saver, &params, err));
-    gm_deadline_advance(train->deadline);
+        GM_TRY(gm_states_append(train->saver.states, train->local, err));
+    GM_TRY(gm_saver_result_write(&train->saver, &params, err));
+    gm_deadline_progress_note(train->deadline);
     gm_call_warn(train->call, &train->saver.notes.warnings);
     return gm_call_result(train->call, gm_training_result_json(train, &params), err);
 }
@@ -431,8 +436,9 @@ static void train_fini(struct gm_training *train, bool done)
     gm_outdir_fini(&train->dir);
 }
 
-static enum gm_status train_with(struct gm_call *call, const struct gm_train_part *part,
-                                 bool continues, struct gm_replay *replay, struct gm_error *err)
+static enum gm_status training_session_run(struct gm_call *call, const struct gm_train_part *part,
+                                           bool continues, struct gm_replay *replay,
+                                           struct gm_error *err)
 {
     struct gm_training *train =
         gm_mem_new(1, sizeof *train); /* on the heap, as the caller's stack may be small */
@@ -452,32 +458,32 @@ static enum gm_status train_with(struct gm_call *call, const struct gm_train_par
     return status;
 }
 
-static enum gm_status train_alone(struct gm_call *call, struct gm_job_source source,
-                                  struct gm_replay *replay, struct gm_error *err)
+static enum gm_status train_with_own_deadline(struct gm_call *call, struct gm_job_source source,
+                                              struct gm_replay *replay, struct gm_error *err)
 {
     struct gm_deadline deadline;
     struct gm_train_part part = {.source = source, .deadline = &deadline};
     GM_TRY(gm_args_required(&call->args, "--out", &part.out, err));
     GM_TRY(gm_deadline_start(&deadline, call, err));
-    return gm_deadline_end(&deadline,
-                           train_with(call, &part, deadline.state.limit.given, replay, err), err);
+    return gm_deadline_end(
+        &deadline, training_session_run(call, &part, deadline.state.limit.given, replay, err), err);
 }
 
 enum gm_status gm_train_part_run(struct gm_call *call, const struct gm_train_part *part,
                                  struct gm_error *err)
 {
-    return train_with(call, part, true, NULL, err);
+    return training_session_run(call, part, true, NULL, err);
 }
 
 enum gm_status gm_train_replay(struct gm_call *call, struct gm_replay *replay, struct gm_error *err)
 {
-    return train_alone(call, replay->source, replay, err);
+    return train_with_own_deadline(call, replay->source, replay, err);
 }
 
 enum gm_status gm_train_here(struct gm_call *call, const struct gm_job_source *job,
                              struct gm_error *err)
 {
-    return train_alone(call, *job, NULL, err);
+    return train_with_own_deadline(call, *job, NULL, err);
 }
 
 const struct gm_option gm_train_options[] = {

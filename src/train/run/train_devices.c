@@ -81,8 +81,9 @@ static enum gm_status devices_place(const struct placing *placing, struct gm_dev
     return lowered ? devices_place(placing, opened, err) : GM_OK;
 }
 
-static enum gm_status cpu_limit(const struct placing *placing, struct gm_devices *opened,
-                                uint32_t index, uint64_t limit_bytes, struct gm_error *err)
+static enum gm_status cpu_memory_limit_set(const struct placing *placing, struct gm_devices *opened,
+                                           uint32_t index, uint64_t limit_bytes,
+                                           struct gm_error *err)
 {
     opened->caps[index].memory_bytes = limit_bytes;
     GM_TRY(gm_devices_reopen(opened, index, err));
@@ -100,8 +101,8 @@ static const struct gm_placed *placed_find(const struct gm_placement *placement,
 
 /* Limits the CPU device to half of the machine's memory, which everything else needs too. A job
    takes more only if it cannot run otherwise. */
-static enum gm_status cpu_halve(const struct placing *placing, struct gm_devices *opened,
-                                struct gm_error *err)
+static enum gm_status cpu_memory_halve(const struct placing *placing, struct gm_devices *opened,
+                                       struct gm_error *err)
 {
     for (uint32_t i = 0; i < opened->count; i++) {
         const uint64_t half_bytes = opened->infos[i].memory_bytes / 2;
@@ -111,14 +112,14 @@ static enum gm_status cpu_halve(const struct placing *placing, struct gm_devices
         if (!gm_device_is_processor(&opened->infos[i]) || !before->memory.fits ||
             before->memory.peak_bytes <= half_bytes)
             continue;
-        GM_TRY(cpu_limit(placing, opened, i, half_bytes, err));
+        GM_TRY(cpu_memory_limit_set(placing, opened, i, half_bytes, err));
         if (placed_find(placing->placement, opened->devices[i])->role != role)
-            GM_TRY(cpu_limit(placing, opened, i, given_bytes, err));
+            GM_TRY(cpu_memory_limit_set(placing, opened, i, given_bytes, err));
     }
     return GM_OK;
 }
 
-static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
+static enum gm_status gpu_fit_check(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     const struct placing *placing = ctx;
     const struct gm_local_memory *memory = &placing->placement->devices[0].memory;
@@ -140,14 +141,15 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
     const enum gm_profile profile = composed->recipe.profile;
     opened->count = 0;
     if (gm_profile_is_exact(profile))
-        GM_TRY(gm_gpu_choose(&call->args, placing.notes, gpu_trial, &placing, opened, err));
+        GM_TRY(gm_gpu_choose(&call->args, placing.notes, gpu_fit_check, &placing, opened, err));
     else
         gm_gpu_idle_tell(&call->args, placing.notes,
                          (struct gm_gpu_idle){.why = "the result of fast/1 depends on the device"});
     if (opened->count > 0)
         return GM_OK;
     *placement = (struct gm_placement){.count = 0};
-    GM_TRY(gm_devices_for_training(&call->args, gm_call_device_notes(call), profile, opened, err));
+    GM_TRY(gm_devices_open_for_training(&call->args, gm_call_device_notes(call), profile, opened,
+                                        err));
     return gm_train_devices_place(devices, call, composed, err);
 }
 
@@ -160,7 +162,7 @@ enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct g
     GM_TRY(devices_place(&placing, opened, err));
     if (gm_args_given(&call->args, "--memory") == NULL &&
         strcmp(gm_args_value(&call->args, "--memory"), "0") == 0)
-        GM_TRY(cpu_halve(&placing, opened, err));
+        GM_TRY(cpu_memory_halve(&placing, opened, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
         role_tell(call, &placement->devices[i], placement, &composed->recipe);
         if (i > 0 && i >= placement->used_count)

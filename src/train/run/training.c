@@ -63,7 +63,7 @@ bool gm_training_has_rollouts(const struct gm_training *train)
     return train->composed.prompts != NULL;
 }
 
-static json_t *with_rollouts(const struct gm_training *train, json_t *object)
+static json_t *rollout_metrics_add(const struct gm_training *train, json_t *object)
 {
     if (!gm_training_has_rollouts(train) || train->local->step == train->start_step)
         return object;
@@ -114,7 +114,7 @@ double gm_tokens_per_s(double tokens, uint64_t since_ns)
 }
 
 /* Adds the tokens per second without padding to an event, whose other rates include padding. */
-static json_t *with_real_rate(const struct gm_training *train, double mean, json_t *event)
+static json_t *unpadded_rate_add(const struct gm_training *train, double mean, json_t *event)
 {
     (void)json_object_set_new(event, "real_tokens_per_s",
                               gm_value_number(mean * gm_composed_real_share(&train->composed)));
@@ -131,7 +131,8 @@ void gm_training_inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step,
                   (json_int_t)round, "steps", step_count(train), "replica", (json_int_t)replica + 1,
                   "inner_step", (json_int_t)job_step + 1 - gm_training_job_steps(train, round),
                   "loss", gm_value_number(loss), "mean_tokens_per_s", gm_value_number(mean));
-    gm_call_event(train->call, gm_training_rounds_add(train, with_real_rate(train, mean, event)));
+    gm_call_event(train->call,
+                  gm_training_rounds_add(train, unpadded_rate_add(train, mean, event)));
 }
 
 void gm_training_step_tell(struct gm_training *train, const struct gm_step_metrics *figures)
@@ -146,9 +147,9 @@ void gm_training_step_tell(struct gm_training *train, const struct gm_step_metri
         "mean_tokens_per_s", gm_value_number(mean), "loss_validation",
         gm_value_number(train->local->loss_validation), "evaluates",
         gm_graph_evaluates(&train->evaluations, step), "last", gm_training_is_done(train));
-    gm_call_event(
-        train->call,
-        with_rollouts(train, gm_training_rounds_add(train, with_real_rate(train, mean, event))));
+    gm_call_event(train->call,
+                  rollout_metrics_add(
+                      train, gm_training_rounds_add(train, unpadded_rate_add(train, mean, event))));
 }
 
 static json_t *result_json(const struct gm_training *train, const struct gm_hash *params)
@@ -178,6 +179,6 @@ static json_t *result_json(const struct gm_training *train, const struct gm_hash
 json_t *gm_training_result_json(const struct gm_training *train, const struct gm_hash *params)
 {
     json_t *result =
-        with_rollouts(train, gm_training_rounds_add(train, result_json(train, params)));
+        rollout_metrics_add(train, gm_training_rounds_add(train, result_json(train, params)));
     return gm_reward_outcome_add(result, &train->rewards.history, train->local->step);
 }

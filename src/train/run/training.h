@@ -21,7 +21,7 @@ struct gm_training {
     struct gm_outdir dir;
     struct gm_blob_store *store;
     struct gm_composed composed;
-    struct gm_recipe evaluations; /* the evaluation schedule, from gm_composed_evaluations */
+    struct gm_recipe evaluations; /* the evaluation schedule, from gm_composed_evaluation_recipe */
     struct gm_train_devices devices;
     struct gm_local *local;
     struct gm_saver saver;

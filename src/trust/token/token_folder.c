@@ -89,7 +89,7 @@ static enum gm_status single_read(const char *path, gm_token_take *take, void *c
     return status;
 }
 
-static bool is_of_tokens(const char *name)
+static bool is_token_file(const char *name)
 {
     return ends_with(name, ".cborseq") || ends_with(name, ".cose");
 }
@@ -104,7 +104,7 @@ enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, voi
     if (bytes == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
     for (size_t i = 0; i < names.count && status == GM_OK; i++) {
-        if (!is_of_tokens(names.names[i]))
+        if (!is_token_file(names.names[i]))
             continue;
         char *path = gm_path_join(folder, names.names[i]);
         if (path != NULL)
@@ -131,7 +131,7 @@ static bool file_is_there(const struct gm_token_writer *writer)
 
 /* Makes sure that the writer has an open file. The machine's owner may have moved the file or the
    folder away. The next file then gets another name, so that it can be moved to the same place. */
-static enum gm_status file_make(struct gm_token_writer *writer, struct gm_error *err)
+static enum gm_status file_ensure_open(struct gm_token_writer *writer, struct gm_error *err)
 {
     if (writer->path != NULL && !file_is_there(writer)) {
         gm_token_writer_close(writer);
@@ -166,14 +166,14 @@ static enum gm_status file_make(struct gm_token_writer *writer, struct gm_error 
 enum gm_status gm_token_writer_reserve(struct gm_token_writer *writer, uint64_t size_bytes,
                                        struct gm_error *err)
 {
-    GM_TRY(file_make(writer, err));
+    GM_TRY(file_ensure_open(writer, err));
     return gm_file_reserve(writer->file, writer->size_bytes, size_bytes, err);
 }
 
 enum gm_status gm_token_writer_add(struct gm_token_writer *writer, struct gm_bytes token,
                                    struct gm_error *err)
 {
-    GM_TRY(file_make(writer, err));
+    GM_TRY(file_ensure_open(writer, err));
     enum gm_status status =
         gm_file_write_at(writer->file, writer->size_bytes, token.data, token.size_bytes, err);
     if (status == GM_OK)

@@ -43,7 +43,7 @@ static void contracts_put(struct gm_buf *out, const struct gm_terms *terms)
     }
 }
 
-static bool shares_fee(const struct gm_terms *terms)
+static bool has_fee_shares(const struct gm_terms *terms)
 {
     return terms->burn_ppm != 0 || terms->stake_ppm != 0 || terms->demand_ppm != 0;
 }
@@ -70,7 +70,8 @@ enum gm_status gm_terms_token_sign(const struct gm_terms_token *terms, const str
     gm_claim_put_cose_key(&payload, &key->public_key);
     gm_cbor_put_i64(&payload, GM_CLAIM_TERMS);
     gm_cbor_put_map(&payload, 2 + GM_TERMS_NUMBERS + (terms->terms.operator_count > 0 ? 2 : 0) +
-                                  (terms->terms.contract_count > 0) + shares_fee(&terms->terms));
+                                  (terms->terms.contract_count > 0) +
+                                  has_fee_shares(&terms->terms));
     gm_claim_put_u64(&payload, 1, terms->from_s);
     gm_claim_put_text(&payload, 2, terms->terms.currency);
     for (int i = 0; i < GM_TERMS_NUMBERS; i++)
@@ -83,7 +84,7 @@ enum gm_status gm_terms_token_sign(const struct gm_terms_token *terms, const str
     }
     if (terms->terms.contract_count > 0)
         contracts_put(&payload, &terms->terms);
-    if (shares_fee(&terms->terms))
+    if (has_fee_shares(&terms->terms))
         shares_put(&payload, &terms->terms);
     return gm_token_sign(GM_TOKEN_TERMS, key, &payload, out, err);
 }

@@ -51,7 +51,7 @@ static const char payout_proves[] =
     "The holder of the signer's key wants its pay there. From when on it does, "
     "and what has gone there, the broker's transparency log says.";
 
-const char *gm_token_text_proves(enum gm_token_kind kind)
+const char *gm_token_kind_explanation(enum gm_token_kind kind)
 {
     switch (kind) {
     case GM_TOKEN_ATTESTATION:

@@ -33,7 +33,7 @@ enum gm_status gm_token_text_open(struct gm_token_text *out, struct gm_bytes tok
                                   struct gm_error *err) GM_MUST_USE;
 
 /* Returns a paragraph that tells the user what a token of this kind proves. */
-const char *gm_token_text_proves(enum gm_token_kind kind);
+const char *gm_token_kind_explanation(enum gm_token_kind kind);
 /* Returns the token as a JSON object, or NULL if memory runs out. `trusted` says that the caller
    trusts the signer's key, for example because the user named it. */
 json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted);

@@ -14,7 +14,7 @@ static struct gm_token_fact *fact_add(struct gm_token_text *out, const char *nam
     return fact;
 }
 
-void gm_fact_text(struct gm_token_text *out, const char *name, const char *text)
+void gm_fact_text_add(struct gm_token_text *out, const char *name, const char *text)
 {
     struct gm_token_fact *fact = fact_add(out, name);
     (void)snprintf(fact->text, sizeof fact->text, "%s", text);
@@ -27,7 +27,7 @@ void gm_fact_text(struct gm_token_text *out, const char *name, const char *text)
     }
 }
 
-void gm_fact_number(struct gm_token_text *out, const char *name, uint64_t number)
+void gm_fact_number_add(struct gm_token_text *out, const char *name, uint64_t number)
 {
     struct gm_token_fact *fact = fact_add(out, name);
     fact->is_number = true;
@@ -35,21 +35,21 @@ void gm_fact_number(struct gm_token_text *out, const char *name, uint64_t number
     (void)snprintf(fact->text, sizeof fact->text, "%" PRIu64, number);
 }
 
-void gm_fact_bytes(struct gm_token_text *out, const char *name, const uint8_t *bytes,
-                   size_t size_bytes)
+void gm_fact_bytes_add(struct gm_token_text *out, const char *name, const uint8_t *bytes,
+                       size_t size_bytes)
 {
     struct gm_token_fact *fact = fact_add(out, name);
     assert(2 * size_bytes < sizeof fact->text);
     gm_hex_encode(fact->text, bytes, size_bytes);
 }
 
-void gm_fact_hash(struct gm_token_text *out, const char *name, const struct gm_hash *hash)
+void gm_fact_hash_add(struct gm_token_text *out, const char *name, const struct gm_hash *hash)
 {
-    gm_fact_bytes(out, name, hash->bytes, sizeof hash->bytes);
+    gm_fact_bytes_add(out, name, hash->bytes, sizeof hash->bytes);
 }
 
-void gm_fact_time(struct gm_token_text *out, const char *name, uint64_t unix_s)
+void gm_fact_time_add(struct gm_token_text *out, const char *name, uint64_t unix_s)
 {
     char text[GM_TEXT_TIME_CHARS];
-    gm_fact_text(out, name, gm_text_from_time(text, unix_s));
+    gm_fact_text_add(out, name, gm_text_from_time(text, unix_s));
 }

@@ -7,14 +7,14 @@
 
 /* Adds a text value, with control characters replaced by '?'. The signer may have put escape
    sequences into it, which must not reach a terminal. */
-void gm_fact_text(struct gm_token_text *out, const char *name, const char *text);
-void gm_fact_number(struct gm_token_text *out, const char *name, uint64_t number);
-void gm_fact_bytes(struct gm_token_text *out, const char *name, const uint8_t *bytes,
-                   size_t size_bytes);
-void gm_fact_hash(struct gm_token_text *out, const char *name, const struct gm_hash *hash);
+void gm_fact_text_add(struct gm_token_text *out, const char *name, const char *text);
+void gm_fact_number_add(struct gm_token_text *out, const char *name, uint64_t number);
+void gm_fact_bytes_add(struct gm_token_text *out, const char *name, const uint8_t *bytes,
+                       size_t size_bytes);
+void gm_fact_hash_add(struct gm_token_text *out, const char *name, const struct gm_hash *hash);
 /* Adds a time in the form "2026-01-01T00:00:00Z", or as plain seconds if it is too large for a
    calendar date. */
-void gm_fact_time(struct gm_token_text *out, const char *name, uint64_t unix_s);
+void gm_fact_time_add(struct gm_token_text *out, const char *name, uint64_t unix_s);
 
 /* Each of these functions verifies one kind of token, adds its claims to `out`, and sets
    out->signer. */

@@ -27,5 +27,5 @@ json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted)
                      "token", gm_json_hex(token->name.bytes, sizeof token->name.bytes), "signer",
                      gm_json_hex(token->signer.bytes, sizeof token->signer.bytes),
                      "signer_thumbprint", gm_json_hex(print.bytes, sizeof print.bytes), "says",
-                     says, "proves", gm_token_text_proves(token->kind));
+                     says, "proves", gm_token_kind_explanation(token->kind));
 }

@@ -28,8 +28,8 @@ struct need {
 
 /* ---- the traffic that a lease needs ---- */
 
-static void tensor_count(struct need *need, const struct gm_input *input,
-                         const struct gm_hash *root)
+static void tensor_download_add(struct need *need, const struct gm_input *input,
+                                const struct gm_hash *root)
 {
     struct gm_slot *slot = need->slot;
     if (gm_executor_hold(slot->executor, root, &input->desc) == GM_OK) {
@@ -45,7 +45,7 @@ static void tensor_count(struct need *need, const struct gm_input *input,
     }
 }
 
-static void slice_count(struct need *need, const struct gm_slice *slice)
+static void dataset_download_add(struct need *need, const struct gm_slice *slice)
 {
     if (slice->count == 0 || gm_hash_equal(&slice->root, &need->data) ||
         gm_data_sets_have(&need->slot->runner->data, &slice->root))
@@ -63,7 +63,7 @@ static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data
 
 /* Returns how much of the base model must be downloaded. The owner's model folders hold either all
    of a model or none of it, so probing one weight is enough. */
-static uint64_t base_bytes(const struct need *need)
+static uint64_t base_missing_bytes(const struct need *need)
 {
     const struct gm_source_models *models = &need->slot->source.models;
     const struct gm_tensor_sink nowhere = {.write = discard};
@@ -75,7 +75,7 @@ static uint64_t base_bytes(const struct need *need)
 /* ---- checking against the traffic cap ---- */
 
 /* Returns the traffic reserved by all other leases. The caller holds the runner's lock. */
-static uint64_t others_bytes(const struct gm_hand *own)
+static uint64_t others_reserved_bytes(const struct gm_hand *own)
 {
     const struct gm_runner *runner = own->slot->runner;
     uint64_t bytes = 0;
@@ -87,16 +87,16 @@ static uint64_t others_bytes(const struct gm_hand *own)
 }
 
 /* Returns the expected size of an audit's answer. The caller holds the runner's lock. */
-static uint64_t answer_bytes(const struct gm_runner *runner)
+static uint64_t audit_answer_bytes(const struct gm_runner *runner)
 {
     return runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES;
 }
 
 /* Returns the traffic that any lease needs. SPARE_BYTES counts twice, so that a lease just admitted
    does not hit the cap at once. The caller holds the runner's lock. */
-static uint64_t least_bytes(const struct gm_runner *runner)
+static uint64_t lease_overhead_bytes(const struct gm_runner *runner)
 {
-    return answer_bytes(runner) + 2 * (uint64_t)SPARE_BYTES;
+    return audit_answer_bytes(runner) + 2 * (uint64_t)SPARE_BYTES;
 }
 
 /* Reserves the lease's traffic, or returns GM_REFUSED if it would exceed the cap. *spare_bytes
@@ -110,13 +110,13 @@ static enum gm_status cap_check(const struct need *need, uint64_t fetch_bytes,
     char size[GM_TRAFFIC_CHARS];
     const uint64_t left_bytes = runner->config.traffic_left(runner->config.traffic_ctx);
     (void)pthread_mutex_lock(&runner->lock);
-    const uint64_t bytes = fetch_bytes + need->send_bytes + least_bytes(runner) +
-                           need->audit_count * answer_bytes(runner);
-    hand->declined = bytes + others_bytes(hand) > left_bytes;
-    *spare_bytes = hand->declined ? 0 : left_bytes - bytes - others_bytes(hand);
+    const uint64_t bytes = fetch_bytes + need->send_bytes + lease_overhead_bytes(runner) +
+                           need->audit_count * audit_answer_bytes(runner);
+    hand->declined = bytes + others_reserved_bytes(hand) > left_bytes;
+    *spare_bytes = hand->declined ? 0 : left_bytes - bytes - others_reserved_bytes(hand);
     hand->fetch_bytes = hand->declined ? 0 : fetch_bytes;
     hand->send_bytes = hand->declined ? 0 : need->send_bytes;
-    demand->declined_count = hand->declined ? gm_traffic_declined_count(demand) : 0;
+    demand->declined_count = hand->declined ? gm_traffic_next_declined_count(demand) : 0;
     demand->declined_bytes = bytes;
     demand->declined_ms = 0;
     runner->declined_ns = gm_clock_monotonic_ns();
@@ -132,12 +132,13 @@ static bool needs_admission(const struct gm_slot *slot)
     return slot->runner->config.traffic_left != NULL || gm_slot_has_hub(slot);
 }
 
-static enum gm_status admit(const struct need *need, struct gm_error *err)
+static enum gm_status lease_admit(const struct need *need, struct gm_error *err)
 {
-    const uint64_t lacking_bytes = base_bytes(need);
+    const uint64_t lacking_bytes = base_missing_bytes(need);
     const uint64_t begun_bytes =
         lacking_bytes != 0 && gm_slot_has_hub(need->slot)
-            ? gm_deriver_begun_bytes(&need->slot->runner->bases.deriver, &need->slot->base.manifest)
+            ? gm_deriver_downloaded_bytes(&need->slot->runner->bases.deriver,
+                                          &need->slot->base.manifest)
             : 0;
     const uint64_t missing_bytes = lacking_bytes - gm_u64_min(begun_bytes, lacking_bytes);
     uint64_t spare_bytes = UINT64_MAX - missing_bytes;
@@ -188,17 +189,17 @@ enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *ta
     for (uint32_t i = 0; i < task->input_count && i < program->input_count; i++) {
         const struct gm_task_input *input = &task->inputs[i];
         if (input->kind == GM_TASK_INPUT_TENSOR)
-            tensor_count(&need, &program->inputs[i], &input->root);
+            tensor_download_add(&need, &program->inputs[i], &input->root);
         if (input->kind == GM_TASK_INPUT_SLICE && task->profile != GM_PROFILE_PRIVATE)
-            slice_count(&need, &input->slice);
+            dataset_download_add(&need, &input->slice);
     }
-    return admit(&need, err);
+    return lease_admit(&need, err);
 }
 
 /* Estimates the traffic of a lease in a DiLoCo round. A replica is paid only when complete, so the
    evidence for all expected audits must fit too. If applying the downloaded updates fails to give
    the round's weights, the estimate is too low and the cap ends the lease. */
-static enum gm_status round_count(struct need *need, struct gm_error *err)
+static enum gm_status round_traffic_estimate(struct need *need, struct gm_error *err)
 {
     struct gm_slot_segment *segment = &need->slot->segment;
     const struct gm_segment *terms = &segment->terms;
@@ -242,11 +243,11 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
                         .fetch_bytes = has_state ? 0 : state_bytes,
                         .send_bytes = state_bytes + gm_task_outputs_bytes(gradient)};
     if (gm_diloco_is_inner(recipe))
-        GM_TRY(round_count(&need, err));
+        GM_TRY(round_traffic_estimate(&need, err));
     for (uint32_t i = 0, frozen = 0; i < gradient->input_count && frozen < recipe->frozen_count;
          i++) {
         if (gradient->inputs[i].frozen)
-            tensor_count(&need, &gradient->inputs[i], &recipe->frozen[frozen++]);
+            tensor_download_add(&need, &gradient->inputs[i], &recipe->frozen[frozen++]);
     }
     for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS && gm_recipe_has_data(recipe); i++) {
         struct gm_slice train = recipe->train[i];
@@ -254,10 +255,10 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
         train.count = train.samples_total;
         struct gm_slice evaluation = recipe->evaluate[i];
         evaluation.count *= gm_evaluation_task_count(recipe);
-        slice_count(&need, &train);
-        slice_count(&need, &evaluation);
+        dataset_download_add(&need, &train);
+        dataset_download_add(&need, &evaluation);
     }
-    return admit(&need, err);
+    return lease_admit(&need, err);
 }
 
 /* ---- accounting while a lease runs ---- */
@@ -296,7 +297,7 @@ void gm_runner_demand_note(struct gm_runner *runner)
         owed_bytes += hand->send_bytes;
         steps = steps || (hand->steps > 0 && !hand->copied);
     }
-    demand->least_bytes =
-        steps ? least_bytes(runner) + owed_bytes - SPARE_BYTES : least_bytes(runner);
+    demand->least_bytes = steps ? lease_overhead_bytes(runner) + owed_bytes - SPARE_BYTES
+                                : lease_overhead_bytes(runner);
     demand->declined_ms = (runner->look.now_ns - runner->declined_ns) / 1000000;
 }

@@ -19,7 +19,7 @@ struct fetch {
 };
 
 /* Logs and records why the download is waiting. An empty `why` means that the wait is over. */
-static void download_waits(void *ctx, const char *why)
+static void download_wait_report(void *ctx, const char *why)
 {
     struct gm_runner *runner = ((struct fetch *)ctx)->slot->runner;
     if (why[0] != '\0')
@@ -55,7 +55,7 @@ static void download_received(void *ctx, uint64_t size_bytes)
 {
     const struct gm_slot *slot = ((struct fetch *)ctx)->slot;
     const struct gm_transfer *transfer = &slot->transfer;
-    download_waits(ctx, "");
+    download_wait_report(ctx, "");
     atomic_fetch_add(&slot->runner->bases.received_bytes, size_bytes);
     gm_client_traffic_add(transfer->client, (struct gm_traffic){.received_bytes = size_bytes});
     gm_client_download_await(transfer->client, size_bytes, transfer->stop);
@@ -68,7 +68,7 @@ static bool is_stopped(void *ctx)
     return atomic_load(((struct fetch *)ctx)->slot->transfer.stop);
 }
 
-static bool is_wanted(void *ctx, const struct gm_hash *root)
+static bool blob_is_missing(void *ctx, const struct gm_hash *root)
 {
     return !gm_data_sets_have(&((struct fetch *)ctx)->slot->runner->data, root);
 }
@@ -88,9 +88,9 @@ static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *roo
                                           .admit = download_admit,
                                           .evict = cache_evict,
                                           .received = download_received,
-                                          .waits = download_waits,
+                                          .waits = download_wait_report,
                                           .stopped = is_stopped,
-                                          .wanted = is_wanted,
+                                          .wanted = blob_is_missing,
                                           .keep = blob_keep};
     struct gm_base_manifest manifest = {.count = 0};
     struct gm_buf bytes;
@@ -138,7 +138,7 @@ static enum gm_status base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
     }
     bases->deriver.used_ms = gm_clock_monotonic_ns() / 1000000;
     atomic_store(&bases->download_bytes, 0);
-    download_waits(&fetch, "");
+    download_wait_report(&fetch, "");
     (void)pthread_mutex_unlock(&bases->fetching);
     return status == GM_CANCELLED ? status : GM_OK;
 }
@@ -162,7 +162,7 @@ void gm_runner_download_drop(struct gm_runner *runner)
 
 /* ---- the base models that this worker has ---- */
 
-static bool path_make(const struct gm_runner *runner, char out[static GM_PATH_MAX])
+static bool bases_file_path_make(const struct gm_runner *runner, char out[static GM_PATH_MAX])
 {
     return runner->config.folder != NULL &&
            snprintf(out, GM_PATH_MAX, "%s/bases", runner->config.folder) < GM_PATH_MAX;
@@ -176,7 +176,7 @@ void gm_runner_bases_init(struct gm_runner *runner)
     gm_deriver_init(&bases->deriver, runner->config.hub, runner->config.store,
                     gm_clock_monotonic_ns() / 1000000);
     gm_buf_init(&bytes, sizeof bases->used);
-    if (path_make(runner, path) && gm_file_read(path, &bytes, NULL) == GM_OK &&
+    if (bases_file_path_make(runner, path) && gm_file_read(path, &bytes, NULL) == GM_OK &&
         bytes.size_bytes == sizeof bases->used)
         memcpy(bases->used, bytes.data, sizeof bases->used);
     gm_buf_fini(&bytes);
@@ -206,7 +206,7 @@ void gm_slot_base_note(struct gm_slot *slot)
     memcpy(used, bases->used, sizeof used);
     (void)pthread_mutex_unlock(&runner->lock);
     /* A failed write is ignored, since the list only helps the broker to schedule. */
-    if (!known && path_make(runner, path))
+    if (!known && bases_file_path_make(runner, path))
         (void)!gm_file_write(path, 0644, (struct gm_bytes){used[0].bytes, sizeof used}, NULL);
 }
 

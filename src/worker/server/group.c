@@ -19,7 +19,7 @@ static struct gm_device_info info_of(const struct gm_device *device)
 
 /* Returns whether two devices can share a segment: they must be of the same model and have passed
    the same start-up tests. */
-static bool are_equal(const struct gm_device *a, const struct gm_device *b)
+static bool devices_are_equivalent(const struct gm_device *a, const struct gm_device *b)
 {
     if (a == NULL || b == NULL)
         return false;
@@ -42,7 +42,8 @@ void gm_runner_groups_init(struct gm_runner *runner)
         *group = (struct gm_slot_group){.lead = GM_GROUP_NO_LEAD,
                                         .borrower = GM_GROUP_NO_LEAD,
                                         .lock = PTHREAD_MUTEX_INITIALIZER};
-        while (first < i && !are_equal(config->slots[first].device, config->slots[i].device))
+        while (first < i &&
+               !devices_are_equivalent(config->slots[first].device, config->slots[i].device))
             first++;
         if (first == i || !config->segments)
             continue;
@@ -59,7 +60,7 @@ static bool is_paused(const struct gm_slot *slot)
 
 bool gm_slot_is_stranded(const struct gm_slot *slot)
 {
-    const uint32_t user = gm_slot_user(slot);
+    const uint32_t user = gm_slot_device_user(slot);
     return user != slot->number && !gm_guest_is_held(slot->guest) &&
            is_paused(&slot->runner->slots[user]);
 }
@@ -83,7 +84,7 @@ void gm_runner_groups_update(struct gm_runner *runner)
     for (uint32_t i = 0; i < count; i++) {
         struct gm_slot *slot = &runner->slots[i];
         const bool delays = gm_guest_is_held(slot->guest) &&
-                            !gm_guest_is_held(runner->slots[gm_slot_user(slot)].guest);
+                            !gm_guest_is_held(runner->slots[gm_slot_device_user(slot)].guest);
         const bool benched =
             gm_group_breaks_note(&slot->group.breaks, delays && !is_paused(slot), now_ms);
         if (is_paused(slot) || benched)
@@ -115,7 +116,7 @@ void gm_slot_group_stop(struct gm_slot *lead)
     }
 }
 
-uint32_t gm_slot_user(const struct gm_slot *slot)
+uint32_t gm_slot_device_user(const struct gm_slot *slot)
 {
     const uint32_t borrower = atomic_load(&slot->group.borrower);
     return borrower != GM_GROUP_NO_LEAD ? borrower : slot->number;
@@ -129,7 +130,7 @@ uint32_t gm_slot_group_size(const struct gm_slot *lead)
     uint32_t count = 0;
     for (uint32_t i = 0; number != 0 && i < lead->runner->config.slot_count; i++)
         count += lead->runner->slots[i].group.number == number;
-    return gm_group_trim(lead->segment.recipe.shard_count, count);
+    return gm_group_devices_needed(lead->segment.recipe.shard_count, count);
 }
 
 enum gm_status gm_slot_group_open(struct gm_slot *lead, struct gm_error *err)
@@ -185,7 +186,8 @@ static enum gm_status member_join(const struct gm_slot *lead, struct gm_slot *sl
     struct gm_slot_group *group = &slot->group;
     gm_slot_segment_close(&slot->segment);
     gm_slot_group_drop(slot);
-    if (slot->processor != NULL || !are_equal(lead->device.device, slot->device.device))
+    if (slot->processor != NULL ||
+        !devices_are_equivalent(lead->device.device, slot->device.device))
         return gm_error_set(err, GM_UNSUPPORTED, "it no longer passes the same tests");
     if (slot->executor == NULL)
         GM_TRY(gm_slot_executor_make(slot, err));
@@ -204,7 +206,7 @@ static enum gm_status member_join(const struct gm_slot *lead, struct gm_slot *sl
 
 /* Excludes a failed device from the rest of the segment. If the device was lost, its own slot is
    told to reopen it, by an event with the number 0, which matches no pending action. */
-static void member_bar(struct gm_slot *lead, struct gm_slot *slot, const struct gm_error *why)
+static void member_exclude(struct gm_slot *lead, struct gm_slot *slot, const struct gm_error *why)
 {
     const struct gm_runner_config *config = &lead->runner->config;
     lead->group.barred[slot->number] = true;
@@ -232,7 +234,7 @@ static bool member_prepare(struct gm_slot *lead, struct gm_slot *slot)
     const bool joined = group->member.executor != NULL && group->all == NULL &&
                         gm_hash_equal(&group->job, &lead->segment.name);
     if (!joined && member_join(lead, slot, &why) != GM_OK) {
-        member_bar(lead, slot, &why);
+        member_exclude(lead, slot, &why);
         return false;
     }
     gm_engine_executor_prepare(slot->executor, &group->memory, &lead->segment.terms);
@@ -255,7 +257,7 @@ void gm_slot_group_borrow(struct gm_slot *lead)
     gm_guest_wait(&lead->hand->abandon);
     for (uint32_t i = 0; group->has_base && i < config->slot_count; i++)
         wanted += is_assigned(lead, &slots[i]);
-    wanted = gm_group_trim(lead->segment.recipe.shard_count, wanted);
+    wanted = gm_group_devices_needed(lead->segment.recipe.shard_count, wanted);
     for (uint32_t i = 0; count < wanted && i < config->slot_count; i++) {
         if (!is_assigned(lead, &slots[i]) || pthread_mutex_trylock(&slots[i].group.lock) != 0)
             continue;
@@ -264,7 +266,7 @@ void gm_slot_group_borrow(struct gm_slot *lead)
         else
             (void)pthread_mutex_unlock(&slots[i].group.lock);
     }
-    gm_data_parallel_set(group->all, members, count);
+    gm_data_parallel_members_set(group->all, members, count);
     if (count != group->count)
         gm_log(config->log, GM_LOG_INFO, "slot %u (%s): the segment runs on %u device%s",
                config->slot_first + lead->number, config->slots[lead->number].name, count,
@@ -284,7 +286,7 @@ bool gm_slot_group_return(struct gm_slot *lead, enum gm_status status)
         const struct gm_error *failure = &group->member.failure;
         lost |= failure->status != GM_OK;
         if (failure->status != GM_OK && failure->status != GM_CANCELLED)
-            member_bar(lead, slot, failure);
+            member_exclude(lead, slot, failure);
         atomic_store(&group->borrower, GM_GROUP_NO_LEAD);
         (void)pthread_mutex_unlock(&group->lock);
     }

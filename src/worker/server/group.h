@@ -61,7 +61,7 @@ bool gm_slot_delays_yield(const struct gm_slot *lead);
 /* Stops what runs on the devices that the slot has borrowed. */
 void gm_slot_group_stop(struct gm_slot *lead);
 /* Returns the number of the slot that has borrowed this slot's device, or else its own number. */
-uint32_t gm_slot_user(const struct gm_slot *slot);
+uint32_t gm_slot_device_user(const struct gm_slot *slot);
 
 /* ---- called on the slot's compute thread ---- */
 

@@ -25,7 +25,7 @@ const char gm_slot_hung_text[] = "the device does not respond; it is opened agai
 static bool slot_hangs(struct gm_slot *slot, uint64_t now_ms)
 {
     const uint64_t job = atomic_load(&slot->job);
-    const bool lent = gm_slot_user(slot) != slot->number;
+    const bool lent = gm_slot_device_user(slot) != slot->number;
     const struct gm_watchdog_sight sight = {
         .now_ms = now_ms,
         .held = gm_guest_is_held(slot->guest),
@@ -33,7 +33,7 @@ static bool slot_hangs(struct gm_slot *slot, uint64_t now_ms)
         .stopped = !lent && atomic_load(&slot->hands[job % GM_HANDS].stop),
         .run = atomic_load(&slot->pulse.run),
         .usual_ms = atomic_load(&slot->pulse.usual_ms)};
-    return gm_watchdog_look(&slot->watchdog, &sight);
+    return gm_watchdog_hang_check(&slot->watchdog, &sight);
 }
 
 /* Checks for hung devices, and schedules the periodic health check. A hung device is treated as
@@ -50,7 +50,7 @@ void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms)
         (void)gm_error_set(&hung, GM_UNAVAILABLE, "%s", gm_slot_hung_text);
         for (uint32_t hand = 0; hand < runner->config.slot_count * GM_HANDS; hand++) {
             struct gm_slot *other = &runner->slots[hand / GM_HANDS];
-            if (gm_slot_user(other) == gm_slot_user(slot))
+            if (gm_slot_device_user(other) == gm_slot_device_user(slot))
                 gm_hand_fail(&other->hands[hand % GM_HANDS], GM_WORKER_ANSWER_FAILED, 0,
                              hung.status, &hung);
         }
@@ -61,7 +61,8 @@ void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms)
     gm_lane_give(&runner->health.lane, (struct gm_lane_job){.kind = GM_LANE_ASK});
 }
 
-static void text_add(char out[static GM_WIRE_TEXT_MAX], const char *name, const char *text)
+static void problem_text_append(char out[static GM_WIRE_TEXT_MAX], const char *name,
+                                const char *text)
 {
     const size_t length = strlen(out);
     if (text[0] != '\0')
@@ -78,22 +79,26 @@ void gm_runner_health_note(struct gm_runner *runner)
         const struct gm_slot *slot = &runner->slots[i];
         const char *name = runner->config.slots[i].name;
         look->hung[i] = slot->watchdog.hung;
-        text_add(look->failure, name,
-                 look->hung[i] ? gm_slot_hung_text
-                 : slot->left  ? "the device is lost: restart the worker to use it again"
-                               : "");
-        text_add(look->warning, name, slot->left ? "" : look->unopened[i]);
+        problem_text_append(look->failure, name,
+                            look->hung[i] ? gm_slot_hung_text
+                            : slot->left  ? "the device is lost: restart the worker to use it again"
+                                          : "");
+        problem_text_append(look->warning, name, slot->left ? "" : look->unopened[i]);
         if (policy[0] == '\0')
             policy = gm_worker_policy_trouble(gm_slot_worker(slot));
-        text_add(look->warning, name, gm_worker_clash(gm_slot_worker(slot)));
-        text_add(look->warning, "a task has failed", gm_worker_failure(gm_slot_worker(slot)));
+        problem_text_append(look->warning, name, gm_worker_clash(gm_slot_worker(slot)));
+        problem_text_append(look->warning, "a task has failed",
+                            gm_worker_failure(gm_slot_worker(slot)));
     }
-    text_add(look->failure, "the policy's program fails, so its jobs are declined", policy);
-    text_add(look->failure, "", runner->health.cache);
-    text_add(look->failure, "", runner->full ? "the disk has no room for receipts (--disk)" : "");
-    text_add(look->warning, "", runner->health.clock);
+    problem_text_append(look->failure, "the policy's program fails, so its jobs are declined",
+                        policy);
+    problem_text_append(look->failure, "", runner->health.cache);
+    problem_text_append(look->failure, "",
+                        runner->full ? "the disk has no room for receipts (--disk)" : "");
+    problem_text_append(look->warning, "", runner->health.clock);
     if (gm_traffic_has_declined(&look->demand))
-        text_add(look->warning, "", "the monthly traffic cap does not leave what a task needs");
+        problem_text_append(look->warning, "",
+                            "the monthly traffic cap does not leave what a task needs");
 }
 
 /* ---- on the health check's own thread ---- */
@@ -162,8 +167,8 @@ void gm_runner_health_check(void *ctx, struct gm_lane_job *job)
     const bool cache_known = health->cache[0] != '\0', clock_known = health->clock[0] != '\0';
     memcpy(health->cache, cache.text, sizeof health->cache);
     clock_check(health, now_ms);
-    text_add(text, "", runner->look.failure);
-    text_add(text, "", runner->look.warning);
+    problem_text_append(text, "", runner->look.failure);
+    problem_text_append(text, "", runner->look.warning);
     (void)pthread_mutex_unlock(&runner->lock);
     if (!cache_known && health->cache[0] != '\0')
         gm_log(runner->config.log, GM_LOG_WARN, "%s", health->cache);

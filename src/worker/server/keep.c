@@ -17,7 +17,7 @@ static uint64_t reserve_bytes(const struct gm_runner *runner)
     return (uint64_t)runner->config.slot_count * TASKS_BYTES;
 }
 
-static enum gm_status room_make(struct gm_runner *runner, struct gm_error *err)
+static enum gm_status disk_space_reserve(struct gm_runner *runner, struct gm_error *err)
 {
     const uint64_t needed_bytes = reserve_bytes(runner);
     struct gm_blob_store *store = runner->config.store;
@@ -35,11 +35,11 @@ static enum gm_status room_make(struct gm_runner *runner, struct gm_error *err)
     return status;
 }
 
-static void room_look(struct gm_runner *runner)
+static void disk_full_update(struct gm_runner *runner)
 {
     struct gm_error err;
     const bool was_full = runner->full;
-    runner->full = room_make(runner, &err) != GM_OK;
+    runner->full = disk_space_reserve(runner, &err) != GM_OK;
     runner->looked_ns = gm_clock_monotonic_ns();
     if (runner->full)
         gm_log(runner->config.log, GM_LOG_WARN, "no tasks until there is room: %s", err.text);
@@ -69,7 +69,7 @@ void gm_keep_tick(struct gm_runner *runner)
         return;
     /* Count again, since the owner may have moved receipts elsewhere. */
     runner->kept_bytes = gm_tree_bytes(runner->config.receipts);
-    room_look(runner);
+    disk_full_update(runner);
 }
 
 void gm_keep_token(struct gm_runner *runner, struct gm_bytes token)
@@ -81,7 +81,7 @@ void gm_keep_token(struct gm_runner *runner, struct gm_bytes token)
     if (config->receipts == NULL)
         return;
     if (gm_token_kind_of(token) == GM_TOKEN_LEASE)
-        room_look(runner);
+        disk_full_update(runner);
     if (gm_token_writer_add(&runner->tokens, token, &err) == GM_OK)
         runner->kept_bytes += token.size_bytes;
     else

@@ -6,7 +6,7 @@
 
 /* Records in the status snapshot how long a lease took once it ends, and when the oldest open lease
    began. */
-static void hand_note(struct gm_runner_look *look, struct gm_hand *hand)
+static void lease_duration_note(struct gm_runner_look *look, struct gm_hand *hand)
 {
     const bool held = gm_worker_lease_held(hand->worker);
     if (held && hand->leased_ns == 0)
@@ -43,7 +43,7 @@ const struct gm_worker *gm_slot_worker(const struct gm_slot *slot)
 
 /* Records when the slot last did useful work. Work that the broker voids counts as idle time, or
    --exit-when-idle would never stop a worker with a broken GPU. */
-static void work_note(struct gm_runner_look *look, struct gm_slot *slot)
+static void last_work_time_note(struct gm_runner_look *look, struct gm_slot *slot)
 {
     const uint64_t void_ns = gm_worker_void_since_ms(gm_slot_worker(slot)) * 1000000;
     look->rested[slot->number] = void_ns != 0;
@@ -56,7 +56,7 @@ static void work_note(struct gm_runner_look *look, struct gm_slot *slot)
 
 /* Copies the device's state into the status snapshot. Both of the slot's state machines are asked,
    but only the one that has the device reports anything. */
-static void device_note(struct gm_runner_look *look, const struct gm_slot *slot)
+static void device_status_note(struct gm_runner_look *look, const struct gm_slot *slot)
 {
     const struct gm_worker *first = slot->hands[0].worker, *second = slot->hands[1].worker;
     const char *unopened = gm_worker_unopened(first);
@@ -84,18 +84,18 @@ void gm_runner_look_note(struct gm_runner *runner)
         look->steps[i] = 0;
         for (int j = 0; j < GM_HANDS; j++) {
             struct gm_hand *hand = &runner->slots[i].hands[j];
-            hand_note(look, hand);
+            lease_duration_note(look, hand);
             look->steps[i] += hand->copied ? 0 : hand->steps;
         }
         const struct gm_worker *worker = gm_slot_worker(&runner->slots[i]);
-        work_note(look, &runner->slots[i]);
-        device_note(look, &runner->slots[i]);
+        last_work_time_note(look, &runner->slots[i]);
+        device_status_note(look, &runner->slots[i]);
         look->segments[i] = gm_worker_running(worker);
         look->runs[i] = gm_worker_run(worker);
         look->in_replica = look->in_replica || gm_worker_in_replica(worker);
         look->downloads[i] = atomic_load(&runner->bases.awaited[i]);
-        look->phases[i] =
-            gm_slot_user(&runner->slots[i]) != i ? GM_WORKER_RUNNING : gm_worker_phase(worker);
+        look->phases[i] = gm_slot_device_user(&runner->slots[i]) != i ? GM_WORKER_RUNNING
+                                                                      : gm_worker_phase(worker);
         memcpy(look->hindrances[i], gm_worker_hindrance(worker), GM_WORKER_HINDRANCE_SIZE);
     }
     look->download_bytes = atomic_load(&runner->bases.download_bytes);

@@ -4,7 +4,7 @@
 
 enum { STAY_MS = 1000, VAIN_MAX = 6 };
 
-static bool is_engaged(const struct gm_runner *runner)
+static bool has_open_lease(const struct gm_runner *runner)
 {
     for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
         if (gm_worker_is_engaged(runner->slots[i / GM_HANDS].hands[i % GM_HANDS].worker))
@@ -21,7 +21,7 @@ bool gm_runner_partition_change(struct gm_runner *runner)
     const uint64_t now_ns = gm_clock_monotonic_ns();
     const uint64_t stay_ns = ((uint64_t)STAY_MS * 1000000) << runner->vain_moves;
     runner->partition = 0;
-    if (now_ns - runner->moved_ns < stay_ns || is_engaged(runner))
+    if (now_ns - runner->moved_ns < stay_ns || has_open_lease(runner))
         return false;
     runner->moved_ns = now_ns;
     runner->vain_moves += runner->vain_moves < VAIN_MAX;

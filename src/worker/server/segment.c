@@ -45,7 +45,7 @@ struct gm_memory_request gm_slot_memory_request(const struct gm_slot *slot,
 
 /* Reserves host memory for sharing steps with other devices: one block for the parameters, and a
    second for a shard's result if this device has no spare room for it. */
-static void group_room_take(struct gm_slot *slot)
+static void group_memory_reserve(struct gm_slot *slot)
 {
     struct gm_slot_segment *segment = &slot->segment;
     const uint64_t bytes =
@@ -84,7 +84,7 @@ static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_i
 
 /* Checks that the owner's memory limit leaves room for the states kept for audits, after what the
    job's tasks need. */
-static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
+static enum gm_status host_memory_check(struct gm_slot *slot, struct gm_error *err)
 {
     struct gm_slot_segment *segment = &slot->segment;
     const struct gm_device *device = gm_slot_device(slot);
@@ -96,17 +96,17 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     const bool rounds = gm_diloco_is_inner(&segment->recipe);
     const uint64_t state_bytes = inputs_bytes(update, segment->recipe.state_count);
     const uint64_t weights_bytes = rounds ? inputs_bytes(update, segment->recipe.param_count) : 0;
-    GM_TRY(memory_plan(slot, &info, state_bytes, gm_fit_held_bytes(state_bytes, weights_bytes),
-                       &need_bytes, err));
+    GM_TRY(memory_plan(slot, &info, state_bytes,
+                       gm_fit_segment_host_bytes(state_bytes, weights_bytes), &need_bytes, err));
     const uint64_t offered_bytes = gm_slot_segment_bytes(&info);
     const uint64_t beside_bytes = info.discrete ? 0 : info.memory_bytes - offered_bytes;
     segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
     segment->idle_bytes = need_bytes < beside_bytes ? (beside_bytes - need_bytes) / 2 : 0;
-    segment->taken_bytes += gm_fit_held_bytes(0, weights_bytes);
-    const uint64_t used_bytes = segment->taken_bytes + gm_fit_held_bytes(state_bytes, 0);
+    segment->taken_bytes += gm_fit_segment_host_bytes(0, weights_bytes);
+    const uint64_t used_bytes = segment->taken_bytes + gm_fit_segment_host_bytes(state_bytes, 0);
     if (used_bytes <= offered_bytes) {
         segment->spare_bytes = offered_bytes - used_bytes;
-        group_room_take(slot);
+        group_memory_reserve(slot);
         return GM_OK;
     }
     return gm_error_set(
@@ -138,7 +138,7 @@ void gm_slot_segment_close(struct gm_slot_segment *segment)
     segment->freed = 0;
 }
 
-static void job_drop(struct gm_slot *slot)
+static void loaded_job_free(struct gm_slot *slot)
 {
     struct gm_slot_segment *segment = &slot->segment;
     gm_slot_group_drop(slot);
@@ -154,13 +154,13 @@ void gm_slot_segment_drop(struct gm_slot *slot)
 {
     struct gm_slot_segment *segment = &slot->segment;
     gm_slot_segment_close(segment);
-    job_drop(slot);
+    loaded_job_free(slot);
     gm_state_copy_free(segment->last);
     segment->last = NULL;
     (void)gm_kept_weights_trim(&segment->weights, NULL, 0);
 }
 
-static uint64_t room_beside(struct gm_slot *slot, const struct gm_task *task)
+static uint64_t memory_beside_task_bytes(struct gm_slot *slot, const struct gm_task *task)
 {
     const struct gm_device *device = gm_slot_device(slot);
     struct gm_device_info info;
@@ -182,12 +182,12 @@ void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task)
     segment->last = NULL;
     gm_slot_group_drop(slot);
     if (gm_kept_weights_trim(&segment->weights, NULL, UINT64_MAX) == 0 ||
-        gm_kept_weights_trim(&segment->weights, NULL, room_beside(slot, task)) == 0)
-        job_drop(slot);
+        gm_kept_weights_trim(&segment->weights, NULL, memory_beside_task_bytes(slot, task)) == 0)
+        loaded_job_free(slot);
     gm_task_result_drop(slot->executor, &segment->outer);
 }
 
-static void outer_review(struct gm_slot *slot)
+static void outer_step_evict_unless_kept(struct gm_slot *slot)
 {
     struct gm_slot_segment *segment = &slot->segment;
     if (!gm_diloco_is_outer(&segment->job) ||
@@ -232,7 +232,7 @@ static enum gm_status job_fetch(struct gm_slot *slot, struct fetch *fetch, struc
                                          segment->job.param_count + segment->job.frozen_count,
                                          &segment->model, err));
     }
-    return room_check(slot, err);
+    return host_memory_check(slot, err);
 }
 
 static enum gm_status job_load(struct gm_slot *slot, struct gm_error *err)
@@ -241,13 +241,13 @@ static enum gm_status job_load(struct gm_slot *slot, struct gm_error *err)
     struct fetch fetch = {.transfer = &slot->transfer};
     if (segment->programs.update != NULL && gm_hash_equal(&segment->name, &segment->terms.recipe))
         return GM_OK;
-    job_drop(slot);
+    loaded_job_free(slot);
     const enum gm_status status = job_fetch(slot, &fetch, err);
     gm_buf_fini(&fetch.bytes);
     if (status == GM_OK)
         segment->name = segment->terms.recipe;
     else
-        job_drop(slot);
+        loaded_job_free(slot);
     return status;
 }
 
@@ -293,7 +293,7 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
     if (segment->held == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
     GM_TRY(job_load(slot, err));
-    outer_review(slot);
+    outer_step_evict_unless_kept(slot);
     GM_TRY(gm_slot_segment_admit(slot, err));
     /* Other jobs' cached weights may use half of the spare memory. The rest holds this job's
        states, so that it can run further ahead of the audits. */
@@ -368,7 +368,7 @@ enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_la
     struct gm_query query;
     struct gm_buf bytes;
     bool faulty = false;
-    GM_TRY(gm_query_take(&encoding, &query, err));
+    GM_TRY(gm_query_decode_next(&encoding, &query, err));
     if (slot->lie == GM_LIE_SILENT && query.kind != GM_QUERY_ANSWERS)
         return gm_slot_say_nothing(slot, err);
     steps_free(segment, job->segment.keep_step);

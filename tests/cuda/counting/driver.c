@@ -204,7 +204,7 @@ unsigned cuStreamWaitEvent(double *stream, const double *event)
 
 /* ---- memory ---- */
 
-static uint64_t rounded(uint64_t size_bytes)
+static uint64_t page_rounded_bytes(uint64_t size_bytes)
 {
     return size_bytes <= PAGE_BYTES / 2 ? size_bytes
                                         : (size_bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
@@ -212,16 +212,16 @@ static uint64_t rounded(uint64_t size_bytes)
 
 static bool memory_take(uint64_t size_bytes)
 {
-    if (context->card.used_bytes + rounded(size_bytes) > context->card.memory_bytes)
+    if (context->card.used_bytes + page_rounded_bytes(size_bytes) > context->card.memory_bytes)
         return false;
-    context->card.used_bytes += rounded(size_bytes);
+    context->card.used_bytes += page_rounded_bytes(size_bytes);
     context->card.asked_bytes += size_bytes;
     return true;
 }
 
 static void memory_return(uint64_t size_bytes)
 {
-    context->card.used_bytes -= rounded(size_bytes);
+    context->card.used_bytes -= page_rounded_bytes(size_bytes);
     context->card.asked_bytes -= size_bytes;
 }
 

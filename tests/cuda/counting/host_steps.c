@@ -280,7 +280,7 @@ static void group_open(const struct gm_composed *job, struct gm_engine_config *c
         gm_engine_executor_prepare(members[i].executor, config->memory, config->segment);
     }
     must(gm_data_parallel_new(scheduler_ns, &config->group, &err));
-    gm_data_parallel_set(config->group, list, cards.count);
+    gm_data_parallel_members_set(config->group, list, cards.count);
     config->executor = members[0].executor;
 }
 

@@ -20,7 +20,7 @@ typedef double f64;
 
 /* ---- helpers for arithmetic.def ---- */
 
-static inline u64 joined(u32 low, u32 high)
+static inline u64 halves_join(u32 low, u32 high)
 {
     return (u64)high << 32 | low;
 }
@@ -65,7 +65,8 @@ union binary64 {
 };
 
 #define RAW(type, row)                                                                             \
-    __builtin_choose_expr(sizeof(type) == 8, joined(row[lane], row[PTX_LANES + lane]), row[lane])
+    __builtin_choose_expr(sizeof(type) == 8, halves_join(row[lane], row[PTX_LANES + lane]),        \
+                          row[lane])
 /* clang-format off */
 #define LOAD(type, row) _Generic((type)0,            \
     f32: ptx_float(row[lane]),                       \

@@ -25,7 +25,7 @@ static const union {
 enum { ITEM_ROWS = 4 * GM_GEMM_BLOCK_SIDE };
 
 /* Computes one tile's height of result rows, across all the packed columns of B. */
-static void run_across(const struct gm_gemm_job *job, size_t row, size_t rows)
+static void row_strip_run(const struct gm_gemm_job *job, size_t row, size_t rows)
 {
     const struct gm_gemm *gemm = job->gemm;
     const struct gm_gemm_level *level = job->level;
@@ -60,19 +60,19 @@ static void run_rows_item(void *ctx, size_t index, size_t thread_index)
     const size_t rows = job->level->rows_crowded;
     (void)thread_index;
     for (size_t row = first; row < end; row += rows)
-        run_across(job, row, gm_size_min(end - row, rows));
+        row_strip_run(job, row, gm_size_min(end - row, rows));
     if (gemm->finished != NULL)
         gemm->finished(gemm->finished_ctx, first, end - first, job->column_first,
                        job->column_count);
 }
 
-static bool has_few_terms(const struct gm_gemm *gemm, size_t thread_count)
+static bool has_short_k(const struct gm_gemm *gemm, size_t thread_count)
 {
     return gemm->k <= TERMS_MAX && gemm->n >= LONG_MIN && gemm->n % LINE == 0 &&
            gemm->m >= 2 * thread_count * ITEM_ROWS && gm_gemm_is_row_major(&gemm->a);
 }
 
-static void run_few_terms(struct gm_gemm_job *job, struct gm_pool *pool)
+static void run_short_k(struct gm_gemm_job *job, struct gm_pool *pool)
 {
     const struct gm_gemm *gemm = job->gemm;
     const size_t blocks = gm_size_divide_up(gemm->n, job->level->column_block / LINE * LINE);
@@ -189,8 +189,8 @@ bool gm_gemm_run_thin(struct gm_gemm_job *job, struct gm_pool *pool)
 {
     if (job->gemm->bias != NULL)
         return false;
-    if (has_few_terms(job->gemm, gm_pool_thread_count(pool)))
-        run_few_terms(job, pool);
+    if (has_short_k(job->gemm, gm_pool_thread_count(pool)))
+        run_short_k(job, pool);
     else if (has_thin_result(job->gemm))
         run_thin_result(job, pool);
     else

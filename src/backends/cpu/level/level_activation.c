@@ -24,7 +24,7 @@ struct chain {
     const float *places[3 * GM_FUSION_NODES_MAX];
 };
 
-static GM_INLINE float element(const enum gm_op op, float a, float b)
+static GM_INLINE float element_compute(const enum gm_op op, float a, float b)
 {
     switch (op) {
     case GM_OP_ADD:
@@ -50,13 +50,13 @@ static GM_INLINE void span_map(const enum gm_op op, const struct stage *stage, s
     if (count == GM_SPAN) {
         GM_SPAN_FOR(i)
         {
-            y[i] = gm_f32_canonical(element(op, a[i], b[i]));
+            y[i] = gm_f32_canonical(element_compute(op, a[i], b[i]));
         }
         return;
     }
     GM_INDEPENDENT
     for (size_t i = 0; i < count; i++)
-        y[i] = gm_f32_canonical(element(op, a[i], b[i]));
+        y[i] = gm_f32_canonical(element_compute(op, a[i], b[i]));
 }
 
 static void stage_run(const struct stage *stage, size_t at, size_t count)
@@ -75,7 +75,7 @@ static void stage_run(const struct stage *stage, size_t at, size_t count)
         span_map(GM_OP_GELU_TANH_GRAD, stage, at, count);
 }
 
-static void chain_item(void *ctx, size_t item, size_t thread)
+static void chain_item_run(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct chain *chain = ctx;
@@ -88,7 +88,7 @@ static void chain_item(void *ctx, size_t item, size_t thread)
     }
 }
 
-static void place_note(struct chain *chain, const float *place)
+static void prefetch_array_add(struct chain *chain, const float *place)
 {
     for (uint32_t i = 0; i < chain->place_count; i++)
         if (chain->places[i] == place)
@@ -99,9 +99,9 @@ static void place_note(struct chain *chain, const float *place)
 static void stage_add(struct chain *chain, struct stage stage)
 {
     chain->stages[chain->stage_count++] = stage;
-    place_note(chain, stage.a);
-    place_note(chain, stage.b);
-    place_note(chain, stage.y);
+    prefetch_array_add(chain, stage.a);
+    prefetch_array_add(chain, stage.b);
+    prefetch_array_add(chain, stage.y);
 }
 
 void GM_LEVEL(gm_cpu_activation_run)(const struct gm_cpu_call *call)
@@ -116,5 +116,5 @@ void GM_LEVEL(gm_cpu_activation_run)(const struct gm_cpu_call *call)
                                          call->pointers[node->inputs[node->input_count - 1]],
                                          call->pointers[node->output_first]});
     }
-    gm_pool_run(call->pool, gm_size_divide_up(chain.count, ITEM_ELEMENTS), chain_item, &chain);
+    gm_pool_run(call->pool, gm_size_divide_up(chain.count, ITEM_ELEMENTS), chain_item_run, &chain);
 }

@@ -6,7 +6,7 @@
 enum { CHANNELS = 256, ROWS = 64, TAPS_MAX = 16 };
 
 /* Returns the input row that contributes to output `row` at this lag, or NULL if there is none. */
-static const float *term_of(const struct gm_cpu_call *call, size_t row, size_t lag)
+static const float *input_row_at_lag(const struct gm_cpu_call *call, size_t row, size_t lag)
 {
     const size_t t_count = call->inputs[0]->dims[1], n = call->inputs[0]->dims[2];
     const size_t t = row % t_count;
@@ -22,7 +22,7 @@ static const float *term_of(const struct gm_cpu_call *call, size_t row, size_t l
            ((row / t_count + 1) * call->inputs[3]->dims[1] + t - lag) * n;
 }
 
-static void conv_item(void *ctx, size_t item, size_t thread)
+static void conv_item_run(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct gm_cpu_call *call = *(const struct gm_cpu_call **)ctx;
@@ -41,7 +41,7 @@ static void conv_item(void *ctx, size_t item, size_t thread)
         float *y = (float *)call->out[0] + row * n + first;
         for (size_t i = 0; i < taps; i++) {
             const size_t lag = call->node->op == GM_OP_CAUSAL_CONV ? taps - 1 - i : i;
-            const float *term = term_of(call, row, lag);
+            const float *term = input_row_at_lag(call, row, lag);
             for (size_t c = 0; term != NULL && c < count; c++)
                 sums[c] = fmaf(by_lag[lag][c], term[first + c], sums[c]);
         }
@@ -55,7 +55,7 @@ void GM_LEVEL(gm_cpu_causal_conv_run)(const struct gm_cpu_call *call)
     const size_t n = call->inputs[0]->dims[2], taps = gm_tensor_cols(call->inputs[1]);
     const size_t strips = (gm_tensor_rows(call->inputs[0]) + ROWS - 1) / ROWS;
     const bool has_past = call->node->input_count > 3;
-    gm_pool_run(call->pool, strips * ((n + CHANNELS - 1) / CHANNELS), conv_item, &call);
+    gm_pool_run(call->pool, strips * ((n + CHANNELS - 1) / CHANNELS), conv_item_run, &call);
     if (call->node->op != GM_OP_CAUSAL_CONV)
         return;
     for (size_t row = 0; row < gm_tensor_rows(&call->outputs[1]); row++) {

@@ -17,8 +17,9 @@ struct lines {
 /* How a pass updates each element of the state before taking its dot product with y. */
 enum step { DECAY, ADD };
 
-static GM_INLINE void pass_at(enum step step, float *restrict at, float x,
-                              const float *restrict factors, float y, float *restrict chain)
+static GM_INLINE void update_and_dot_at(enum step step, float *restrict at, float x,
+                                        const float *restrict factors, float y,
+                                        float *restrict chain)
 {
     for (size_t l = 0; l < LANES; l++) {
         at[l] = step == DECAY ? at[l] * x : fmaf(x, factors[l], at[l]);
@@ -26,29 +27,30 @@ static GM_INLINE void pass_at(enum step step, float *restrict at, float x,
     }
 }
 
-static GM_INLINE void pass(enum step step, struct lines *restrict s, const float *x,
-                           const float *restrict factors, const float *y, float *restrict dots)
+static GM_INLINE void update_and_dot(enum step step, struct lines *restrict s, const float *x,
+                                     const float *restrict factors, const float *y,
+                                     float *restrict dots)
 {
     float c[CHAINS][LANES] = {{0}};
     const size_t n = s->n, stride = step == ADD;
     size_t i = 0;
     for (; i + CHAINS <= n; i += CHAINS) {
-        pass_at(step, s->at[i], x[i * stride], factors, y[i], c[0]);
-        pass_at(step, s->at[i + 1], x[(i + 1) * stride], factors, y[i + 1], c[1]);
-        pass_at(step, s->at[i + 2], x[(i + 2) * stride], factors, y[i + 2], c[2]);
-        pass_at(step, s->at[i + 3], x[(i + 3) * stride], factors, y[i + 3], c[3]);
+        update_and_dot_at(step, s->at[i], x[i * stride], factors, y[i], c[0]);
+        update_and_dot_at(step, s->at[i + 1], x[(i + 1) * stride], factors, y[i + 1], c[1]);
+        update_and_dot_at(step, s->at[i + 2], x[(i + 2) * stride], factors, y[i + 2], c[2]);
+        update_and_dot_at(step, s->at[i + 3], x[(i + 3) * stride], factors, y[i + 3], c[3]);
     }
     if (i < n)
-        pass_at(step, s->at[i], x[i * stride], factors, y[i], c[0]);
+        update_and_dot_at(step, s->at[i], x[i * stride], factors, y[i], c[0]);
     if (i + 1 < n)
-        pass_at(step, s->at[i + 1], x[(i + 1) * stride], factors, y[i + 1], c[1]);
+        update_and_dot_at(step, s->at[i + 1], x[(i + 1) * stride], factors, y[i + 1], c[1]);
     if (i + 2 < n)
-        pass_at(step, s->at[i + 2], x[(i + 2) * stride], factors, y[i + 2], c[2]);
+        update_and_dot_at(step, s->at[i + 2], x[(i + 2) * stride], factors, y[i + 2], c[2]);
     for (size_t l = 0; l < LANES; l++)
         dots[l] = (c[0][l] + c[1][l]) + (c[2][l] + c[3][l]);
 }
 
-static void clear(struct lines *s)
+static void lines_clear(struct lines *s)
 {
     memset(s->at, 0, s->n * sizeof *s->at);
 }
@@ -56,23 +58,23 @@ static void clear(struct lines *s)
 static void decay_dot(struct lines *restrict s, float decay, const float *y, float *restrict dots)
 {
     if (decay == 0.0f) {
-        clear(s);
+        lines_clear(s);
         decay = 1.0f;
     }
-    pass(DECAY, s, &decay, NULL, y, dots);
+    update_and_dot(DECAY, s, &decay, NULL, y, dots);
 }
 
 static void add_dot(struct lines *restrict s, const float *x, const float *restrict factors,
                     const float *y, float *restrict dots)
 {
-    pass(ADD, s, x, factors, y, dots);
+    update_and_dot(ADD, s, x, factors, y, dots);
 }
 
 static void subtract_decay(struct lines *restrict s, const float *x, const float *restrict factors,
                            float decay)
 {
     if (decay == 0.0f) {
-        clear(s);
+        lines_clear(s);
         return;
     }
     for (size_t i = 0; i < s->n; i++) {
@@ -87,7 +89,7 @@ static void lines_init(struct lines *s, size_t n, size_t lines_left)
 {
     s->n = n;
     s->count = lines_left < LANES ? lines_left : LANES;
-    clear(s);
+    lines_clear(s);
 }
 
 static void lines_load(struct lines *s, const float *from, size_t line_stride, size_t stride)
@@ -98,7 +100,7 @@ static void lines_load(struct lines *s, const float *from, size_t line_stride, s
     }
 }
 
-static void store(const struct lines *s, const float *restrict lanes, float *restrict to)
+static void lanes_store(const struct lines *s, const float *restrict lanes, float *restrict to)
 {
     for (size_t l = 0; l < s->count; l++)
         to[l] = gm_f32_canonical(lanes[l]);
@@ -107,12 +109,12 @@ static void store(const struct lines *s, const float *restrict lanes, float *res
 static void columns_store(const struct lines *s, float *to, size_t stride)
 {
     for (size_t i = 0; i < s->n; i++)
-        store(s, s->at[i], to + i * stride);
+        lanes_store(s, s->at[i], to + i * stride);
 }
 
 /* Prefetches `count` floats. A head's consecutive tokens lie too far apart for the hardware
    prefetcher. */
-static void fetch(const float *x, size_t count)
+static void floats_prefetch(const float *x, size_t count)
 {
     for (size_t i = 0; i < count; i += CACHE_LINE_FLOATS)
         __builtin_prefetch(x + i);
@@ -139,17 +141,17 @@ static void forward_chunk(const struct job *job, struct gm_delta_span span, size
         const size_t at = gm_delta_value_at(z, row, span.head) + j;
         const size_t gate = gm_delta_gate_at(z, row, span.head);
         const float beta = gm_f32_exp(gates[gate + z.heads]);
-        fetch(q + key, z.key_dim);
-        fetch(v + at, s->count);
-        fetch(k + gm_delta_key_at(z, next, span.head), z.key_dim);
+        floats_prefetch(q + key, z.key_dim);
+        floats_prefetch(v + at, s->count);
+        floats_prefetch(k + gm_delta_key_at(z, next, span.head), z.key_dim);
         decay_dot(s, gm_delta_decay(gates[gate], offsets[row]), k + key, dots);
         for (size_t l = 0; l < s->count; l++)
             e[l] = v[at + l] - dots[l];
         for (size_t l = 0; l < LANES; l++)
             update[l] = beta * e[l];
         add_dot(s, k + key, update, q + key, dots);
-        store(s, dots, (float *)out[0] + at);
-        store(s, e, (float *)out[3] + at);
+        lanes_store(s, dots, (float *)out[0] + at);
+        lanes_store(s, e, (float *)out[3] + at);
     }
 }
 
@@ -164,15 +166,15 @@ static void backward_chunk(const struct job *job, struct gm_delta_span span, siz
         const size_t key = gm_delta_key_at(z, row, span.head), next = row - (row > span.first);
         const size_t at = gm_delta_value_at(z, row, span.head) + j;
         const size_t gate = gm_delta_gate_at(z, row, span.head);
-        fetch(q + gm_delta_key_at(z, next, span.head), z.key_dim);
-        fetch(k + gm_delta_key_at(z, next, span.head), z.key_dim);
-        fetch(d_o + gm_delta_value_at(z, next, span.head) + j, d->count);
+        floats_prefetch(q + gm_delta_key_at(z, next, span.head), z.key_dim);
+        floats_prefetch(k + gm_delta_key_at(z, next, span.head), z.key_dim);
+        floats_prefetch(d_o + gm_delta_value_at(z, next, span.head) + j, d->count);
         memcpy(own, d_o + at, d->count * sizeof *own);
         add_dot(d, q + key, own, k + key, dv);
         for (size_t l = 0; l < LANES; l++)
             dv[l] *= factors[gate + z.heads];
         subtract_decay(d, k + key, dv, factors[gate]);
-        store(d, dv, (float *)job->call->out[0] + at);
+        lanes_store(d, dv, (float *)job->call->out[0] + at);
     }
 }
 
@@ -191,12 +193,13 @@ static void columns_item(void *ctx, size_t item, size_t thread)
     lines_init(&s, z.key_dim, z.value_dim - j);
     if (call->node->input_count > 5)
         lines_load(&s, (const float *)call->in[5] + own, 1, z.value_dim);
-    for (size_t c = batch * gm_delta_chunks(z); c < (batch + 1) * gm_delta_chunks(z); c++) {
+    for (size_t c = batch * gm_delta_chunk_count(z); c < (batch + 1) * gm_delta_chunk_count(z);
+         c++) {
         columns_store(&s, checkpoints + gm_delta_state_at(z, c, head) + j, z.value_dim);
         if (forward)
             forward_chunk(job, gm_delta_span_of(z, c, head), j, &s);
         else
-            backward_chunk(job, gm_delta_span_of(z, gm_delta_mirror(z, c), head), j, &s);
+            backward_chunk(job, gm_delta_span_of(z, gm_delta_chunk_reversed(z, c), head), j, &s);
     }
     if (forward)
         columns_store(&s, (float *)call->out[1] + own, z.value_dim);
@@ -204,7 +207,7 @@ static void columns_item(void *ctx, size_t item, size_t thread)
 
 void GM_LEVEL(gm_cpu_delta_rule_run)(const struct gm_cpu_call *call)
 {
-    struct job job = {call, gm_delta_of(call->node, call->inputs), 0};
+    struct job job = {call, gm_delta_dims_get(call->node, call->inputs), 0};
     job.blocks = (job.z.value_dim + LANES - 1) / LANES;
     gm_pool_run(call->pool, call->inputs[0]->dims[0] * job.z.heads * job.blocks, columns_item,
                 &job);
@@ -215,8 +218,8 @@ struct sums {
     float dq[GM_DELTA_CHUNK][LANES], dk[GM_DELTA_CHUNK][LANES];
 };
 
-static void rows_head(const struct job *job, size_t chunk, size_t head, size_t i, struct lines *s,
-                      struct sums *sums)
+static void head_grad_qk_add(const struct job *job, size_t chunk, size_t head, size_t i,
+                             struct lines *s, struct sums *sums)
 {
     const struct gm_delta z = job->z;
     const struct gm_delta_span span = gm_delta_span_of(z, chunk, head);
@@ -229,9 +232,9 @@ static void rows_head(const struct job *job, size_t chunk, size_t head, size_t i
     for (size_t row = span.first; row < span.end; row++) {
         const size_t key = gm_delta_key_at(z, row, head) + i, at = gm_delta_value_at(z, row, head);
         const size_t gate = gm_delta_gate_at(z, row, head);
-        fetch(e + at, n);
-        fetch(d_o + at, n);
-        fetch(dv + gm_delta_value_at(z, row + (row + 1 < span.end), head), n);
+        floats_prefetch(e + at, n);
+        floats_prefetch(d_o + at, n);
+        floats_prefetch(dv + gm_delta_value_at(z, row + (row + 1 < span.end), head), n);
         decay_dot(s, factors[gate], dv + at, dots);
         for (size_t l = 0; l < s->count; l++) {
             sums->dk[row - span.first][l] -= dots[l];
@@ -241,7 +244,8 @@ static void rows_head(const struct job *job, size_t chunk, size_t head, size_t i
         for (size_t l = 0; l < LANES; l++)
             sums->dq[row - span.first][l] += dots[l];
     }
-    lines_load(s, dstates + gm_delta_state_at(z, gm_delta_mirror(z, chunk), head) + i * n, n, 1);
+    lines_load(s, dstates + gm_delta_state_at(z, gm_delta_chunk_reversed(z, chunk), head) + i * n,
+               n, 1);
     for (size_t row = span.end; row-- > span.first;) {
         const size_t key = gm_delta_key_at(z, row, head) + i, at = gm_delta_value_at(z, row, head);
         const size_t gate = gm_delta_gate_at(z, row, head);
@@ -269,18 +273,18 @@ static void rows_item(void *ctx, size_t item, size_t thread)
     struct lines s;
     lines_init(&s, z.value_dim, z.key_dim - i);
     for (size_t head = first; head < first + group; head++)
-        rows_head(job, chunk, head, i, &s, &sums);
+        head_grad_qk_add(job, chunk, head, i, &s, &sums);
     for (size_t row = span.first; row < span.end; row++) {
         const size_t key = gm_delta_key_at(z, row, first) + i;
-        store(&s, sums.dq[row - span.first], (float *)job->call->out[0] + key);
-        store(&s, sums.dk[row - span.first], (float *)job->call->out[1] + key);
+        lanes_store(&s, sums.dq[row - span.first], (float *)job->call->out[0] + key);
+        lanes_store(&s, sums.dk[row - span.first], (float *)job->call->out[1] + key);
     }
 }
 
 void GM_LEVEL(gm_cpu_delta_rule_grad_qk_run)(const struct gm_cpu_call *call)
 {
-    struct job job = {call, gm_delta_of(call->node, call->inputs), 0};
-    const size_t chunks = call->inputs[0]->dims[0] * gm_delta_chunks(job.z);
+    struct job job = {call, gm_delta_dims_get(call->node, call->inputs), 0};
+    const size_t chunks = call->inputs[0]->dims[0] * gm_delta_chunk_count(job.z);
     job.blocks = (job.z.key_dim + LANES - 1) / LANES;
     gm_pool_run(call->pool, chunks * job.z.key_heads * job.blocks, rows_item, &job);
 }

@@ -38,14 +38,14 @@ union rows {
     uint16_t halves[ROWS][2 * WORDS];
 };
 
-static GM_INLINE bool has_pairs(enum gm_dtype dtype)
+static GM_INLINE bool is_read_as_bf16_pairs(enum gm_dtype dtype)
 {
     return dtype != GM_DTYPE_F32 && dtype != GM_DTYPE_F16;
 }
 
 static GM_INLINE size_t tile_cols(enum gm_dtype dtype)
 {
-    return has_pairs(dtype) ? 2 * WORDS : WORDS;
+    return is_read_as_bf16_pairs(dtype) ? 2 * WORDS : WORDS;
 }
 
 static GM_INLINE size_t bytes_of(enum gm_dtype dtype, size_t count)
@@ -87,7 +87,7 @@ struct ahead {
     size_t gap_bytes; /* the distance between two prefetch streams */
 };
 
-static GM_INLINE void ahead_fetch(enum gm_dtype dtype, struct ahead ahead, size_t step)
+static GM_INLINE void prefetch_step(enum gm_dtype dtype, struct ahead ahead, size_t step)
 {
     const size_t step_bytes = bytes_of(dtype, tile_cols(dtype)) * ROWS / (2 * WORDS);
     __builtin_prefetch(
@@ -102,8 +102,9 @@ static GM_INLINE size_t block_cols(const struct gm_matrix *matrix)
 
 /* Returns what to prefetch while the tile at column `k` is processed. If nothing is left to
    prefetch, it points at the tile itself, which is harmless. */
-static GM_INLINE struct ahead ahead_of(enum gm_dtype dtype, const struct band *band,
-                                       const struct band *next, size_t k, const struct tile *tile)
+static GM_INLINE struct ahead prefetch_target(enum gm_dtype dtype, const struct band *band,
+                                              const struct band *next, size_t k,
+                                              const struct tile *tile)
 {
     k += block_cols(&band->matrix);
     if (k >= band->matrix.cols) {
@@ -142,8 +143,9 @@ static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t
     for (size_t row = 0; row < ROWS; row += GM_TURN_ROWS) {
 #pragma GCC unroll 8
         for (size_t word = 0; word < WORDS; word += 4) {
-            ahead_fetch(dtype, ahead, row + word * GM_TURN_ROWS / WORDS);
-            gm_words_turn(from + row * row_bytes + 4 * word, row_bytes, &tile->words[word][row]);
+            prefetch_step(dtype, ahead, row + word * GM_TURN_ROWS / WORDS);
+            gm_words_transpose(from + row * row_bytes + 4 * word, row_bytes,
+                               &tile->words[word][row]);
         }
     }
 }
@@ -157,13 +159,13 @@ static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile
                                     float (*chains)[ROWS])
 {
     enum { PARTS = ROWS / GM_TURN_ROWS };
-    const bool pairs = has_pairs(dtype);
+    const bool pairs = is_read_as_bf16_pairs(dtype);
     gm_lanes sums[2 * PARTS];
 #pragma GCC unroll 16
     for (size_t i = 0; i < count * PARTS; i++)
         memcpy(&sums[i], &chains[i / PARTS][i % PARTS * GM_TURN_ROWS], sizeof *sums);
     for (size_t word = 0; word < (pairs ? cols / 2 : cols); word++, x += pairs ? 2 : 1) {
-        ahead_fetch(dtype, ahead, WORDS + word);
+        prefetch_step(dtype, ahead, WORDS + word);
 #pragma GCC unroll 16
         for (size_t i = 0; i < count * PARTS; i++) {
             const float *terms = x + i % count * stride;
@@ -198,7 +200,7 @@ static GM_INLINE void tile_multiply_wide(enum gm_dtype dtype, const struct tile 
     for (size_t i = 0; i < count * WIDE_PARTS; i++)
         sums[i] = _mm512_loadu_ps(&chains[i / WIDE_PARTS][i % WIDE_PARTS * WIDE_LANES]);
     for (size_t word = 0; word < WORDS; word++, x += 2) {
-        ahead_fetch(dtype, ahead, WORDS + word);
+        prefetch_step(dtype, ahead, WORDS + word);
 #pragma GCC unroll 16
         for (size_t i = 0; i < count * WIDE_PARTS; i++) {
             const float *terms = x + i / WIDE_PARTS * stride;
@@ -224,7 +226,7 @@ static GM_INLINE void tile_multiply_all(enum gm_dtype dtype, const struct tile *
 {
     size_t v = 0;
 #ifdef __AVX512F__
-    const bool wide = has_pairs(dtype) && cols == tile_cols(dtype);
+    const bool wide = is_read_as_bf16_pairs(dtype) && cols == tile_cols(dtype);
     for (; wide && v + WIDE_VECTORS <= count; v += WIDE_VECTORS)
         tile_multiply_wide(dtype, tile, x + v * stride, stride, WIDE_VECTORS, ahead, chains + v);
     for (; wide && v + WIDE_VECTORS / 2 <= count; v += WIDE_VECTORS / 2)
@@ -254,7 +256,7 @@ static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *b
         memset(chains, 0, count * sizeof *chains);
         for (size_t k = segment; k < gm_size_min(all, segment + GM_DOT_SEGMENT); k += step) {
             const size_t cols = gm_size_min(all - k, step);
-            const struct ahead ahead = ahead_of(dtype, band, next, k, &tile);
+            const struct ahead ahead = prefetch_target(dtype, band, next, k, &tile);
             tile_fill(dtype, from + bytes_of(dtype, k), matrix->row_bytes, row_count, cols, ahead,
                       &tile);
             tile_multiply_all(dtype, &tile, cols, x + k, all, count, ahead, chains);
@@ -332,7 +334,8 @@ static size_t item_rows(const struct gm_matrix *matrix, size_t vector_count)
 }
 
 /* Returns the first matrix row of the work items that the pool assigns to a thread. */
-static size_t share_row(const struct job *job, const struct gm_matrix *matrix, size_t thread_index)
+static size_t thread_first_row(const struct job *job, const struct gm_matrix *matrix,
+                               size_t thread_index)
 {
     const size_t rows = item_rows(matrix, job->vector_count);
     return rows *
@@ -346,12 +349,12 @@ static void rows_item(void *ctx, size_t item_index, size_t thread_index)
     const struct job *job = ctx;
     const size_t rows = job->matrix.rows,
                  end = gm_size_min(rows, (item_index + 1) * job->item_size);
-    const size_t share_end = share_row(job, &job->matrix, thread_index + 1);
+    const size_t share_end = thread_first_row(job, &job->matrix, thread_index + 1);
     for (size_t first = item_index * job->item_size; first < end; first += ROWS) {
         const struct band band = {job->matrix, first};
         struct band next = {job->matrix, first + ROWS};
         if ((next.first == share_end || next.first >= rows) && job->later.rows > 0)
-            next = (struct band){job->later, share_row(job, &job->later, thread_index)};
+            next = (struct band){job->later, thread_first_row(job, &job->later, thread_index)};
         float totals[VECTORS_MAX][ROWS];
         band_multiply(&band, next.first < next.matrix.rows ? &next : NULL, job->x,
                       job->vector_count, totals);
@@ -400,7 +403,7 @@ static struct gm_matrix matrix_of(const struct gm_tensor_desc *desc, const void 
 
 /* Finds the next matmul's weights, for prefetching. Weights of another type than the current ones
    are skipped, since they belong to a LoRA adapter and are small. */
-static struct gm_matrix later_of(const struct gm_cpu_call *call)
+static struct gm_matrix next_weights_find(const struct gm_cpu_call *call)
 {
     for (uint32_t i = 1; i <= call->later_count && i <= LATER_NODES_MAX; i++) {
         const struct gm_node *node = call->node + i;
@@ -426,7 +429,7 @@ bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call)
         return false;
     struct job job = {.pool = call->pool,
                       .matrix = matrix_of(b, call->in[1]),
-                      .later = later_of(call),
+                      .later = next_weights_find(call),
                       .x = call->in[0],
                       .bias = node->input_count == 3 ? call->in[2] : NULL,
                       .addend = call->addend,

@@ -63,7 +63,7 @@ static void scores_make(const struct job *job, const float *q, size_t count, str
 }
 
 /* Turns scores into unnormalized softmax weights in place, and returns their sum. */
-static float weights_make(float *scores, size_t from, size_t end, float scale)
+static float softmax_weights_make(float *scores, size_t from, size_t end, float scale)
 {
     for (size_t j = from; j < end; j++)
         scores[j] *= scale;
@@ -102,7 +102,8 @@ static GM_INLINE void values_mix(const struct job *job, struct sequence values,
 static void head_finish(const struct job *job, struct sequence values, float *scores, size_t from,
                         size_t end, float *o)
 {
-    const float sum = weights_make(scores, from, end, gm_attr_to_f32(job->call->node->attrs[2]));
+    const float sum =
+        softmax_weights_make(scores, from, end, gm_attr_to_f32(job->call->node->attrs[2]));
     size_t first = 0;
     for (; first + CHUNK <= job->head_dim; first += CHUNK)
         values_mix(job, values, scores, from, end, first, CHUNK, sum, o);
@@ -131,7 +132,7 @@ static size_t kv_column(const struct job *job, size_t head)
     return head / (job->heads / job->kv_heads) * job->head_dim;
 }
 
-static void next_item(void *ctx, size_t item_index, size_t thread_index)
+static void attention_next_item_run(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
     const struct gm_cpu_call *call = job->call;
@@ -233,7 +234,8 @@ static void heads_attend_tc(const struct job *job, size_t plane, const struct gm
                    gm_size_min(GM_TC_COLUMNS, span->end - key) * sizeof(float));
     }
     for (size_t head = 0; head < job->item_heads; head++)
-        sums[head] = weights_make(scores + head * job->width, span->first, span->end, scale);
+        sums[head] =
+            softmax_weights_make(scores + head * job->width, span->first, span->end, scale);
     for (size_t dim = 0; dim < job->head_dim; dim += GM_TC_COLUMNS) {
         columns_multiply(job, scores, &values, dim, totals);
         for (size_t head = 0; head < job->item_heads; head++) {
@@ -247,7 +249,7 @@ static void heads_attend_tc(const struct job *job, size_t plane, const struct gm
 /* ---- splitting the operation into work items ---- */
 
 /* Returns where a token's visible keys are in the KV cache. `plane` is token * heads + head. */
-static struct gm_span span_of(const struct job *job, size_t plane)
+static struct gm_span cache_span_of(const struct job *job, size_t plane)
 {
     return gm_span_of(job->call->in[SPANS], plane / job->heads,
                       (uint32_t)job->call->node->attrs[GM_CACHED_WINDOW]);
@@ -255,7 +257,7 @@ static struct gm_span span_of(const struct job *job, size_t plane)
 
 static struct sequence cached_rows(const struct job *job, size_t plane, bool values)
 {
-    const struct gm_span span = span_of(job, plane);
+    const struct gm_span span = cache_span_of(job, plane);
     const float *first = (const float *)job->call->in[CACHE] + kv_column(job, plane % job->heads) +
                          (values ? job->step / 2 : 0);
     return (struct sequence){first + span.shared_row * job->step, first + span.own_row * job->step,
@@ -264,7 +266,7 @@ static struct sequence cached_rows(const struct job *job, size_t plane, bool val
 
 static void token_attend(const struct job *job, size_t plane, size_t thread_index)
 {
-    const struct gm_span span = span_of(job, plane);
+    const struct gm_span span = cache_span_of(job, plane);
     if (span.end == 0)
         memset((float *)job->call->out[0] + plane * job->head_dim, 0,
                job->item_heads * job->head_dim * sizeof(float));
@@ -278,10 +280,10 @@ static void token_attend(const struct job *job, size_t plane, size_t thread_inde
 /* Whether the work item's tokens are consecutive tokens of one prompt. */
 static bool is_one_prompt(const struct job *job, size_t plane)
 {
-    const struct gm_span first = span_of(job, plane);
+    const struct gm_span first = cache_span_of(job, plane);
     bool one = job->item_tokens > 1 && first.end > 0;
     for (size_t t = 0; one && t < job->item_tokens; t++) {
-        const struct gm_span span = span_of(job, plane + t * job->heads);
+        const struct gm_span span = cache_span_of(job, plane + t * job->heads);
         one = span.end == first.end + t && span.end <= span.shared &&
               span.shared_row == first.shared_row;
     }
@@ -294,7 +296,7 @@ static void prompt_attend(const struct job *job, size_t plane, size_t thread_ind
 {
     const size_t count = job->item_tokens * job->item_heads,
                  floats = job->item_heads * job->head_dim;
-    const struct gm_span first = span_of(job, plane);
+    const struct gm_span first = cache_span_of(job, plane);
     float *scores = scores_of(job, thread_index), *q = scores + count * job->width;
     for (size_t t = 0; t < job->item_tokens; t++)
         memcpy(q + t * floats,
@@ -305,13 +307,13 @@ static void prompt_attend(const struct job *job, size_t plane, size_t thread_ind
     scores_make(job, q, count, keys, first.first, first.end + job->item_tokens - 1, scores);
     for (size_t i = 0; i < count; i++) {
         const size_t at = plane + i / job->item_heads * job->heads + i % job->item_heads;
-        const struct gm_span span = span_of(job, at);
+        const struct gm_span span = cache_span_of(job, at);
         head_finish(job, cached_rows(job, at, true), scores + i * job->width, span.first, span.end,
                     (float *)job->call->out[0] + at * job->head_dim);
     }
 }
 
-static void cached_item(void *ctx, size_t item_index, size_t thread_index)
+static void attention_cached_item_run(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
     const size_t head = item_index * job->item_heads % job->heads;
@@ -377,5 +379,7 @@ void GM_LEVEL(gm_cpu_attention_next_run)(const struct gm_cpu_call *call)
     gm_pool_run(call->pool,
                 (size_t)gm_tensor_rows(call->inputs[Q]) * job.heads / job.item_heads /
                     job.item_tokens,
-                call->node->op == GM_OP_ATTENTION_CACHED ? cached_item : next_item, &job);
+                call->node->op == GM_OP_ATTENTION_CACHED ? attention_cached_item_run
+                                                         : attention_next_item_run,
+                &job);
 }

@@ -41,7 +41,7 @@ static GM_INLINE gm_lanes gm_lanes_fma(float a, gm_lanes b, gm_lanes c)
 }
 
 /* Transposes four words from each of GM_TURN_ROWS matrix rows into four rows of a tile. */
-static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
+static GM_INLINE void gm_words_transpose(const uint8_t *from, size_t row_bytes, uint32_t *to)
 {
     __m256i r[4];
     for (size_t i = 0; i < 4; i++)
@@ -134,7 +134,7 @@ static GM_INLINE gm_lanes gm_lanes_fma(float a, gm_lanes b, gm_lanes c)
 #endif
 }
 
-static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
+static GM_INLINE void gm_words_transpose(const uint8_t *from, size_t row_bytes, uint32_t *to)
 {
     gm_words r[4];
     for (size_t i = 0; i < 4; i++)

@@ -82,7 +82,7 @@ static void norm_replace(struct work *w, uint32_t s)
 
 /* In an int8/1 program, switches an f32 matmul with a wide result and a short K to the kernel of
    tensor_thin.cu. */
-static void thin_replace(struct work *w, uint32_t s)
+static void thin_matmul_replace(struct work *w, uint32_t s)
 {
     enum { A, B, BIAS, Y, M, N, K, SIDE = 128, HAS_BIAS = 1, TURNED_RIGHT = 8 };
     static const enum gm_kernel OLD[] = {GM_KERNEL_matmul_128_nn, GM_KERNEL_matmul_128_nt,
@@ -106,16 +106,16 @@ static void thin_replace(struct work *w, uint32_t s)
     step_replace(w, s, GM_KERNEL_tensor_thin, args, sizeof args / sizeof *args);
 }
 
-static void survey(struct work *w)
+static void uses_count(struct work *w)
 {
     for (gm_value v = 0; v < w->program->value_count; v++)
         w->values[v].reads = is_tapped(w, v);
     for (uint32_t s = 0; s < w->list.count; s++) {
         norm_replace(w, s);
-        thin_replace(w, s);
+        thin_matmul_replace(w, s);
         const struct gm_step *step = &w->list.steps[s];
         const struct gm_step_arg *args = args_of(w, s);
-        w->steps[s].chain = gm_cuda_chain_of(w, s);
+        w->steps[s].chain = gm_cuda_elementwise_chain_of(w, s);
         for (uint32_t i = 0; i < step->arg_count; i++) {
             if (args[i].kind != GM_STEP_VALUE)
                 continue;
@@ -144,14 +144,14 @@ const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
     return NULL;
 }
 
-static bool is_product(const struct producer *p)
+static bool is_matmul(const struct producer *p)
 {
     return p != NULL && p->y == MATMUL_Y;
 }
 
 /* If only elementwise steps write the value, returns how many (a concatenation has several), and
    otherwise 0. They are consecutive, and the last is the value's `writer`. */
-static uint32_t chains_of(const struct work *w, uint64_t value)
+static uint32_t chain_writer_count(const struct work *w, uint64_t value)
 {
     const struct value *v = &w->values[value];
     for (uint32_t i = 0; i < v->writes; i++) {
@@ -166,7 +166,7 @@ static uint32_t chains_of(const struct work *w, uint64_t value)
 
 /* Tries to make the step that writes `term` write y = term + addend instead. Returns whether it
    did. */
-static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_value y)
+static bool addition_try_fuse(struct work *w, gm_value term, gm_value addend, gm_value y)
 {
     const struct value *t = &w->values[term], *a = &w->values[addend];
     const struct producer *p = gm_cuda_producer_of(w, term);
@@ -182,7 +182,7 @@ static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_val
 
 /* Fuses additions into the kernels that compute their operands. A tap is notified after an
    operation's last step, so a tapped addition is removed only if its hashing step remains. */
-static void additions_move(struct work *w)
+static void additions_fuse(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         const struct chain *c = &w->steps[s].chain;
@@ -191,7 +191,7 @@ static void additions_move(struct work *w)
             continue;
         const gm_value other = (gm_value)c->with[0].number;
         w->steps[s].gone =
-            addition_move(w, c->x, other, c->y) || addition_move(w, other, c->x, c->y);
+            addition_try_fuse(w, c->x, other, c->y) || addition_try_fuse(w, other, c->x, c->y);
     }
 }
 
@@ -199,13 +199,13 @@ static void additions_move(struct work *w)
 
 /* Lets elementwise kernels compute the column sums of their result, for each segment of rows. The
    step after the removed one adds up these partial sums, which are its first argument. */
-static void sums_move(struct work *w)
+static void column_sums_fuse(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         if (w->list.steps[s].kernel != GM_KERNEL_sum_rows_columns)
             continue;
         const uint64_t x = args_of(w, s)[0].number;
-        const uint32_t count = chains_of(w, x);
+        const uint32_t count = chain_writer_count(w, x);
         if (count == 0)
             continue;
         for (uint32_t i = 0; i < count; i++)
@@ -256,13 +256,13 @@ static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, u
 
 /* Tries to make the step that writes x also write its int8 copy, and returns whether it did. That
    requires one warp to hold whole rows, or whole quantization blocks of them. */
-static bool codes_move(struct work *w, uint64_t x)
+static bool int8_copy_try_fuse(struct work *w, uint64_t x)
 {
     const uint32_t writer = w->values[x].writer;
     const struct producer *p = gm_cuda_producer_of(w, x);
     struct gm_step *step = &w->list.steps[writer];
     if (p == NULL || !p->pads)
-        return w->steps[writer].copies = chains_of(w, x) == 1 && !w->steps[writer].sums &&
+        return w->steps[writer].copies = chain_writer_count(w, x) == 1 && !w->steps[writer].sums &&
                                          cols_of(w, x) % GM_INT8_BLOCK == 0;
     args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
     step->kernel = p->adds ? GM_KERNEL_tensor_norm_grad_codes : GM_KERNEL_tensor_norm_codes;
@@ -270,14 +270,14 @@ static bool codes_move(struct work *w, uint64_t x)
 }
 
 /* Tries to make the steps that write x also write its bf16 copy. Returns whether they do. */
-static bool copy_move(struct work *w, uint64_t x)
+static bool bf16_copy_try_fuse(struct work *w, uint64_t x)
 {
-    const uint32_t writer = w->values[x].writer, count = chains_of(w, x);
+    const uint32_t writer = w->values[x].writer, count = chain_writer_count(w, x);
     const struct producer *p = gm_cuda_producer_of(w, x);
     for (uint32_t i = 0; i < count; i++)
         w->steps[writer - i].copies = true;
-    if (p == NULL || (!p->pads && !is_whole_blocks(cols_of(w, x))) ||
-        (is_product(p) && w->list.steps[writer].rows != 1))
+    if (p == NULL || (!p->pads && !needs_no_padding(cols_of(w, x))) ||
+        (is_matmul(p) && w->list.steps[writer].rows != 1))
         return count > 0;
     args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
     return true;
@@ -293,7 +293,8 @@ static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
     if (v->copied && !near)
         return;
     copy_use(w, first, end, s, form_arg(w, GM_CUDA_FORM_COPY, x).number);
-    w->steps[s].gone = v->copied || (near && (is_int8(w) ? codes_move : copy_move)(w, x));
+    w->steps[s].gone =
+        v->copied || (near && (is_int8(w) ? int8_copy_try_fuse : bf16_copy_try_fuse)(w, x));
     v->reads -= w->steps[s].gone;
     v->copied = true;
     v->copy_node = node;
@@ -321,12 +322,12 @@ static void copies_share(struct work *w)
 
 /* Stops writing the f32 form of a value whose readers all use its copy. A matmul with several
    segments of K must still write it, since it keeps its running totals there. */
-static void result_drop(struct work *w, gm_value value)
+static void unread_f32_drop(struct work *w, gm_value value)
 {
     const struct value *v = &w->values[value];
     const struct producer *p = v->copied && v->reads == 0 ? gm_cuda_producer_of(w, value) : NULL;
     struct gm_step_arg *args = args_of(w, v->writer);
-    if (p != NULL && (!is_product(p) || 2 * args[MATMUL_WORDS].number <= GM_DOT_SEGMENT))
+    if (p != NULL && (!is_matmul(p) || 2 * args[MATMUL_WORDS].number <= GM_DOT_SEGMENT))
         args[p->y] = null_arg();
 }
 
@@ -344,29 +345,29 @@ static void steps_compact(struct work *w)
     w->list.count = count;
 }
 
-static void rewrite(struct work *w)
+static void passes_run(struct work *w)
 {
-    survey(w);
-    gm_cuda_roots_to_matmuls(w);
-    additions_move(w);
-    sums_move(w);
+    uses_count(w);
+    gm_cuda_matmul_hashing_mark(w);
+    additions_fuse(w);
+    column_sums_fuse(w);
     copies_share(w);
-    gm_cuda_roots_matmuls_write(w);
-    gm_cuda_roots_to_chains(w);
+    gm_cuda_matmul_hashing_apply(w);
+    gm_cuda_chain_hashing_mark(w);
     gm_cuda_chains_fuse(w);
     for (gm_value v = 0; v < w->program->value_count; v++)
-        result_drop(w, v);
+        unread_f32_drop(w, v);
 }
 
 /* Fuses a copy of the steps. If the result fits the memory allowed, it replaces `steps`, and `w` is
    left with the old arrays. */
-static enum gm_status work_try(struct work *w, struct gm_steps *steps, struct gm_cuda_fused *out)
+static enum gm_status fusion_try(struct work *w, struct gm_steps *steps, struct gm_cuda_fused *out)
 {
     if (w->list.steps == NULL || w->list.args == NULL || w->steps == NULL || w->values == NULL)
         return GM_NO_MEMORY;
     memcpy(w->list.steps, steps->steps, steps->count * sizeof *steps->steps);
     memcpy(w->list.args, steps->args, steps->arg_total * sizeof *steps->args);
-    rewrite(w);
+    passes_run(w);
     if (!w->tapped)
         GM_TRY(gm_cuda_roots_defer(w, out));
     steps_compact(w);
@@ -392,7 +393,7 @@ static enum gm_status fuse(struct gm_steps *steps, bool tapped, bool far, struct
         gm_mem_new(steps->arg_total + (size_t)ARGS_MAX * steps->count, sizeof *w.list.args);
     w.steps = gm_mem_new(most, sizeof *w.steps);
     w.values = gm_mem_new(steps->program->value_count, sizeof *w.values);
-    const enum gm_status status = work_try(&w, steps, out);
+    const enum gm_status status = fusion_try(&w, steps, out);
     gm_mem_free(w.list.steps);
     gm_mem_free(w.list.args);
     gm_mem_free(w.steps);

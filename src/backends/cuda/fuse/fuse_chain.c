@@ -44,7 +44,7 @@ static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
 
 /* Steps that write a program's output get no chain, because that output may share its memory with
    an input. */
-struct chain gm_cuda_chain_of(const struct work *w, uint32_t s)
+struct chain gm_cuda_elementwise_chain_of(const struct work *w, uint32_t s)
 {
     const struct gm_node *node = &w->program->nodes[w->list.steps[s].node];
     const enum gm_tm_stage stage = stage_of(&w->list.steps[s], node->op);
@@ -79,7 +79,7 @@ struct chain gm_cuda_chain_of(const struct work *w, uint32_t s)
         c.x_first = args[COPY_X_FIRST].number;
         c.y_first = args[COPY_Y_FIRST].number;
     }
-    if (node->op == GM_OP_CONCAT_COLS && !is_whole_blocks(c.cols))
+    if (node->op == GM_OP_CONCAT_COLS && !needs_no_padding(c.cols))
         return (struct chain){0};
     return c;
 }
@@ -114,7 +114,7 @@ static bool reads_arena_alone(const struct work *w, const struct chain *c)
 /* Returns the chain that computes `value`, if it pays for step s to run that chain before its own
    stage, and otherwise NULL. An activation may be recomputed by each of its readers, since that
    costs them no extra memory traffic. */
-static const struct chain *head_of(const struct work *w, uint32_t s, uint64_t value)
+static const struct chain *mergeable_chain_of(const struct work *w, uint32_t s, uint64_t value)
 {
     const struct step *writer = chained_writer(w, value);
     if (writer == NULL)
@@ -137,9 +137,9 @@ static void chain_extend(struct work *w, uint32_t s)
     if (c->count != 1 || c->stages[0] == GM_TM_COPY || w->steps[s].gone)
         return;
     struct gm_step_arg with = c->with[0];
-    const struct chain *head = head_of(w, s, c->x);
+    const struct chain *head = mergeable_chain_of(w, s, c->x);
     if (head == NULL && (c->stages[0] == GM_TM_ADD || c->stages[0] == GM_TM_MUL)) {
-        head = head_of(w, s, with.number);
+        head = mergeable_chain_of(w, s, with.number);
         with = value_arg(c->x);
     }
     if (head == NULL)
@@ -156,7 +156,7 @@ static void chain_extend(struct work *w, uint32_t s)
     w->steps[s].longer = true;
 }
 
-static void idle_drop(struct work *w)
+static void unread_chains_drop(struct work *w)
 {
     for (uint32_t s = w->list.count; s-- > 0;) {
         struct step *step = &w->steps[s];
@@ -172,7 +172,7 @@ static void idle_drop(struct work *w)
 
 /* Moves the chain of step s into the following step, which hashes its result. That kernel always
    writes all of y, so the arguments that select columns are left out. */
-static void root_write(struct work *w, uint32_t s, const struct gm_step_arg *chain)
+static void hashing_launch_write(struct work *w, uint32_t s, const struct gm_step_arg *chain)
 {
     enum { WITH = 1, Y_COLS = 11, STAGES = 13, FACTOR };
     const struct gm_step_arg *hash = args_of(w, w->steps[s].root);
@@ -186,7 +186,7 @@ static void root_write(struct work *w, uint32_t s, const struct gm_step_arg *cha
     w->steps[s].gone = true;
 }
 
-static void chain_write(struct work *w, uint32_t s)
+static void chain_launch_write(struct work *w, uint32_t s)
 {
     const struct step *step = &w->steps[s];
     const struct chain *c = &step->chain;
@@ -214,7 +214,7 @@ static void chain_write(struct work *w, uint32_t s)
         form_arg(w, GM_CUDA_FORM_SUMS, c->y)};
     struct gm_step *launch = &w->list.steps[s];
     if (step->root != 0) {
-        root_write(w, s, args);
+        hashing_launch_write(w, s, args);
     } else if (step->sums) {
         step_replace(w, s, GM_KERNEL_tensor_map_sums, args, ARGS_MAX);
         launch->count = (c->cols + GM_TM_SUMS_COLS - 1) / GM_TM_SUMS_COLS;
@@ -232,11 +232,11 @@ void gm_cuda_chains_fuse(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++)
         chain_extend(w, s);
-    idle_drop(w);
+    unread_chains_drop(w);
     for (uint32_t s = 0; s < w->list.count; s++) {
         const struct step *step = &w->steps[s];
         if (step->chain.count > 0 && !step->gone &&
             (step->longer || step->copies || step->sums || step->root != 0))
-            chain_write(w, s);
+            chain_launch_write(w, s);
     }
 }

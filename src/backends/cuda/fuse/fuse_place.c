@@ -26,7 +26,7 @@ uint64_t gm_cuda_fused_aligned(uint64_t size_bytes)
     return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
 }
 
-static uint64_t late_at(const struct work *w, uint64_t value)
+static uint64_t deferred_offset_of(const struct work *w, uint64_t value)
 {
     return value < w->program->value_count ? w->values[value].late_at : 0;
 }
@@ -41,7 +41,7 @@ static uint32_t blocks_find(const struct work *w, struct gm_plan_block *blocks, 
         for (uint32_t i = 0; i < steps->steps[s].arg_count; i++) {
             const struct gm_step_arg *arg = &steps->args[steps->steps[s].arg_first + i];
             if (arg->kind != GM_STEP_VALUE || !gm_cuda_in_arena(steps->plan, arg->number) ||
-                late_at(w, arg->number) != 0)
+                deferred_offset_of(w, arg->number) != 0)
                 continue;
             if (numbers[arg->number] == 0) {
                 const uint64_t size_bytes = gm_cuda_fused_size_bytes(steps->program, arg->number);
@@ -56,8 +56,8 @@ static uint32_t blocks_find(const struct work *w, struct gm_plan_block *blocks, 
     return count;
 }
 
-static enum gm_status place(const struct work *w, struct gm_plan_block *blocks,
-                            struct gm_cuda_fused *out)
+static enum gm_status offsets_assign(const struct work *w, struct gm_plan_block *blocks,
+                                     struct gm_cuda_fused *out)
 {
     const struct gm_steps *steps = &w->list;
     const uint32_t count = blocks_find(w, blocks, out->offsets);
@@ -67,8 +67,8 @@ static enum gm_status place(const struct work *w, struct gm_plan_block *blocks,
     for (uint64_t v = 0; v < GM_CUDA_FORM_COUNT * (uint64_t)steps->program->value_count; v++)
         out->offsets[v] = out->offsets[v] == 0 ? 0 : blocks[out->offsets[v] - 1].offset_bytes;
     for (gm_value v = 0; v < w->program->value_count; v++) {
-        if (late_at(w, v) != 0)
-            out->offsets[v] = out->arena_bytes + late_at(w, v) - 1;
+        if (deferred_offset_of(w, v) != 0)
+            out->offsets[v] = out->arena_bytes + deferred_offset_of(w, v) - 1;
     }
     out->arena_bytes += w->late_values_bytes;
     return GM_OK;
@@ -80,7 +80,7 @@ enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *o
     struct gm_plan_block *blocks = gm_mem_new(most, sizeof *blocks);
     out->offsets = gm_mem_new(most, sizeof *out->offsets);
     const enum gm_status status =
-        blocks == NULL || out->offsets == NULL ? GM_NO_MEMORY : place(w, blocks, out);
+        blocks == NULL || out->offsets == NULL ? GM_NO_MEMORY : offsets_assign(w, blocks, out);
     gm_mem_free(blocks);
     return status;
 }

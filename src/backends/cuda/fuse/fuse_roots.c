@@ -9,7 +9,7 @@ enum { PARENTS_NODES, PARENTS_ROOTS, PARENTS_FIRST, PARENTS_COUNT };
 _Static_assert(GM_PLAN_ALIGN_BYTES == 512, "as gm_k_hash_chunks_tree takes its rows");
 static const uint64_t LATE_VALUES_BYTES_MAX = 128 << 20;
 
-static bool takes_chunks(const struct work *w, uint32_t s)
+static bool is_multi_chunk_hash(const struct work *w, uint32_t s)
 {
     const struct gm_step *step = &w->list.steps[s];
     return step->root && step->kernel == GM_KERNEL_hash_chunks_tree &&
@@ -27,10 +27,10 @@ static bool can_hash(const struct gm_step *step)
            step->kernel == GM_KERNEL_tensor_int8_128 || step->kernel == GM_KERNEL_tensor_thin;
 }
 
-void gm_cuda_roots_to_matmuls(struct work *w)
+void gm_cuda_matmul_hashing_mark(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
-        if (!takes_chunks(w, s))
+        if (!is_multi_chunk_hash(w, s))
             continue;
         const struct gm_step_arg *hash = args_of(w, s);
         struct value *v = &w->values[hash[HASH_X].number];
@@ -44,14 +44,16 @@ void gm_cuda_roots_to_matmuls(struct work *w)
     }
 }
 
-void gm_cuda_roots_to_chains(struct work *w)
+void gm_cuda_chain_hashing_mark(struct work *w)
 {
     for (uint32_t s = 1; s < w->list.count && !w->tapped; s++) {
         struct step *before = &w->steps[s - 1];
         const struct gm_step_arg *hash = args_of(w, s);
-        if (!takes_chunks(w, s) || before->chain.count == 0 || before->gone || before->sums ||
-            before->chain.y != hash[HASH_X].number || w->values[before->chain.y].writes != 1 ||
-            hash[HASH_COLUMNS].number != before->chain.cols || !is_whole_blocks(before->chain.cols))
+        if (!is_multi_chunk_hash(w, s) || before->chain.count == 0 || before->gone ||
+            before->sums || before->chain.y != hash[HASH_X].number ||
+            w->values[before->chain.y].writes != 1 ||
+            hash[HASH_COLUMNS].number != before->chain.cols ||
+            !needs_no_padding(before->chain.cols))
             continue;
         before->root = s;
         w->values[before->chain.y].reads--;
@@ -60,7 +62,7 @@ void gm_cuda_roots_to_chains(struct work *w)
 
 /* The chunks' hashes are stored after the scratch memory of both the matmul and the hashing
    step. */
-void gm_cuda_roots_matmuls_write(struct work *w)
+void gm_cuda_matmul_hashing_apply(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         const uint32_t r = w->steps[s].root;
@@ -92,7 +94,7 @@ struct late {
     uint32_t step;
 };
 
-static int late_order(const void *a, const void *b)
+static int deferred_compare(const void *a, const void *b)
 {
     const struct late *x = a, *y = b;
     for (int i = 0; i < 2; i++) {
@@ -102,7 +104,7 @@ static int late_order(const void *a, const void *b)
     return x->step < y->step ? -1 : 1;
 }
 
-static uint32_t lates_find(const struct work *w, struct late *out)
+static uint32_t deferrable_steps_find(const struct work *w, struct late *out)
 {
     uint64_t values_bytes = 0;
     uint32_t count = 0;
@@ -118,7 +120,7 @@ static uint32_t lates_find(const struct work *w, struct late *out)
             continue;
         out[count++] = (struct late){{args[HASH_SIZE_BYTES].number, args[HASH_COLUMNS].number}, s};
     }
-    qsort(out, count, sizeof *out, late_order);
+    qsort(out, count, sizeof *out, deferred_compare);
     return count;
 }
 
@@ -148,7 +150,7 @@ enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out)
         gm_mem_free(lates);
         return GM_NO_MEMORY;
     }
-    out->late_count = lates_find(w, lates);
+    out->late_count = deferrable_steps_find(w, lates);
     out->late_bytes = out->late_count * sizeof(struct gm_hash);
     for (uint32_t i = 0; i < out->late_count; i++) {
         const uint32_t s = lates[i].step;

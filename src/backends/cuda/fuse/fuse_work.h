@@ -88,7 +88,7 @@ static inline bool is_int8(const struct work *w)
 }
 
 /* Whether a row of `cols` elements needs no padding as a packed bf16 operand. */
-static inline bool is_whole_blocks(uint64_t cols)
+static inline bool needs_no_padding(uint64_t cols)
 {
     return 2 * gm_lower_gpu_words(cols) == cols;
 }
@@ -132,18 +132,18 @@ enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *o
 
 /* These find the matmul and elementwise steps that can hash their own result, which saves reading
    it again, and set their `root`. */
-void gm_cuda_roots_to_matmuls(struct work *w);
-void gm_cuda_roots_to_chains(struct work *w);
+void gm_cuda_matmul_hashing_mark(struct work *w);
+void gm_cuda_chain_hashing_mark(struct work *w);
 /* Rewrites the arguments of the matmuls that hash their result. Call it once their scratch memory
    is final. */
-void gm_cuda_roots_matmuls_write(struct work *w);
+void gm_cuda_matmul_hashing_apply(struct work *w);
 /* Moves the last launch of each Merkle tree to the end of the run, where they are batched. It adds
    at most one step for each that it removes. */
 enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
 
 /* ---- fuse_chain.c ---- */
 
-struct chain gm_cuda_chain_of(const struct work *w, uint32_t s);
+struct chain gm_cuda_elementwise_chain_of(const struct work *w, uint32_t s);
 /* Merges consecutive elementwise steps, drops those whose result is no longer read, and switches
    the changed steps to the kernels of tensor_map.cu. */
 void gm_cuda_chains_fuse(struct work *w);

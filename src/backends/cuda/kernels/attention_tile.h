@@ -78,7 +78,7 @@ static __device__ __forceinline__ void gm_at_put(gm_half *x, float first, float 
 
 /* Copies eight elements into a tile, or zeros unless `valid` is set. An f32 source is rounded in
    registers, and a bf16 source goes by cp.async. */
-static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const float *x, bool valid)
+static __device__ __forceinline__ void gm_at_tile_copy8(gm_u32 *tile, const float *x, bool valid)
 {
     float v[8] = {};
     if (valid)
@@ -86,7 +86,7 @@ static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const float *x, 
     *reinterpret_cast<gm_half8 *>(tile) = gm_narrow<gm_half8>(v);
 }
 
-static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const gm_half *x, bool valid)
+static __device__ __forceinline__ void gm_at_tile_copy8(gm_u32 *tile, const gm_half *x, bool valid)
 {
     gm_copy_16(tile, x, valid);
 }
@@ -100,8 +100,8 @@ static __device__ __forceinline__ void gm_at_fetch(gm_u32 *tile, const gm_at_hea
     {
         gm_u32 row = i / 8, vector = i % 8;
         bool valid = first + row < x.rows;
-        gm_at_send(tile + row * GM_AT_PITCH + 4 * vector,
-                   x.at + (valid ? first + row : 0) * x.step + 8 * vector, valid);
+        gm_at_tile_copy8(tile + row * GM_AT_PITCH + 4 * vector,
+                         x.at + (valid ? first + row : 0) * x.step + 8 * vector, valid);
     }
 }
 
@@ -116,7 +116,7 @@ static __device__ __forceinline__ void gm_at_arrived()
 
 /* Returns the index of the lane's quad, which PTX calls groupID. The four lanes of a quad share
    their two rows of an accumulator fragment. */
-static __device__ __forceinline__ gm_u32 gm_at_group()
+static __device__ __forceinline__ gm_u32 gm_at_quad()
 {
     return threadIdx.x % 32 / 4;
 }
@@ -129,7 +129,7 @@ static __device__ __forceinline__ gm_u32 gm_at_place()
 
 /* Returns the lane's offset for an ldmatrix.x4 that reads the quarters of a 16 x 16 square in
    row-major order, as B fragments need. */
-static __device__ __forceinline__ gm_u32 gm_at_right_first()
+static __device__ __forceinline__ gm_u32 gm_at_row_major_offset()
 {
     gm_u32 lane = threadIdx.x % 32;
     return (lane / 16 * 8 + lane % 8) * GM_AT_PITCH + lane / 8 % 2 * 4;
@@ -137,7 +137,7 @@ static __device__ __forceinline__ gm_u32 gm_at_right_first()
 
 /* Returns the lane's offset for reading the quarters in column-major order, as A fragments and
    transposed B fragments need. */
-static __device__ __forceinline__ gm_u32 gm_at_below_first()
+static __device__ __forceinline__ gm_u32 gm_at_column_major_offset()
 {
     gm_u32 lane = threadIdx.x % 32;
     return (lane / 8 % 2 * 8 + lane % 8) * GM_AT_PITCH + lane / 16 * 4;
@@ -145,11 +145,12 @@ static __device__ __forceinline__ gm_u32 gm_at_below_first()
 
 /* Reads the warp's 16 rows as A fragments. The tile `low` holds the thread block's first 64 rows,
    and `high` the others. */
-static __device__ __forceinline__ void gm_at_left_read(gm_u32 a[GM_AT_STEPS][4], const gm_u32 *low,
-                                                       const gm_u32 *high)
+static __device__ __forceinline__ void gm_at_fragments_read(gm_u32 a[GM_AT_STEPS][4],
+                                                            const gm_u32 *low, const gm_u32 *high)
 {
     gm_u32 warp = threadIdx.x / 32;
-    const gm_u32 *at = (warp < 4 ? low : high) + warp % 4 * 16 * GM_AT_PITCH + gm_at_below_first();
+    const gm_u32 *at =
+        (warp < 4 ? low : high) + warp % 4 * 16 * GM_AT_PITCH + gm_at_column_major_offset();
     _Pragma("unroll") for (gm_u32 step = 0; step < GM_AT_STEPS; step++)
         gm_matrices(a[step], at + 8 * step);
 }
@@ -164,7 +165,7 @@ static __device__ __forceinline__ void gm_at_left(gm_u32 a[GM_AT_STEPS][4], gm_u
     gm_at_fetch(low, x, first);
     gm_at_fetch(high, x, first + GM_AT_TILE);
     gm_at_arrived();
-    gm_at_left_read(a, low, high);
+    gm_at_fragments_read(a, low, high);
     __syncthreads();
 }
 
@@ -173,7 +174,7 @@ static __device__ __forceinline__ void gm_at_product(float c[GM_AT_COLUMNS][4],
                                                      const gm_u32 a[GM_AT_STEPS][4],
                                                      const gm_u32 *tile)
 {
-    tile += gm_at_right_first();
+    tile += gm_at_row_major_offset();
     _Pragma("unroll") for (gm_u32 step = 0; step < GM_AT_STEPS; step++)
     {
         _Pragma("unroll") for (gm_u32 j = 0; j < GM_AT_COLUMNS; j += 2)
@@ -191,7 +192,7 @@ static __device__ __forceinline__ void gm_at_product_turned(float c[GM_AT_COLUMN
                                                             const gm_u32 a[GM_AT_STEPS][4],
                                                             const gm_u32 *tile)
 {
-    tile += gm_at_below_first();
+    tile += gm_at_column_major_offset();
     _Pragma("unroll") for (gm_u32 step = 0; step < GM_AT_STEPS; step++)
     {
         _Pragma("unroll") for (gm_u32 j = 0; j < GM_AT_COLUMNS; j += 2)
@@ -227,7 +228,7 @@ static __device__ __forceinline__ void gm_at_result_left(gm_u32 a[GM_AT_STEPS][4
 /* Returns the row of the thread's accumulator c[j][e], among the thread block's 128. */
 static __device__ __forceinline__ gm_u32 gm_at_row(gm_u32 e)
 {
-    return threadIdx.x / 32 * 16 + gm_at_group() + e / 2 * 8;
+    return threadIdx.x / 32 * 16 + gm_at_quad() + e / 2 * 8;
 }
 
 /* Returns the column of the thread's accumulator c[j][e], among the tile's 64. */

@@ -31,8 +31,9 @@ enum { GM_TE_STAGES = 3 };
 /* Returns the offset of a row's term in a tensor of shape (k_count / run, d_count, run), where
    `run` terms are contiguous. A plain matrix has a run of k_count, and a transposed one a run of 1.
    The gradients of convolutions need the general case. */
-static __device__ __forceinline__ gm_u64 gm_te_from(gm_u64 row, gm_u32 term, gm_u32 d_count,
-                                                    gm_u32 k_count, gm_u32 run)
+static __device__ __forceinline__ gm_u64 gm_te_source_offset(gm_u64 row, gm_u32 term,
+                                                             gm_u32 d_count, gm_u32 k_count,
+                                                             gm_u32 run)
 {
     if (run == 1)
         return (gm_u64)term * d_count + row;
@@ -50,7 +51,7 @@ void gm_k_tensor_operand(GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *y, gm_u32 d
                          gm_u32 k_count, gm_u32 run, gm_u32 first, gm_u32 count GM_GROUP_PARAMS)
 {
     __shared__ gm_te_block staging;
-    const gm_u32 words = gm_te_words(count), k_tiles = (words + 31) / 32;
+    const gm_u32 words = gm_te_row_words(count), k_tiles = (words + 31) / 32;
     const gm_u32 d_first = blockIdx.x / k_tiles * 32, k_first = blockIdx.x % k_tiles * 64;
     x += GM_GROUP(1) * d_count * k_count;
     y += GM_GROUP(1) * d_count * words;
@@ -59,10 +60,11 @@ void gm_k_tensor_operand(GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *y, gm_u32 d
         const gm_u32 d = run > 1 ? at / 64 : at % 32, k = run > 1 ? at % 64 : at / 32;
         const gm_u32 row = d_first + d, term = k_first + k;
         const bool valid = row < d_count && term < count;
-        staging[k][d] = valid ? x[gm_te_from(row, first + term, d_count, k_count, run)] : 0.0f;
+        staging[k][d] =
+            valid ? x[gm_te_source_offset(row, first + term, d_count, k_count, run)] : 0.0f;
     }
     __syncthreads();
-    gm_te_lay(y, staging, d_first, d_count, k_first / 2, words);
+    gm_te_tile_pack(y, staging, d_first, d_count, k_first / 2, words);
 }
 
 /* Starts to copy the tile's 32 terms from `word` on into a stage, in vectors of 16 bytes. A
@@ -79,10 +81,11 @@ static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_op
         if constexpr (TRANS) {
             const gm_u32 term = 2 * word + row, row_word = x.first / 2 + 4 * vector;
             const bool valid = term < x.terms && row_word < x.words;
-            gm_copy_16(stage + gm_te_turned_at<WARP_TILE>(row, vector),
+            gm_copy_16(stage + gm_te_transposed_offset<WARP_TILE>(row, vector),
                        x.at + (valid ? (gm_u64)term * x.words + row_word : 0), valid);
         } else {
-            gm_copy_16(stage + gm_te_at(row, vector), gm_te_row(x, row) + word + 4 * vector, true);
+            gm_copy_16(stage + gm_te_stage_offset(row, vector),
+                       gm_te_row(x, row) + word + 4 * vector, true);
         }
     }
 }
@@ -90,7 +93,7 @@ static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_op
 /* Runs the main loop over K. Every segment but the last is added to y, and the last segment's sums
    stay in `acc` for the epilogue. */
 template <gm_u32 WARP_TILE, bool TRANS_A, bool TRANS_B>
-static __device__ __forceinline__ void gm_te_sum(
+static __device__ __forceinline__ void gm_te_main_loop(
     float acc[WARP_TILE / 16][WARP_TILE / 8][4], const gm_te_tile &tile,
     gm_u32 stages[GM_TE_STAGES][2][2 * WARP_TILE * GM_TE_WORDS])
 {
@@ -116,14 +119,14 @@ static __device__ __forceinline__ void gm_te_sum(
         /* The barrier publishes this stage, and frees the previous one for the next copy. */
         __syncthreads();
         fetch();
-        gm_te_compute<WARP_TILE, TRANS_A, TRANS_B>(acc, stages[stage][0], warp_row,
-                                                   stages[stage][1], warp_col);
+        gm_te_stage_multiply<WARP_TILE, TRANS_A, TRANS_B>(acc, stages[stage][0], warp_row,
+                                                          stages[stage][1], warp_col);
         stage = stage + 1 == GM_TE_STAGES ? 0 : stage + 1;
         const gm_u32 done = word + GM_TE_WORDS;
         if (done % GM_TE_SEGMENT == 0 && done < end)
-            gm_te_close<WARP_TILE>(acc, tile.out, gm_late(tile.left.first + warp_row),
-                                   gm_late(tile.right.first + warp_col),
-                                   done - begin == GM_TE_SEGMENT);
+            gm_te_segment_end<WARP_TILE>(acc, tile.out, gm_late(tile.left.first + warp_row),
+                                         gm_late(tile.right.first + warp_col),
+                                         done - begin == GM_TE_SEGMENT);
     }
 }
 
@@ -157,15 +160,15 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_te_matmul(
     const gm_te_tile tile = gm_te_tile_of(2 * WARP_TILE, 2 * WARP_TILE, GM_TE_GIVEN);
     float acc[WARP_TILE / 16][WARP_TILE / 8][4] = {};
     if ((flags & GM_TE_TURNED_LEFT) && (flags & GM_TE_TURNED_RIGHT))
-        gm_te_sum<WARP_TILE, true, true>(acc, tile, stages);
+        gm_te_main_loop<WARP_TILE, true, true>(acc, tile, stages);
     else if (flags & GM_TE_TURNED_LEFT)
-        gm_te_sum<WARP_TILE, true, false>(acc, tile, stages);
+        gm_te_main_loop<WARP_TILE, true, false>(acc, tile, stages);
     else if (flags & GM_TE_TURNED_RIGHT)
-        gm_te_sum<WARP_TILE, false, true>(acc, tile, stages);
+        gm_te_main_loop<WARP_TILE, false, true>(acc, tile, stages);
     else
-        gm_te_sum<WARP_TILE, false, false>(acc, tile, stages);
-    gm_te_end<WARP_TILE, sizeof stages>(acc, tile, tile.end - tile.begin <= GM_TE_SEGMENT,
-                                        stages[0][0]);
+        gm_te_main_loop<WARP_TILE, false, false>(acc, tile, stages);
+    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, tile.end - tile.begin <= GM_TE_SEGMENT,
+                                             stages[0][0]);
 }
 
 /* Computes tiles of 128 x 128 with 48 KiB of shared memory, and can hash them. */

@@ -34,7 +34,7 @@ struct gm_ta_lanes {
 
 /* Returns the total of a row's 32 partial sums to the whole quad, and clears them. The tree's
    distances 16 and 8 lie within a thread, 4 and 2 take shuffles, and 1 is the last addition. */
-static __device__ __forceinline__ float gm_ta_lanes_end(float x[4][2])
+static __device__ __forceinline__ float gm_ta_partial_sums_reduce(float x[4][2])
 {
     float sum[2];
     GM_UNROLL
@@ -54,7 +54,7 @@ static __device__ __forceinline__ void gm_ta_block_end(gm_ta_lanes &blocks, gm_t
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
-        const float sum = gm_ta_lanes_end(lanes.x[half]);
+        const float sum = gm_ta_partial_sums_reduce(lanes.x[half]);
         if (block % 8 / 2 == gm_at_place())
             blocks.x[half][block / 8 % 4][block % 2] += sum;
     }
@@ -84,9 +84,10 @@ struct gm_ta_keys {
 /* Runs the first pass, which finds the largest visible score of each of the thread's two
    queries. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_best(float row_max[2],
-                                                  const gm_u32 queries[PANELS][GM_AT_STEPS][4],
-                                                  const gm_ta_keys &in, gm_ta_pair<PANELS> *stages)
+static __device__ __forceinline__ void gm_ta_max_pass(float row_max[2],
+                                                      const gm_u32 queries[PANELS][GM_AT_STEPS][4],
+                                                      const gm_ta_keys &in,
+                                                      gm_ta_pair<PANELS> *stages)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES };
     const gm_u32 begin = in.sight.begin, end = in.sight.end;
@@ -100,7 +101,7 @@ static __device__ __forceinline__ void gm_ta_best(float row_max[2],
         if constexpr (GM_TA_STREAMED<PANELS>)
             gm_ta_wide_dots<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
         else
-            gm_ta_next<STAGES>(first, begin, end, stage, fetch);
+            gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         const gm_u32 mask = gm_ta_keys_seen(in.sight, first);
         if (!gm_any(mask != 0))
             continue;
@@ -108,7 +109,7 @@ static __device__ __forceinline__ void gm_ta_best(float row_max[2],
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
             float &x = row_max[i % 4 / 2];
-            x = gm_ta_has(mask, i) ? gm_f32_max(x, s[i / 4][i % 4]) : x;
+            x = gm_ta_bit_is_set(mask, i) ? gm_f32_max(x, s[i / 4][i % 4]) : x;
         }
     }
     gm_ta_quad_max(row_max);
@@ -118,14 +119,15 @@ static __device__ __forceinline__ void gm_ta_best(float row_max[2],
 
 /* Replaces each score by exp(score - row_max), or by +0 if it is masked, and adds that weight to
    the denominator's partial sums. */
-static __device__ __forceinline__ void gm_ta_weigh(float s[GM_AT_COLUMNS][4], gm_ta_lanes &lanes,
-                                                   const float row_max[2], gm_u32 mask)
+static __device__ __forceinline__ void gm_ta_scores_exp(float s[GM_AT_COLUMNS][4],
+                                                        gm_ta_lanes &lanes, const float row_max[2],
+                                                        gm_u32 mask)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
         const gm_u32 half = i % 4 / 2;
         const float e = gm_f32_exp(s[i / 4][i % 4] - row_max[half]);
-        s[i / 4][i % 4] = gm_ta_has(mask, i) ? e : 0.0f;
+        s[i / 4][i % 4] = gm_ta_bit_is_set(mask, i) ? e : 0.0f;
         lanes.x[half][i / 4 % 4][i % 2] += s[i / 4][i % 4];
     }
 }
@@ -133,11 +135,10 @@ static __device__ __forceinline__ void gm_ta_weigh(float s[GM_AT_COLUMNS][4], gm
 /* Runs the second pass. It adds e . v for the output panels from `panel` on to `total`, which must
    start at +0, and writes the two denominators to `sum`. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum[2],
-                                                    const float row_max[2],
-                                                    const gm_u32 queries[PANELS][GM_AT_STEPS][4],
-                                                    const gm_ta_keys &in,
-                                                    gm_ta_pair<PANELS> *stages, gm_u32 panel)
+static __device__ __forceinline__ void gm_ta_values_pass(
+    float (*total)[4], float sum[2], const float row_max[2],
+    const gm_u32 queries[PANELS][GM_AT_STEPS][4], const gm_ta_keys &in, gm_ta_pair<PANELS> *stages,
+    gm_u32 panel)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
@@ -153,7 +154,7 @@ static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum
     for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if constexpr (streamed)
             gm_ta_wide_dots<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
-        gm_ta_next<STAGES>(first, begin, end, stage, fetch);
+        gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         if (first % GM_DOT_SEGMENT == 0)
             gm_ta_segment_end<OUT_PANELS>(total, acc);
         if (first > begin && first % GM_SUM_BLOCK == 0)
@@ -162,31 +163,31 @@ static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum
         if (!gm_any(mask != 0))
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[stage].x, in.scale);
-        gm_ta_weigh(s, lanes, row_max, mask);
+        gm_ta_scores_exp(s, lanes, row_max, mask);
         gm_ta_product<OUT_PANELS>(acc, s, streamed ? stages[stage].x[0] : stages[stage].y[0], mask);
     }
     gm_ta_segment_end<OUT_PANELS>(total, acc);
     gm_ta_block_end(blocks, lanes, (end - 1) / GM_SUM_BLOCK);
-    sum[0] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[0]));
-    sum[1] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[1]));
+    sum[0] = gm_f32_canonical(gm_ta_partial_sums_reduce(blocks.x[0]));
+    sum[1] = gm_f32_canonical(gm_ta_partial_sums_reduce(blocks.x[1]));
 }
 
 /* Computes o (B, T, H * dims), and saves m and l (B, H, T) for the backward pass. If H * dims is a
    multiple of 32, `copy` may receive o as the next matmul's bf16 operand, and o may then be null.
    blockIdx.x selects 128 queries. `grid_y` is (batch * heads + head) * parts + part, where a head's
-   output panels are divided into gm_ta_groups parts. */
+   output panels are divided into gm_ta_blocks_per_head parts. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
                                                      float *o, gm_u32 *copy, gm_u64 grid_y)
 {
     enum { OUT_PANELS = GM_TA_MADE<PANELS> };
     gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
-    const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_groups<PANELS>(x.dims), x);
-    const gm_u32 panel = grid_y % gm_ta_groups<PANELS>(x.dims) * OUT_PANELS;
+    const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_blocks_per_head<PANELS>(x.dims), x);
+    const gm_u32 panel = grid_y % gm_ta_blocks_per_head<PANELS>(x.dims) * OUT_PANELS;
     const gm_ta_keys in = {gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
                            gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
-                           gm_ta_sight_of(x, p),
+                           gm_ta_visible_keys(x, p),
                            p.first,
                            x.scale};
     gm_u32 queries[PANELS][GM_AT_STEPS][4];
@@ -194,9 +195,9 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
     /* The totals change only once in 1,024 keys. With two output panels, an offset that the
        compiler cannot see through moves them to local memory, which frees registers. */
     float(*total)[4] = totals + (OUT_PANELS > 1 ? gm_late(0) : 0);
-    gm_ta_left<PANELS>(queries, in.q, p.first);
-    gm_ta_best<PANELS>(row_max, queries, in, stages);
-    gm_ta_values<PANELS>(total, sum, row_max, queries, in, stages, panel);
+    gm_ta_fragments_load<PANELS>(queries, in.q, p.first);
+    gm_ta_max_pass<PANELS>(row_max, queries, in, stages);
+    gm_ta_values_pass<PANELS>(total, sum, row_max, queries, in, stages, panel);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);

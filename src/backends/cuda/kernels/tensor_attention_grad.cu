@@ -30,8 +30,9 @@
    the `first` segment, and clears them. The thread block's part of y begins at row `own_first` and
    at `panel`. */
 template <gm_u32 OUT_PANELS>
-static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, gm_u32 panel,
-                                                   gm_u32 own_first, float (*acc)[4], bool first)
+static __device__ __forceinline__ void gm_ta_segment_store(const gm_ta_head<float> &y, gm_u32 panel,
+                                                           gm_u32 own_first, float (*acc)[4],
+                                                           bool first)
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
@@ -61,31 +62,31 @@ struct gm_ta_slope {
 };
 
 /* Computes p and ds with the same roundings as the plain gm_attention_p and gm_attention_ds. */
-static __device__ __forceinline__ gm_ta_slope gm_ta_slope_of(float score, float dp, float m,
-                                                             float l, float dot, float scale)
+static __device__ __forceinline__ gm_ta_slope gm_ta_score_grad(float score, float dp, float m,
+                                                               float l, float dot, float scale)
 {
     const float p = GM_DIV(gm_f32_exp(score - m), l);
     return {p, p * (dp - dot) * scale};
 }
 
 /* Computes dq (B, T, H * dims). blockIdx.x selects 128 queries. `grid_y` is
-   (batch * heads + head) * parts + part, where a head's output panels are divided into gm_ta_groups
-   parts. Here and below, gm_late keeps the output's addresses from occupying registers throughout
-   the loop. */
+   (batch * heads + head) * parts + part, where a head's output panels are divided into
+   gm_ta_blocks_per_head parts. Here and below, gm_late keeps the output's addresses from occupying
+   registers throughout the loop. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 grid_y)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
     gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
-    const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_groups<PANELS>(x.dims), x);
+    const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_blocks_per_head<PANELS>(x.dims), x);
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
-    const gm_u32 panel = grid_y % gm_ta_groups<PANELS>(x.dims) * OUT_PANELS;
+    const gm_u32 panel = grid_y % gm_ta_blocks_per_head<PANELS>(x.dims) * OUT_PANELS;
     const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
     const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
     const gm_ta_head<float> y = gm_ta_result(dq, x, p);
-    const gm_ta_sight sight = gm_ta_sight_of(x, p);
+    const gm_ta_sight sight = gm_ta_visible_keys(x, p);
     const gm_u32 begin = sight.begin, end = sight.end;
     gm_u32 queries[PANELS][GM_AT_STEPS][4], d_outs[PANELS][GM_AT_STEPS][4];
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], acc[OUT_PANELS * GM_AT_COLUMNS][4] = {},
@@ -96,9 +97,9 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
         if constexpr (PANELS < GM_TA_WIDE)
             gm_ta_fetch_all<PANELS>(stages[stage].y, v, first);
     };
-    gm_ta_left<PANELS>(queries, q, p.first);
+    gm_ta_fragments_load<PANELS>(queries, q, p.first);
     if constexpr (PANELS < GM_TA_WIDE)
-        gm_ta_left<PANELS>(d_outs, d_o, p.first);
+        gm_ta_fragments_load<PANELS>(d_outs, d_o, p.first);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
@@ -109,13 +110,13 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
         const gm_u32 mask = gm_ta_keys_seen(sight, first);
         const bool wanted = gm_any(mask != 0);
         if (first > begin && first % GM_DOT_SEGMENT == 0)
-            gm_ta_close<OUT_PANELS>(y, panel, gm_late(p.first), acc,
-                                    gm_ta_is_one_segment(begin, first));
+            gm_ta_segment_store<OUT_PANELS>(y, panel, gm_late(p.first), acc,
+                                            gm_ta_is_one_segment(begin, first));
         if constexpr (PANELS >= GM_TA_WIDE)
             gm_ta_wide_dots<PANELS>(dp, d_o, p.first, v, first, stages[0].x, wanted);
         if constexpr (streamed)
             gm_ta_wide_dots<PANELS>(s, q, p.first, k, first, stages[0].x, wanted);
-        gm_ta_next<STAGES>(first, begin, end, stage, fetch);
+        gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         if (!wanted)
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[stage].x, x.scale);
@@ -125,12 +126,13 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
         for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
             float &ds = dp[i / 4][i % 4];
             const float *row = stats[i % 4 / 2];
-            ds = gm_ta_slope_of(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
-            ds = gm_ta_has(mask, i) ? ds : 0.0f;
+            ds = gm_ta_score_grad(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
+            ds = gm_ta_bit_is_set(mask, i) ? ds : 0.0f;
         }
         gm_ta_product<OUT_PANELS>(acc, dp, stages[stage].x[streamed ? 0 : panel], mask);
     }
-    gm_ta_close<OUT_PANELS>(y, panel, gm_late(p.first), acc, gm_ta_is_one_segment(begin, end));
+    gm_ta_segment_store<OUT_PANELS>(y, panel, gm_late(p.first), acc,
+                                    gm_ta_is_one_segment(begin, end));
 }
 
 /* Finds the exclusive end of the queries that see each block of 128 keys, and writes it to `ends`
@@ -162,7 +164,7 @@ template <gm_u32 PANELS> struct gm_ta_queries {
 
 /* Loads m, l, D and the first visible key of the 64 queries from `first` on into a stage. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_fetch_known(gm_ta_queries<PANELS> &to,
+static __device__ __forceinline__ void gm_ta_stats_fetch(gm_ta_queries<PANELS> &to,
                                                          const gm_ta_args &x, const gm_ta_plane &p,
                                                          gm_u32 first)
 {
@@ -173,7 +175,7 @@ static __device__ __forceinline__ void gm_ta_fetch_known(gm_ta_queries<PANELS> &
     to.known[0][threadIdx.x] = x.m[at];
     to.known[1][threadIdx.x] = x.l[at];
     to.known[2][threadIdx.x] = x.dots[at];
-    to.begins[threadIdx.x] = gm_ta_begin(x, p.batch, query);
+    to.begins[threadIdx.x] = gm_ta_first_key(x, p.batch, query);
 }
 
 /* Returns the thread's mask for the tile of queries that begins at `first`, where the thread
@@ -195,18 +197,18 @@ static __device__ __forceinline__ gm_u32 gm_ta_queries_seen(const gm_ta_args &x,
 }
 
 /* Replaces s by p and dp by ds in a tile of keys by queries. Masked elements become +0. */
-static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
-                                                    float dp[GM_AT_COLUMNS][4],
-                                                    const float (*stats)[GM_AT_TILE], gm_u32 mask,
-                                                    float scale)
+static __device__ __forceinline__ void gm_ta_score_grads(float s[GM_AT_COLUMNS][4],
+                                                         float dp[GM_AT_COLUMNS][4],
+                                                         const float (*stats)[GM_AT_TILE],
+                                                         gm_u32 mask, float scale)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
         const gm_u32 column = gm_at_column(i / 4, i % 4);
-        const gm_ta_slope x = gm_ta_slope_of(s[i / 4][i % 4], dp[i / 4][i % 4], stats[0][column],
-                                             stats[1][column], stats[2][column], scale);
-        s[i / 4][i % 4] = gm_ta_has(mask, i) ? x.p : 0.0f;
-        dp[i / 4][i % 4] = gm_ta_has(mask, i) ? x.ds : 0.0f;
+        const gm_ta_slope x = gm_ta_score_grad(s[i / 4][i % 4], dp[i / 4][i % 4], stats[0][column],
+                                               stats[1][column], stats[2][column], scale);
+        s[i / 4][i % 4] = gm_ta_bit_is_set(mask, i) ? x.p : 0.0f;
+        dp[i / 4][i % 4] = gm_ta_bit_is_set(mask, i) ? x.ds : 0.0f;
     }
 }
 
@@ -214,7 +216,7 @@ static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
    is batch * heads + head. The scores are computed transposed, as k . q^T, so that p^T and ds^T are
    already laid out as the next matmuls' A fragments. */
 template <gm_u32 PANELS, bool DK, bool DV>
-static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const gm_u32 *ends,
+static __device__ __forceinline__ void gm_ta_grad_kv(const gm_ta_args &x, const gm_u32 *ends,
                                                      float *dk, float *dv,
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
@@ -241,21 +243,21 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
             gm_ta_fetch_all<PANELS>(stages[stage].tiles.y, d_o, first);
         else if constexpr (DV && !streamed)
             gm_ta_fetch_all<OUT_PANELS>(stages[stage].tiles.y, d_o, first, panel);
-        gm_ta_fetch_known(stages[stage], x, p, first);
+        gm_ta_stats_fetch(stages[stage], x, p, first);
     };
     auto close = [&](gm_u32 at) {
         const bool is_first = gm_ta_is_one_segment(begin, at);
         if (DK)
-            gm_ta_close<OUT_PANELS>(gm_ta_result(dk, x, p), panel, gm_late(p.first), acc_k,
-                                    is_first);
+            gm_ta_segment_store<OUT_PANELS>(gm_ta_result(dk, x, p), panel, gm_late(p.first), acc_k,
+                                            is_first);
         if (DV)
-            gm_ta_close<OUT_PANELS>(gm_ta_result(dv, x, p), panel, gm_late(p.first), acc_v,
-                                    is_first);
+            gm_ta_segment_store<OUT_PANELS>(gm_ta_result(dv, x, p), panel, gm_late(p.first), acc_v,
+                                            is_first);
     };
     gm_at_zero(dp);
-    gm_ta_left<PANELS>(keys, k, p.first);
+    gm_ta_fragments_load<PANELS>(keys, k, p.first);
     if constexpr (DK && !wide)
-        gm_ta_left<PANELS>(values, v, p.first);
+        gm_ta_fragments_load<PANELS>(values, v, p.first);
     for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if (first > begin && first % GM_DOT_SEGMENT == 0)
             close(first);
@@ -263,7 +265,7 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
             gm_ta_wide_dots<PANELS>(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
         if constexpr (streamed)
             gm_ta_wide_dots<PANELS>(s, k, p.first, q, first, stages[0].tiles.x, true);
-        gm_ta_next<STAGES>(first, begin, end, stage, fetch);
+        gm_ta_pipeline_advance<STAGES>(first, begin, end, stage, fetch);
         const gm_ta_queries<PANELS> &at = stages[stage];
         const gm_u32 mask = gm_ta_queries_seen(x, at.begins, p.first, first);
         if (!gm_any(mask != 0))
@@ -271,7 +273,7 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
         gm_ta_scores<PANELS>(s, keys, at.tiles.x, x.scale);
         if constexpr (DK && !wide)
             gm_ta_dots<PANELS>(dp, values, at.tiles.y);
-        gm_ta_slopes(s, dp, at.known, mask, x.scale);
+        gm_ta_score_grads(s, dp, at.known, mask, x.scale);
         if (DV)
             gm_ta_product<OUT_PANELS>(acc_v, s, streamed ? at.tiles.x[0] : at.tiles.y[0], mask);
         if (DK)
@@ -284,16 +286,16 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
    several panels. blockIdx.x selects 128 keys. An odd `grid_y` computes dk and an even one dv, and
    grid_y / 2 is numbered as in gm_ta_grad_q. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_grad_apart(const gm_ta_args &x, const gm_u32 *ends,
-                                                        float *dk, float *dv, gm_u64 grid_y)
+static __device__ __forceinline__ void gm_ta_grad_kv_split(const gm_ta_args &x, const gm_u32 *ends,
+                                                           float *dk, float *dv, gm_u64 grid_y)
 {
     gm_ta_queries<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_queries<PANELS>>();
-    const gm_u64 plane = grid_y / 2 / gm_ta_groups<PANELS>(x.dims);
-    const gm_u32 panel = grid_y / 2 % gm_ta_groups<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
+    const gm_u64 plane = grid_y / 2 / gm_ta_blocks_per_head<PANELS>(x.dims);
+    const gm_u32 panel = grid_y / 2 % gm_ta_blocks_per_head<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
     if (grid_y % 2 != 0)
-        gm_ta_grad_of<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
+        gm_ta_grad_kv<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
     else
-        gm_ta_grad_of<PANELS, false, true>(x, ends, dk, dv, stages, plane, panel);
+        gm_ta_grad_kv<PANELS, false, true>(x, ends, dk, dv, stages, plane, panel);
 }
 
 /* GM_TA_GRADIENT declares a kernel, and GM_TA_GIVEN collects its parameters as gm_ta_args. A
@@ -332,21 +334,21 @@ GM_TA_GRADIENT(tensor_attention_grad_q_512, float *dq)
 /* Computes dk and dv together, for heads of one panel. The grid is (sets of 128 keys, B * H). */
 GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
 {
-    gm_ta_grad_of<1, true, true>(GM_TA_GIVEN, ends, dk, dv, gm_ta_stages<1, gm_ta_queries<1>>(),
+    gm_ta_grad_kv<1, true, true>(GM_TA_GIVEN, ends, dk, dv, gm_ta_stages<1, gm_ta_queries<1>>(),
                                  GM_GROUP(1), 0);
 }
 
 GM_TA_GRADIENT(tensor_attention_grad_kv_128, const gm_u32 *ends, float *dk, float *dv)
 {
-    gm_ta_grad_apart<2>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
+    gm_ta_grad_kv_split<2>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
 }
 
 GM_TA_GRADIENT(tensor_attention_grad_kv_256, const gm_u32 *ends, float *dk, float *dv)
 {
-    gm_ta_grad_apart<4>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
+    gm_ta_grad_kv_split<4>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
 }
 
 GM_TA_GRADIENT(tensor_attention_grad_kv_512, const gm_u32 *ends, float *dk, float *dv)
 {
-    gm_ta_grad_apart<8>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
+    gm_ta_grad_kv_split<8>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
 }

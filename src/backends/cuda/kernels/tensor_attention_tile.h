@@ -25,7 +25,7 @@
    - Accumulators restart at +0 at every multiple of 1,024 positions, and the sums of these segments
      are added in order in f32.
    - A masked term counts as 0 * 0. Zeroing its weight is enough unless the other factor is infinite
-     or NaN, for which gm_ta_mma_cut has a slow path. */
+     or NaN, for which gm_ta_mma_masked has a slow path. */
 #ifndef GM_CUDA_TENSOR_ATTENTION_TILE_H
 #define GM_CUDA_TENSOR_ATTENTION_TILE_H
 
@@ -49,24 +49,24 @@ template <gm_u32 PANELS>
 constexpr gm_u32 GM_TA_MADE = PANELS < GM_TA_WIDE ? PANELS : PANELS / GM_TA_WIDE;
 template <gm_u32 PANELS> constexpr bool GM_TA_STREAMED = PANELS > GM_TA_WIDE;
 
-static __device__ __forceinline__ bool gm_ta_has(gm_u32 mask, gm_u32 i)
+static __device__ __forceinline__ bool gm_ta_bit_is_set(gm_u32 mask, gm_u32 i)
 {
     return (mask >> i & 1) != 0;
 }
 
 /* Returns a pair of bf16 values, with +0 for each whose bit among the lowest two of `mask` is
    clear. */
-static __device__ __forceinline__ gm_u32 gm_ta_keep(gm_u32 pair, gm_u32 mask)
+static __device__ __forceinline__ gm_u32 gm_ta_pair_mask(gm_u32 pair, gm_u32 mask)
 {
-    return (gm_ta_has(mask, 0) ? pair & 0xffffu : 0) |
-           (gm_ta_has(mask, 1) ? pair & 0xffff0000u : 0);
+    return (gm_ta_bit_is_set(mask, 0) ? pair & 0xffffu : 0) |
+           (gm_ta_bit_is_set(mask, 1) ? pair & 0xffff0000u : 0);
 }
 
 /* Computes c += a . b for a partly masked step, whose eight bits are the lowest of `mask`. One mma
    suffices if b is finite. Otherwise 0 * infinity would leak a NaN through the mask, so each of the
    16 rows gets its own mma, with the terms that are hidden from it zeroed in b. */
-static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[4], gm_u32 b0,
-                                                     gm_u32 b1, gm_u32 mask)
+static __device__ __forceinline__ void gm_ta_mma_masked(float c[4], const gm_u32 a[4], gm_u32 b0,
+                                                        gm_u32 b1, gm_u32 mask)
 {
     /* Adding 1 to the exponent of an infinity or NaN carries into the sign bit. */
     const gm_u32 exponents = 0x7f807f80u, ones = 0x00800080u, signs = 0x80008000u;
@@ -83,8 +83,8 @@ static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[
                terms that this lane holds of b. */
             const gm_u32 row_mask = gm_lane_value(mask, 4 * row + gm_at_place()) >> 2 * half;
             float result[4] = {before[0], before[1], before[2], before[3]};
-            gm_mma(result, a, gm_ta_keep(b0, row_mask), gm_ta_keep(b1, row_mask >> 4));
-            if (row == gm_at_group()) {
+            gm_mma(result, a, gm_ta_pair_mask(b0, row_mask), gm_ta_pair_mask(b1, row_mask >> 4));
+            if (row == gm_at_quad()) {
                 c[2 * half] = result[2 * half];
                 c[2 * half + 1] = result[2 * half + 1];
             }
@@ -101,7 +101,7 @@ static __device__ __forceinline__ void gm_ta_product(float c[OUT_PANELS * GM_AT_
 {
     gm_u32 a[GM_AT_STEPS][4];
     gm_at_result_left(a, weights);
-    tiles += gm_at_below_first();
+    tiles += gm_at_column_major_offset();
     GM_UNROLL
     for (gm_u32 step = 0; step < GM_AT_STEPS; step++) {
         const gm_u32 step_mask = mask >> 8 * step & 0xffu;
@@ -114,8 +114,8 @@ static __device__ __forceinline__ void gm_ta_product(float c[OUT_PANELS * GM_AT_
             gm_u32 b[4];
             gm_matrices_turned(b, tile + 16 * step * GM_AT_PITCH + 4 * (j % GM_AT_COLUMNS));
             if (partial) {
-                gm_ta_mma_cut(c[j], a[step], b[0], b[1], step_mask);
-                gm_ta_mma_cut(c[j + 1], a[step], b[2], b[3], step_mask);
+                gm_ta_mma_masked(c[j], a[step], b[0], b[1], step_mask);
+                gm_ta_mma_masked(c[j + 1], a[step], b[2], b[3], step_mask);
             } else {
                 gm_mma(c[j], a[step], b[0], b[1]);
                 gm_mma(c[j + 1], a[step], b[2], b[3]);
@@ -195,7 +195,7 @@ static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const
 }
 
 /* Returns the number of thread blocks among which a head's output panels are divided. */
-template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_groups(gm_u32 dims)
+template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_blocks_per_head(gm_u32 dims)
 {
     enum { EACH = GM_TA_MADE<PANELS> * GM_AT_DIM };
     return PANELS < GM_TA_WIDE ? 1 : (dims + EACH - 1) / EACH;
@@ -204,8 +204,8 @@ template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_groups(g
 /* ---- masks ---- */
 
 /* Returns the first key that a query sees, or T for a query past the end, which sees none. */
-static __device__ __forceinline__ gm_u32 gm_ta_begin(const gm_ta_args &x, gm_u64 batch,
-                                                     gm_u32 query)
+static __device__ __forceinline__ gm_u32 gm_ta_first_key(const gm_ta_args &x, gm_u64 batch,
+                                                         gm_u32 query)
 {
     if (query >= x.t_count)
         return x.t_count;
@@ -233,14 +233,14 @@ struct gm_ta_sight {
 
 /* Finds the visible keys. Every warp scans all 128 queries, whose first keys need not ascend, so
    the warps agree on the loop's bounds without a barrier. */
-static __device__ __forceinline__ gm_ta_sight gm_ta_sight_of(const gm_ta_args &x,
-                                                             const gm_ta_plane &p)
+static __device__ __forceinline__ gm_ta_sight gm_ta_visible_keys(const gm_ta_args &x,
+                                                                 const gm_ta_plane &p)
 {
     gm_ta_sight s;
     gm_u32 least = p.first;
     GM_UNROLL
     for (gm_u32 row = 0; row < GM_AT_ROWS; row += 32) {
-        const gm_u32 begin = gm_ta_begin(x, p.batch, p.first + row + threadIdx.x % 32);
+        const gm_u32 begin = gm_ta_first_key(x, p.batch, p.first + row + threadIdx.x % 32);
         least = begin < least ? begin : least;
     }
     s.begin = gm_ta_warp_min(least) / GM_AT_TILE * GM_AT_TILE;
@@ -248,7 +248,7 @@ static __device__ __forceinline__ gm_ta_sight gm_ta_sight_of(const gm_ta_args &x
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
-        s.begins[half] = gm_ta_begin(x, p.batch, query);
+        s.begins[half] = gm_ta_first_key(x, p.batch, query);
         s.counts[half] = gm_at_end(x.t_count, query, x.causal) - s.begins[half];
     }
     return s;
@@ -330,9 +330,8 @@ template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *g
 /* Loads one panel of the warp's 16 rows straight from global memory, as A fragments. The thread
    block's rows begin at `first`. Rows past the end read row 0, and their results are never
    stored. */
-static __device__ __forceinline__ void gm_ta_left_panel(gm_u32 a[GM_AT_STEPS][4],
-                                                        const gm_ta_head<const gm_half> &x,
-                                                        gm_u32 panel, gm_u32 first)
+static __device__ __forceinline__ void gm_ta_panel_fragments_load(
+    gm_u32 a[GM_AT_STEPS][4], const gm_ta_head<const gm_half> &x, gm_u32 panel, gm_u32 first)
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
@@ -349,20 +348,22 @@ static __device__ __forceinline__ void gm_ta_left_panel(gm_u32 a[GM_AT_STEPS][4]
 
 /* Loads all panels of the warp's rows as A fragments, or nothing for a streamed head. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_left(gm_u32 a[PANELS][GM_AT_STEPS][4],
-                                                  const gm_ta_head<const gm_half> &x, gm_u32 first)
+static __device__ __forceinline__ void gm_ta_fragments_load(gm_u32 a[PANELS][GM_AT_STEPS][4],
+                                                            const gm_ta_head<const gm_half> &x,
+                                                            gm_u32 first)
 {
     GM_UNROLL
     for (gm_u32 panel = 0; !GM_TA_STREAMED<PANELS> && panel < PANELS; panel++)
-        gm_ta_left_panel(a[panel], x, panel, first);
+        gm_ta_panel_fragments_load(a[panel], x, panel, first);
 }
 
 /* Advances the pipeline over [begin, end), so that `stage` holds the tile at `first` on return.
    With double buffering it also starts to load the next tile into the other stage. All threads must
    call this, even if their warp skips the tile. */
 template <gm_u32 STAGES, class FETCH>
-static __device__ __forceinline__ void gm_ta_next(gm_u32 first, gm_u32 begin, gm_u32 end,
-                                                  gm_u32 stage, const FETCH &fetch)
+static __device__ __forceinline__ void gm_ta_pipeline_advance(gm_u32 first, gm_u32 begin,
+                                                              gm_u32 end, gm_u32 stage,
+                                                              const FETCH &fetch)
 {
     /* A single buffer can be refilled only after all warps have finished reading it. */
     if (STAGES == 1)
@@ -390,8 +391,8 @@ static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
 /* Computes c = left . right^T where neither operand can stay on chip, for the thread block's rows
    of `left` from `own_first` on and 64 rows of `right` from `first` on. `left` is reloaded from
    global memory. `right` overwrites `tiles` four panels at a time, so this call must precede
-   gm_ta_next. All threads must call it, and a warp for which c is not `wanted` only helps to
-   load. */
+   gm_ta_pipeline_advance. All threads must call it, and a warp for which c is not `wanted` only
+   helps to load. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_wide_dots(
     float c[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 own_first,
@@ -408,7 +409,7 @@ static __device__ __forceinline__ void gm_ta_wide_dots(
         _Pragma("unroll 1") for (gm_u32 panel = 0; wanted && panel < GM_TA_WIDE; panel++)
         {
             gm_u32 a[GM_AT_STEPS][4];
-            gm_ta_left_panel(a, left, done + panel, own_first);
+            gm_ta_panel_fragments_load(a, left, done + panel, own_first);
             gm_at_product(c, a, tiles[panel]);
         }
     }

@@ -34,7 +34,8 @@ GM_FN void gm_kv_fetch(gm_kv_tile tile, const gm_cached_group &group, const unsi
     GM_UNROLL
     for (gm_u32 i = 0; i < GM_KV_STEPS; i++) {
         const gm_u32 row = 16 * i + threadIdx.x / 8;
-        const bool valid = dim + 8 * vector < head_dim && gm_cached_sees(&group, key + row, 1);
+        const bool valid =
+            dim + 8 * vector < head_dim && gm_cached_attends_to(&group, key + row, 1);
         gm_copy_16(&tile[row][4 * vector],
                    valid ? from + gm_cached_key_at(&group, key + row) + dim + 8 * vector : from,
                    valid);
@@ -44,8 +45,9 @@ GM_FN void gm_kv_fetch(gm_kv_tile tile, const gm_cached_group &group, const unsi
 /* Loads 64 terms from `first` on of the group's queries or weights, and rounds them to bf16 as B
    fragments. Each head has a row of `pitch` floats. Terms outside [begin, end), and heads that the
    group lacks, become zeros. */
-GM_FN void gm_kv_heads(gm_u32 b[2 * GM_KV_STEPS], const gm_cached_group &group, const float *rows,
-                       gm_u64 pitch, gm_u32 first, gm_u32 begin, gm_u32 end)
+GM_FN void gm_kv_fragments_load(gm_u32 b[2 * GM_KV_STEPS], const gm_cached_group &group,
+                                const float *rows, gm_u64 pitch, gm_u32 first, gm_u32 begin,
+                                gm_u32 end)
 {
     const gm_u32 head = threadIdx.x % 32 / 4, count = head < group.head_count ? end - begin : 0;
     const gm_u64 row = (group.query + head) * pitch;
@@ -84,12 +86,12 @@ void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
     const gm_u32 first = blockIdx.x * GM_CACHED_TILE;
     const gm_u32 warp = threadIdx.x / 32, lane = threadIdx.x % 32;
     float acc[4] = {};
-    if (!gm_cached_sees(&group, first, GM_CACHED_TILE))
+    if (!gm_cached_attends_to(&group, first, GM_CACHED_TILE))
         return;
     gm_kv_fetch(tiles[0], group, k, first, 0, head_dim);
     for (gm_u32 dim = 0, stage = 0; dim < head_dim; dim += GM_CACHED_TILE, stage ^= 1) {
         gm_u32 a[4], b[2 * GM_KV_STEPS];
-        gm_kv_heads(b, group, q, head_dim, dim, 0, head_dim);
+        gm_kv_fragments_load(b, group, q, head_dim, dim, 0, head_dim);
         gm_copies_await();
         __syncthreads();
         if (dim + GM_CACHED_TILE < head_dim)
@@ -103,7 +105,7 @@ void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++) {
         const gm_u32 key = first + gm_kv_row(i);
-        if (gm_kv_head(i) < group.head_count && gm_cached_sees(&group, key, 1))
+        if (gm_kv_head(i) < group.head_count && gm_cached_attends_to(&group, key, 1))
             scores[(group.query + gm_kv_head(i)) * keys + key] = (0.0f + acc[i]) * scale;
     }
 }
@@ -127,7 +129,7 @@ void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o
         gm_kv_fetch(tiles[0], group, v, begin, dim, head_dim);
     for (gm_u32 first = begin, stage = 0; first < end; first += GM_CACHED_TILE, stage ^= 1) {
         gm_u32 a[4], b[2 * GM_KV_STEPS];
-        gm_kv_heads(b, group, weights, keys, first, group.span.first, end);
+        gm_kv_fragments_load(b, group, weights, keys, first, group.span.first, end);
         gm_copies_await();
         __syncthreads();
         if (first + GM_CACHED_TILE < end)
@@ -151,6 +153,6 @@ void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o
         const gm_u64 query = group.query + gm_kv_head(i);
         if (gm_kv_head(i) < group.head_count && dim + gm_kv_row(i) < head_dim)
             o[query * head_dim + dim + gm_kv_row(i)] =
-                gm_cached_result(&group, total[i] + acc[i], sums[query]);
+                gm_cached_normalize(&group, total[i] + acc[i], sums[query]);
     }
 }

@@ -19,8 +19,9 @@
    consecutive values in v, which is overwritten. All lanes of the warp must call this, even those
    whose row is out of bounds. */
 template <gm_u32 COUNT>
-static __device__ __forceinline__ void gm_ti_lay(gm_u32 *y, gm_u64 rows, gm_u32 cols, gm_u64 row,
-                                                 gm_u32 block, float v[COUNT])
+static __device__ __forceinline__ void gm_ti_block_quantize(gm_u32 *y, gm_u64 rows, gm_u32 cols,
+                                                            gm_u64 row, gm_u32 block,
+                                                            float v[COUNT])
 {
     constexpr gm_u32 LANES = GM_INT8_BLOCK / COUNT;
     const gm_u32 lane = threadIdx.x % 32, first = lane % LANES * COUNT;
@@ -28,7 +29,7 @@ static __device__ __forceinline__ void gm_ti_lay(gm_u32 *y, gm_u64 rows, gm_u32 
     gm_i32 absmax = 0;
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++)
-        v[j] = gm_int8_signed(v[j], first + j);
+        v[j] = gm_int8_sign_flip(v[j], first + j);
     gm_int8_transform(v, COUNT, 1);
     GM_UNROLL
     for (gm_u32 distance = 1; distance < LANES; distance *= 2) {
@@ -40,16 +41,18 @@ static __device__ __forceinline__ void gm_ti_lay(gm_u32 *y, gm_u64 rows, gm_u32 
     }
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++)
-        absmax = gm_int8_top(absmax, v[j]);
+        absmax = gm_int8_max_magnitude(absmax, v[j]);
     GM_UNROLL
     for (gm_u32 distance = 1; distance < LANES; distance *= 2)
-        absmax = gm_int8_top(absmax, gm_bits_f32(gm_lane_value((gm_u32)absmax, lane ^ distance)));
+        absmax = gm_int8_max_magnitude(absmax,
+                                       gm_bits_f32(gm_lane_value((gm_u32)absmax, lane ^ distance)));
     if (row >= rows)
         return;
-    const float factor = gm_int8_factor(absmax);
+    const float factor = gm_int8_quantize_factor(absmax);
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j += 4)
-        y[(row * blocks + block) * GM_INT8_WORDS + (first + j) / 4] = gm_int8_word(v + j, factor);
+        y[(row * blocks + block) * GM_INT8_WORDS + (first + j) / 4] =
+            gm_int8_quantize_four(v + j, factor);
     if (first == 0)
         y[gm_int8_scales_at(rows, blocks, block) + row] = gm_f32_bits(gm_int8_scale(absmax));
 }

@@ -40,7 +40,7 @@ void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 colu
     /* The image coordinates of the 32 columns, and then of the 64 terms, are computed only once. */
     __shared__ struct gm_conv_place places[32 + 64];
     __shared__ gm_te_block staging;
-    const gm_u32 words = gm_te_words(term_count), k_tiles = (words + 31) / 32;
+    const gm_u32 words = gm_te_row_words(term_count), k_tiles = (words + 31) / 32;
     const gm_u32 column = blockIdx.x / k_tiles * 32, term = blockIdx.x % k_tiles * 64;
     /* Consecutive threads follow the image's rows: along k for grad_w, and otherwise along n. */
     const bool k_major = (flags & GM_CONV_GRAD_W) != 0;
@@ -64,7 +64,7 @@ void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 colu
         staging[k][d] = gm_conv_meet(&c, t, n) ? image[t.offset + n.offset] : 0.0f;
     }
     __syncthreads();
-    gm_te_lay(y, staging, column, column_count, term / 2, words);
+    gm_te_tile_pack(y, staging, column, column_count, term / 2, words);
 }
 
 /* Recomputes each row of y whose row of a holds an infinity or NaN after rounding to bf16. A thread

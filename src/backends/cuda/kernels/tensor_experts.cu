@@ -23,8 +23,9 @@
 /* Ends a segment of K: adds a warp's 16 x 32 accumulators to the running total in y, or to +0 for
    the `first` segment, and clears them. `rows` gives each row's index in y, or m for an unused
    row. */
-static __device__ __forceinline__ void gm_tx_close(float acc[4][4], float *y, gm_u32 m, gm_u32 n,
-                                                   const gm_u32 *rows, gm_u32 col, bool first)
+static __device__ __forceinline__ void gm_tx_segment_end(float acc[4][4], float *y, gm_u32 m,
+                                                         gm_u32 n, const gm_u32 *rows, gm_u32 col,
+                                                         bool first)
 {
     GM_UNROLL
     for (gm_u32 e = 0; e < 16; e++) {
@@ -62,7 +63,7 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GR
     if (tile.count == 0)
         return;
     y += experts == 0 ? (gm_u64)slot * m * n : 0;
-    gm_ex_begin(GM_EX_GIVEN, &tile, rows, nf4);
+    gm_ex_tile_setup(GM_EX_GIVEN, &tile, rows, nf4);
     auto read = [&](gm_u32 term) {
         GM_UNROLL
         for (gm_u32 which = 0; which < 2; which++) {
@@ -79,8 +80,8 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GR
         GM_UNROLL
         for (gm_u32 which = 0; which < 2; which++) {
             const struct gm_ex_piece p = gm_ex_piece(which, 0), q = gm_ex_piece(which, 1);
-            const gm_u32 plain_at = gm_te_at(p.line, p.term / 8);
-            const gm_u32 trans_at = gm_te_turned_at<32>(q.term, q.line / 8);
+            const gm_u32 plain_at = gm_te_stage_offset(p.line, p.term / 8);
+            const gm_u32 trans_at = gm_te_transposed_offset<32>(q.term, q.line / 8);
             *reinterpret_cast<gm_half8 *>(to_left + plain_at) = left[which];
             *reinterpret_cast<gm_half8 *>(to_right + (turned ? trans_at : plain_at)) = right[which];
         }
@@ -91,15 +92,15 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts(const float *a, GM_EX_PARAMS GM_GR
         if (row >= tile.count)
             continue;
         if (turned)
-            gm_te_compute<32, false, true>(acc, to_left, row, to_right, col);
+            gm_te_stage_multiply<32, false, true>(acc, to_left, row, to_right, col);
         else
-            gm_te_compute<32, false, false>(acc, to_left, row, to_right, col);
+            gm_te_stage_multiply<32, false, false>(acc, to_left, row, to_right, col);
         if ((term + 32) % GM_DOT_SEGMENT != 0 && term + 32 < end)
             continue;
         GM_UNROLL
         for (gm_u32 i = 0; i < 2; i++)
-            gm_tx_close(acc[i], y, m, n, rows + row + 16 * i, col_first + col,
-                        term - begin < GM_DOT_SEGMENT);
+            gm_tx_segment_end(acc[i], y, m, n, rows + row + 16 * i, col_first + col,
+                              term - begin < GM_DOT_SEGMENT);
     }
 }
 
@@ -116,12 +117,12 @@ GM_GROUP_KERNEL(128) void gm_k_tensor_experts_int8(const gm_u32 *a, GM_EX_PARAMS
     float acc[4][4] = {};
     if (tile.count == 0)
         return;
-    gm_ex_begin(GM_EX_GIVEN, &tile, stage.rows, stage.nf4);
+    gm_ex_tile_setup(GM_EX_GIVEN, &tile, stage.rows, stage.nf4);
     for (gm_u32 k_block = 0; k_block * GM_INT8_BLOCK < terms; k_block++) {
         gm_ti_columns columns;
         gm_ex_block_fetch(&stage, a, GM_EX_GIVEN, &tile, col_first, k_block);
         gm_ti_columns_read(columns, stage.b, 0, stage.b_scales[lane]);
-        gm_ti_compute(acc, stage.a, row, stage.a_scales[row / 32 * 32 + lane], columns);
+        gm_ti_block_multiply(acc, stage.a, row, stage.a_scales[row / 32 * 32 + lane], columns);
     }
-    gm_tx_close(acc, y, m, n, stage.rows + row, col_first, true);
+    gm_tx_segment_end(acc, y, m, n, stage.rows + row, col_first, true);
 }

@@ -54,10 +54,9 @@ template <gm_u32 WARP_TILE> struct gm_ti_stages {
 /* Accumulates one K block, and prefetches the next. The block's copy to shared memory must have
    started. */
 template <gm_u32 WARP_TILE>
-static __device__ __forceinline__ void gm_ti_block(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
-                                                   gm_ti_stages<WARP_TILE> &stages,
-                                                   const gm_te_operand &a, const gm_te_operand &b,
-                                                   gm_u32 block)
+static __device__ __forceinline__ void gm_ti_block_accumulate(
+    float acc[WARP_TILE / 16][WARP_TILE / 8][4], gm_ti_stages<WARP_TILE> &stages,
+    const gm_te_operand &a, const gm_te_operand &b, gm_u32 block)
 {
     const gm_u32 row = threadIdx.x / 64 * WARP_TILE, col = threadIdx.x / 32 % 2 * WARP_TILE;
     const bool more = (block + 1) * GM_INT8_WORDS < a.words;
@@ -83,8 +82,8 @@ static __device__ __forceinline__ void gm_ti_block(float acc[WARP_TILE / 16][WAR
         }
         GM_UNROLL
         for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
-            gm_ti_compute(acc[i] + 4 * part, stages.a[block % 2], row + 16 * i, a_scales[i / 2],
-                          columns);
+            gm_ti_block_multiply(acc[i] + 4 * part, stages.a[block % 2], row + 16 * i,
+                                 a_scales[i / 2], columns);
     }
 }
 
@@ -111,12 +110,13 @@ template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(
     gm_ti_fetch<WARP_TILE>(stages.b, right, 0);
     for (gm_u32 block = 0; block < blocks; block++) {
         if (block > 0 && block % GM_DOT_SEGMENT == 0)
-            gm_te_close<WARP_TILE>(acc, tile.out, gm_late(place.row + threadIdx.x / 64 * WARP_TILE),
-                                   gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE),
-                                   block == GM_DOT_SEGMENT);
-        gm_ti_block<WARP_TILE>(acc, stages, left, right, block);
+            gm_te_segment_end<WARP_TILE>(
+                acc, tile.out, gm_late(place.row + threadIdx.x / 64 * WARP_TILE),
+                gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE),
+                block == GM_DOT_SEGMENT);
+        gm_ti_block_accumulate<WARP_TILE>(acc, stages, left, right, block);
     }
-    gm_te_end<WARP_TILE, sizeof stages>(acc, tile, blocks <= GM_DOT_SEGMENT, stages.a[0]);
+    gm_te_epilogue<WARP_TILE, sizeof stages>(acc, tile, blocks <= GM_DOT_SEGMENT, stages.a[0]);
 }
 
 /* Computes output tiles of 128 x 128, and can hash them for the result's Merkle tree. */

@@ -31,7 +31,7 @@ struct gm_tm_place {
 static __device__ __forceinline__ gm_tm_place gm_tm_place_of(gm_u32 cols)
 {
     const gm_u64 vector = (gm_u64)blockIdx.x * 256 + threadIdx.x;
-    const gm_u32 row_vectors = gm_te_words(cols) / 2;
+    const gm_u32 row_vectors = gm_te_row_words(cols) / 2;
     /* A 64-bit division is slow, so indices that fit in 32 bits avoid it. */
     const gm_u64 row = vector >> 32 == 0 ? (gm_u32)vector / row_vectors : vector / row_vectors;
     return {row, (gm_u32)(vector - row * row_vectors) * 4, cols};
@@ -68,7 +68,8 @@ static __device__ __forceinline__ void gm_tm_write(float *row, const float v[4],
 }
 
 /* Stores the thread's four elements in a row of a bf16 operand. Padding becomes +0, in v too. */
-static __device__ __forceinline__ void gm_tm_lay(gm_half4 *row, float v[4], const gm_tm_place &at)
+static __device__ __forceinline__ void gm_tm_bf16_write(gm_half4 *row, float v[4],
+                                                        const gm_tm_place &at)
 {
     GM_UNROLL
     for (gm_u32 j = 0; j < 4; j++)
@@ -170,7 +171,7 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
     if (y != nullptr)
         gm_tm_write(y + at.row * y_cols + y_first, v, at);
     if (operand != nullptr)
-        gm_tm_lay(operand + at.row * (gm_te_words(y_cols) / 2) + y_first / 4, v, at);
+        gm_tm_bf16_write(operand + at.row * (gm_te_row_words(y_cols) / 2) + y_first / 4, v, at);
 }
 
 /* Runs the stages on 1,024 consecutive elements of the padded result in each thread block. */
@@ -195,7 +196,7 @@ void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
         return;
     operand = nullptr;
     gm_tm_run(v, at, GM_TM_GIVEN);
-    gm_ti_lay<4>(codes, rows, cols, at.row, at.col / GM_INT8_BLOCK, v);
+    gm_ti_block_quantize<4>(codes, rows, cols, at.row, at.col / GM_INT8_BLOCK, v);
 }
 
 /* Runs the stages and also sums the result's columns, as a bias gradient needs. `part`
@@ -247,7 +248,7 @@ void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
 
    With CODES the operand is int8, and `cols` must be a multiple of 128. Eight adjacent threads then
    quantize each row of their chunks together. */
-template <bool CODES> static __device__ __forceinline__ void gm_tm_hashed(GM_TM_HASHED)
+template <bool CODES> static __device__ __forceinline__ void gm_tm_run_and_hash(GM_TM_HASHED)
 {
     __shared__ gm_u32 tree[GM_NODE_WORDS * GM_HASH_ITEMS];
     const gm_u32 across = cols / 16, y_cols = cols, y_first = 0;
@@ -279,8 +280,8 @@ template <bool CODES> static __device__ __forceinline__ void gm_tm_hashed(GM_TM_
                 GM_UNROLL
                 for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
                     v[j] = gm_bits_f32(m[j]);
-                gm_ti_lay<GM_BLOCK_WORDS>(codes, rows, cols, row + vector / 4, col / GM_INT8_BLOCK,
-                                          v);
+                gm_ti_block_quantize<GM_BLOCK_WORDS>(codes, rows, cols, row + vector / 4,
+                                                     col / GM_INT8_BLOCK, v);
             }
             gm_chunk_take(cv, m, chunk, vector / 4, 0);
         }
@@ -293,11 +294,11 @@ template <bool CODES> static __device__ __forceinline__ void gm_tm_hashed(GM_TM_
 GM_GROUP_KERNEL(256) void gm_k_tensor_map_hashes(GM_TM_HASHED GM_GROUP_PARAMS)
 {
     (void)gm_row_first;
-    gm_tm_hashed<false>(GM_TM_HASHED_GIVEN);
+    gm_tm_run_and_hash<false>(GM_TM_HASHED_GIVEN);
 }
 
 GM_GROUP_KERNEL(256) void gm_k_tensor_map_hashes_codes(GM_TM_HASHED GM_GROUP_PARAMS)
 {
     (void)gm_row_first;
-    gm_tm_hashed<true>(GM_TM_HASHED_GIVEN);
+    gm_tm_run_and_hash<true>(GM_TM_HASHED_GIVEN);
 }

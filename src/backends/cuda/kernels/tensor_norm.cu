@@ -24,7 +24,7 @@ static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
                                                    gm_half *__restrict__ operand, gm_u64,
                                                    gm_u64 row, gm_u32 n, const ELEMENT &element)
 {
-    const gm_u32 padded = 2 * gm_te_words(n);
+    const gm_u32 padded = 2 * gm_te_row_words(n);
     for (gm_u32 i = threadIdx.x % 32; i < padded; i += 32) {
         const float v = i < n ? element(i) : 0.0f;
         if (y != nullptr && i < n)
@@ -50,7 +50,7 @@ static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
             if (y != nullptr && i < n)
                 y[row * n + i] = v[j];
         }
-        gm_ti_lay<4>(codes, rows, n, row, block, v);
+        gm_ti_block_quantize<4>(codes, rows, n, row, block, v);
     }
 }
 

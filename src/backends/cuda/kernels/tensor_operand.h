@@ -16,7 +16,7 @@
 enum { GM_TE_WORDS = 16 };
 
 /* Returns the number of words in a padded row of k_count elements. */
-static __device__ __forceinline__ gm_u32 gm_te_words(gm_u32 k_count)
+static __device__ __forceinline__ gm_u32 gm_te_row_words(gm_u32 k_count)
 {
     return (k_count + 31) / 32 * GM_TE_WORDS;
 }
@@ -27,8 +27,9 @@ typedef float gm_te_block[64][33];
 
 /* Rounds a staged tile to bf16, and stores it at (`row`, `word`) of the operand y
    (row_count, words). All 256 threads of the block must call this, after a barrier. */
-static __device__ __forceinline__ void gm_te_lay(gm_u32 *y, const gm_te_block &staging, gm_u32 row,
-                                                 gm_u32 row_count, gm_u32 word, gm_u32 words)
+static __device__ __forceinline__ void gm_te_tile_pack(gm_u32 *y, const gm_te_block &staging,
+                                                       gm_u32 row, gm_u32 row_count, gm_u32 word,
+                                                       gm_u32 words)
 {
     GM_UNROLL
     for (gm_u32 at = threadIdx.x; at < 1024; at += 256) {

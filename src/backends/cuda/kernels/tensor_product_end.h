@@ -20,13 +20,13 @@
 /* Ends a segment of K other than the last: adds the accumulators to the running total in y, and
    clears them. The warp's tile begins at (`row`, `col`), and the `first` segment overwrites y. */
 template <gm_u32 WARP_TILE>
-static __device__ __forceinline__ void gm_te_close(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
-                                                   const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                   bool first)
+static __device__ __forceinline__ void gm_te_segment_end(
+    float acc[WARP_TILE / 16][WARP_TILE / 8][4], const gm_te_out &y, gm_u32 row, gm_u32 col,
+    bool first)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < WARP_TILE / 16; i++) {
-        gm_te_put<WARP_TILE / 8>(y, row + 16 * i, col, acc[i], first, false);
+        gm_te_total_store<WARP_TILE / 8>(y, row + 16 * i, col, acc[i], first, false);
         GM_UNROLL
         for (gm_u32 j = 0; j < WARP_TILE / 2; j++)
             acc[i][j / 4][j % 4] = 0.0f;
@@ -110,15 +110,15 @@ static __device__ __forceinline__ void gm_te_hash(gm_u32 *smem, const float sum[
    `smem` may be overwritten. gm_late keeps the compiler from computing the addresses early, when
    they would occupy registers during the main loop or the hashing. */
 template <gm_u32 WARP_TILE, gm_u32 SMEM_BYTES>
-static __device__ __forceinline__ void gm_te_end(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
-                                                 const gm_te_tile &tile, bool one_segment,
-                                                 gm_u32 *smem)
+static __device__ __forceinline__ void gm_te_epilogue(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
+                                                      const gm_te_tile &tile, bool one_segment,
+                                                      gm_u32 *smem)
 {
     const gm_u32 row = gm_late(tile.left.first + threadIdx.x / 64 * WARP_TILE);
     const gm_u32 col = gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE);
     GM_UNROLL
     for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
-        gm_te_total<WARP_TILE / 8>(tile.out, row + 16 * i, col, acc[i], one_segment, true);
+        gm_te_total_add<WARP_TILE / 8>(tile.out, row + 16 * i, col, acc[i], one_segment, true);
     if constexpr (2 * WARP_TILE == 16 * GM_TE_CHUNKS) {
         static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= SMEM_BYTES);
         if (tile.out.hashes != nullptr)

@@ -89,7 +89,7 @@ static __device__ __forceinline__ gm_te_operand gm_te_operand_of(const gm_u32 *x
                                                                  gm_u32 first, gm_u32 count,
                                                                  gm_u32 terms, bool transposed)
 {
-    const gm_u32 words = gm_te_words(transposed ? count : terms);
+    const gm_u32 words = gm_te_row_words(transposed ? count : terms);
     return {x + matrix * (transposed ? terms : count) * words, words, first, count, terms};
 }
 
@@ -150,8 +150,9 @@ static __device__ __forceinline__ void gm_te_pair_put(const gm_te_out &y, gm_u32
 /* Adds to a strip the matching elements of x, which has the shape of y. `row` and `col` locate the
    lane's first element. Unless `valid` is set, the function reads nothing and adds +0. */
 template <gm_u32 COUNT>
-static __device__ __forceinline__ void gm_te_add(const gm_te_out &y, const float *x, gm_u32 row,
-                                                 gm_u32 col, float sum[COUNT][4], bool valid)
+static __device__ __forceinline__ void gm_te_strip_add(const gm_te_out &y, const float *x,
+                                                       gm_u32 row, gm_u32 col, float sum[COUNT][4],
+                                                       bool valid)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * COUNT; i++) {
@@ -164,12 +165,12 @@ static __device__ __forceinline__ void gm_te_add(const gm_te_out &y, const float
 /* Adds the running total in y to the strip at (`row`, `col`), and after the `last` segment the bias
    too. The `first` segment is added to +0 instead, which turns a sum of -0 into +0. */
 template <gm_u32 COUNT>
-static __device__ __forceinline__ void gm_te_total(const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                   float sum[COUNT][4], bool first, bool last)
+static __device__ __forceinline__ void gm_te_total_add(const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                       float sum[COUNT][4], bool first, bool last)
 {
     row += threadIdx.x % 32 / 4;
     col += threadIdx.x % 4 * 2;
-    gm_te_add<COUNT>(y, y.at, row, col, sum, !first);
+    gm_te_strip_add<COUNT>(y, y.at, row, col, sum, !first);
     if (last && y.has_bias) {
         GM_UNROLL
         for (gm_u32 i = 0; i < 2 * COUNT; i++) {
@@ -190,7 +191,7 @@ static __device__ __forceinline__ void gm_te_store(const gm_te_out &y, gm_u32 ro
     row += threadIdx.x % 32 / 4;
     col += threadIdx.x % 4 * 2;
     if (last && y.addend != nullptr)
-        gm_te_add<COUNT>(y, y.addend, row, col, sum, true);
+        gm_te_strip_add<COUNT>(y, y.addend, row, col, sum, true);
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++) {
         gm_te_pair_put(y, row, col + 8 * j, sum[j], last);
@@ -201,10 +202,10 @@ static __device__ __forceinline__ void gm_te_store(const gm_te_out &y, gm_u32 ro
 /* Adds the running total to a warp's strip of accumulators and stores the result, for callers that
    do not hash it in between. */
 template <gm_u32 COUNT>
-static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                 float sum[COUNT][4], bool first, bool last)
+static __device__ __forceinline__ void gm_te_total_store(const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                         float sum[COUNT][4], bool first, bool last)
 {
-    gm_te_total<COUNT>(y, row, col, sum, first, last);
+    gm_te_total_add<COUNT>(y, row, col, sum, first, last);
     gm_te_store<COUNT>(y, row, col, sum, last);
 }
 

@@ -22,7 +22,7 @@
 
 /* Returns the swizzled offset of one of a row's four vectors. Neither the eight rows of an ldmatrix
    nor the writes of eight consecutive threads share a bank. */
-static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 vector)
+static __device__ __forceinline__ gm_u32 gm_te_stage_offset(gm_u32 row, gm_u32 vector)
 {
     return row * GM_TE_WORDS + (vector ^ (row / 2 % 4)) * 4;
 }
@@ -30,7 +30,7 @@ static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 vector)
 /* Returns the swizzled offset of a vector in a transposed operand's stage, which has a row of
    WARP_TILE words for each term. */
 template <gm_u32 WARP_TILE>
-static __device__ __forceinline__ gm_u32 gm_te_turned_at(gm_u32 term, gm_u32 vector)
+static __device__ __forceinline__ gm_u32 gm_te_transposed_offset(gm_u32 term, gm_u32 vector)
 {
     return term * WARP_TILE + (vector ^ (term % 8)) * 4;
 }
@@ -38,21 +38,22 @@ static __device__ __forceinline__ gm_u32 gm_te_turned_at(gm_u32 term, gm_u32 vec
 /* Loads four 8 x 8 matrices from a stage, with ldmatrix.trans if the operand is transposed. Lanes
    8 * i to 8 * i + 7 pass the `row` and `term` at which matrix i begins. */
 template <gm_u32 WARP_TILE, bool TRANS>
-static __device__ __forceinline__ void gm_te_matrices(gm_u32 x[4], const gm_u32 *stage, gm_u32 row,
-                                                      gm_u32 term)
+static __device__ __forceinline__ void gm_te_fragments_load(gm_u32 x[4], const gm_u32 *stage,
+                                                            gm_u32 row, gm_u32 term)
 {
     if constexpr (TRANS)
-        gm_matrices_turned(x, stage + gm_te_turned_at<WARP_TILE>(term + threadIdx.x % 8, row / 8));
+        gm_matrices_turned(
+            x, stage + gm_te_transposed_offset<WARP_TILE>(term + threadIdx.x % 8, row / 8));
     else
-        gm_matrices(x, stage + gm_te_at(row + threadIdx.x % 8, term / 8));
+        gm_matrices(x, stage + gm_te_stage_offset(row + threadIdx.x % 8, term / 8));
 }
 
 /* Computes acc += a . b^T over one stage, for WARP_TILE rows of a from `row` on and as many rows of
    b from `col` on. The 16 x 8 fragment acc[i][j] lies at (16 * i, 8 * j) of the warp's tile. */
 template <gm_u32 WARP_TILE, bool TRANS_A, bool TRANS_B>
-static __device__ __forceinline__ void gm_te_compute(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
-                                                     const gm_u32 *a, gm_u32 row, const gm_u32 *b,
-                                                     gm_u32 col)
+static __device__ __forceinline__ void gm_te_stage_multiply(
+    float acc[WARP_TILE / 16][WARP_TILE / 8][4], const gm_u32 *a, gm_u32 row, const gm_u32 *b,
+    gm_u32 col)
 {
     const gm_u32 odd = threadIdx.x / 8 % 2 * 8, upper = threadIdx.x / 16 % 2 * 8;
     GM_UNROLL
@@ -60,11 +61,11 @@ static __device__ __forceinline__ void gm_te_compute(float acc[WARP_TILE / 16][W
         gm_u32 left[WARP_TILE / 16][4];
         GM_UNROLL
         for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
-            gm_te_matrices<WARP_TILE, TRANS_A>(left[i], a, row + 16 * i + odd, term + upper);
+            gm_te_fragments_load<WARP_TILE, TRANS_A>(left[i], a, row + 16 * i + odd, term + upper);
         GM_UNROLL
         for (gm_u32 j = 0; j < WARP_TILE / 16; j++) {
             gm_u32 right[4];
-            gm_te_matrices<WARP_TILE, TRANS_B>(right, b, col + 16 * j + upper, term + odd);
+            gm_te_fragments_load<WARP_TILE, TRANS_B>(right, b, col + 16 * j + upper, term + odd);
             GM_UNROLL
             for (gm_u32 i = 0; i < WARP_TILE / 16; i++) {
                 gm_mma(acc[i][2 * j], left[i], right[0], right[1]);
@@ -105,9 +106,9 @@ static __device__ __forceinline__ void gm_ti_columns_read(gm_ti_columns &to, con
    The integer sums start at the bit pattern of 1.5 * 2^23 (GM_INT8_ROUNDER), and move by less than
    2^21. Subtracting that number as a float therefore converts them exactly, and avoids the slower
    conversion instruction. */
-static __device__ __forceinline__ void gm_ti_compute(float acc[4][4], const gm_u32 *stage,
-                                                     gm_u32 row, float lane_scale,
-                                                     const gm_ti_columns &b)
+static __device__ __forceinline__ void gm_ti_block_multiply(float acc[4][4], const gm_u32 *stage,
+                                                            gm_u32 row, float lane_scale,
+                                                            const gm_ti_columns &b)
 {
     gm_u32 sums[4][4];
     GM_UNROLL

@@ -36,8 +36,8 @@ static __device__ __forceinline__ void gm_tt_fetch(float stage[GM_TT_TERMS][GM_T
 
 /* Adds the outer product of one term to the thread's accumulators, which cover 8 rows by 16
    columns. */
-static __device__ __forceinline__ void gm_tt_term(float acc[4][8][4], const float *rows,
-                                                  const float *cols)
+static __device__ __forceinline__ void gm_tt_outer_product_add(float acc[4][8][4],
+                                                               const float *rows, const float *cols)
 {
     rows += threadIdx.x / 64 * 64 + threadIdx.x % 32 / 4;
     cols += threadIdx.x / 32 % 2 * 64 + threadIdx.x % 4 * 2;
@@ -69,7 +69,7 @@ void gm_k_tensor_thin(GM_TE_PRODUCT)
         gm_tt_fetch(stages[1], tile.right, k_first, flags & GM_TE_TURNED_RIGHT);
         __syncthreads();
         _Pragma("unroll 1") for (gm_u32 k = 0; k < GM_TT_TERMS && k_first + k < words; k++)
-            gm_tt_term(acc, stages[0][k], stages[1][k]);
+            gm_tt_outer_product_add(acc, stages[0][k], stages[1][k]);
     }
-    gm_te_end<64, sizeof stages>(acc, tile, true, reinterpret_cast<gm_u32 *>(stages));
+    gm_te_epilogue<64, sizeof stages>(acc, tile, true, reinterpret_cast<gm_u32 *>(stages));
 }

@@ -33,7 +33,7 @@ enum {
 /* Returns the wgmma descriptor of 128-byte rows in shared memory with the 128-byte swizzle (PTX
    ISA, "Matrix Descriptor Format"). The address and both offsets are in units of 16 bytes, and the
    stride leads from one set of eight rows to the next. */
-static __device__ __forceinline__ gm_u64 gm_tw_matrix(const gm_u32 *rows)
+static __device__ __forceinline__ gm_u64 gm_tw_descriptor(const gm_u32 *rows)
 {
     const gm_u64 start = (gm_local_address(rows) & 0x3ffff) / 16;
     const gm_u64 leading_offset = 1, stride_offset = 64, swizzle_128 = 1;
@@ -58,16 +58,16 @@ static __device__ __forceinline__ void gm_tw_fetch(gm_u32 *stage, const gm_te_op
 
 /* Issues acc += a . b^T over one stage as a group of four wgmma, without waiting for them. A stage
    holds the tile's rows of a, and then those of b. */
-static __device__ __forceinline__ void gm_tw_compute(float acc[GM_TW_EIGHTS][4],
-                                                     const gm_u32 *stage, gm_u32 warpgroup)
+static __device__ __forceinline__ void gm_tw_stage_multiply(float acc[GM_TW_EIGHTS][4],
+                                                            const gm_u32 *stage, gm_u32 warpgroup)
 {
-    const gm_u64 a = gm_tw_matrix(stage + warpgroup * 64 * GM_TW_WORDS);
-    const gm_u64 b = gm_tw_matrix(stage + GM_TW_ROWS * GM_TW_WORDS);
-    gm_wgmma_open(acc);
+    const gm_u64 a = gm_tw_descriptor(stage + warpgroup * 64 * GM_TW_WORDS);
+    const gm_u64 b = gm_tw_descriptor(stage + GM_TW_ROWS * GM_TW_WORDS);
+    gm_wgmma_begin(acc);
     GM_UNROLL
     for (gm_u32 word = 0; word < GM_TW_WORDS; word += GM_TW_STEP_WORDS)
         gm_wgmma(acc, a + word / 4, b + word / 4);
-    gm_wgmma_close();
+    gm_wgmma_commit();
 }
 
 /* Computes one tile of y. The launch must provide GM_TW_LOCAL_BYTES of dynamic shared memory. The
@@ -99,9 +99,9 @@ void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
         float acc[GM_TW_EIGHTS][4] = {};
         do {
             gm_copies_await_but<GM_TW_AHEAD - 1>();
-            gm_copies_show();
+            gm_async_proxy_fence();
             __syncthreads();
-            gm_tw_compute(acc, stage_of(word), warpgroup);
+            gm_tw_stage_multiply(acc, stage_of(word), warpgroup);
             /* This copy overwrites the stage of two iterations ago. Both warpgroups waited for that
                stage's wgmma before they reached the barrier above. */
             fetch(word + GM_TW_AHEAD * GM_TW_WORDS);
@@ -113,8 +113,8 @@ void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
         for (gm_u32 i = 0; i < 4 * GM_TW_EIGHTS; i++)
             total[i / 4][i % 4] += acc[i / 4][i % 4];
     }
-    gm_te_put<GM_TW_EIGHTS>(tile.out, tile.left.first + threadIdx.x / 32 * 16, tile.right.first,
-                            total, true, true);
+    gm_te_total_store<GM_TW_EIGHTS>(tile.out, tile.left.first + threadIdx.x / 32 * 16,
+                                    tile.right.first, total, true, true);
 }
 
 #endif

@@ -19,7 +19,7 @@ struct gm_td_weights {
 
 /* Copies NF4's lookup table to shared memory, which serves all 16 entries at once, whereas constant
    memory would serialize different addresses. All threads must call this. */
-static __device__ __forceinline__ const float *gm_td_table()
+static __device__ __forceinline__ const float *gm_td_nf4_table_load()
 {
     __shared__ float table[16];
     if (threadIdx.x < 16)
@@ -56,9 +56,9 @@ GM_GROUP_KERNEL(256)
 void gm_k_tensor_weights(const unsigned short *x, gm_half8 *operand, gm_u32 rows, gm_u32 cols,
                          gm_u32 format GM_GROUP_PARAMS)
 {
-    const float *table = gm_td_table();
+    const float *table = gm_td_nf4_table_load();
     const gm_u64 vector = (gm_u64)blockIdx.x * 256 + threadIdx.x;
-    const gm_u32 row_vectors = gm_te_words(cols) / 4;
+    const gm_u32 row_vectors = gm_te_row_words(cols) / 4;
     /* A 64-bit division is slow, so indices that fit in 32 bits avoid it. */
     const gm_u64 row = vector >> 32 == 0 ? (gm_u32)vector / row_vectors : vector / row_vectors;
     float v[8];
@@ -77,7 +77,7 @@ void gm_k_tensor_weights_turned(const unsigned short *x, gm_u32 *operand, gm_u32
                                 gm_u32 format GM_GROUP_PARAMS)
 {
     __shared__ gm_te_block staging;
-    const float *table = gm_td_table();
+    const float *table = gm_td_nf4_table_load();
     const gm_u32 col_tiles = (cols + 31) / 32;
     const gm_u32 row_first = blockIdx.x / col_tiles * 64, col_first = blockIdx.x % col_tiles * 32;
     const gm_u32 row = threadIdx.x / 4, col = threadIdx.x % 4 * 8;
@@ -88,5 +88,5 @@ void gm_k_tensor_weights_turned(const unsigned short *x, gm_u32 *operand, gm_u32
     for (gm_u32 j = 0; j < 8; j++)
         staging[row][col + j] = v[j];
     __syncthreads();
-    gm_te_lay(operand, staging, col_first, cols, row_first / 2, gm_te_words(rows));
+    gm_te_tile_pack(operand, staging, col_first, cols, row_first / 2, gm_te_row_words(rows));
 }

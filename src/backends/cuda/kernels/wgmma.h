@@ -6,7 +6,7 @@
    rows 16 * w to 16 * w + 15, and c[j] holds columns 8 * j to 8 * j + 7 in the accumulator layout
    of mma.sync (mma.h).
 
-   The whole warpgroup calls gm_wgmma_open, gm_wgmma once or more, and gm_wgmma_close, which makes
+   The whole warpgroup calls gm_wgmma_begin, gm_wgmma once or more, and gm_wgmma_commit, which makes
    one group. The instructions accumulate in the order of issue, on which exactness depends. Until
    gm_wgmma_await_but has completed a group, only wgmma may touch c, and nothing may overwrite the
    group's operands. */
@@ -28,7 +28,7 @@ GM_FN gm_u32 gm_warpgroup()
 /* Makes the thread's completed copies to shared memory visible to wgmma. The PTX ISA asks for this
    fence because cp.async writes through the generic proxy, and wgmma reads through the async
    proxy. */
-GM_FN void gm_copies_show()
+GM_FN void gm_async_proxy_fence()
 {
     asm volatile("fence.proxy.async.shared::cta;" : : : "memory");
 }
@@ -43,7 +43,7 @@ GM_FN void gm_wgmma_pin(float c[24][4])
 
 /* Begins a group of wgmma instructions, with a fence that orders earlier accesses to the
    accumulators before them. */
-GM_FN void gm_wgmma_open(float c[24][4])
+GM_FN void gm_wgmma_begin(float c[24][4])
 {
     gm_wgmma_pin(c);
     asm volatile("wgmma.fence.sync.aligned;" : : : "memory");
@@ -73,7 +73,7 @@ GM_FN void gm_wgmma(float c[24][4], gm_u64 a, gm_u64 b)
 }
 
 /* Commits the instructions since the last commit as one group. */
-GM_FN void gm_wgmma_close()
+GM_FN void gm_wgmma_commit()
 {
     asm volatile("wgmma.commit_group.sync.aligned;" : : : "memory");
 }

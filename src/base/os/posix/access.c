@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool gm_access_lasts(const char *path, char group[static GM_GROUP_NAME_SIZE])
+bool gm_access_survives_logout(const char *path, char group[static GM_GROUP_NAME_SIZE])
 {
     struct stat info;
     struct group entry, *found = NULL;

@@ -50,8 +50,8 @@ static void streams_connect(const int given[static STREAMS])
 }
 
 /* This runs between vfork and exec, with all signals blocked, and so makes only system calls. */
-static _Noreturn void child_become(const struct gm_child_setup *setup,
-                                   const int streams[static STREAMS], pid_t parent)
+static _Noreturn void child_exec(const struct gm_child_setup *setup,
+                                 const int streams[static STREAMS], pid_t parent)
 {
     sigset_t none;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -82,7 +82,7 @@ static enum gm_status child_fork(struct gm_child *child, const struct gm_child_s
     /* NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
     const pid_t pid = vfork();
     if (pid == 0)
-        child_become(setup, streams, parent);
+        child_exec(setup, streams, parent);
     /* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
     const int error_number = errno;
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -188,7 +188,7 @@ enum gm_status gm_child_capture(const char *const *words, const atomic_bool *sto
 /* ---- the child's pipes ---- */
 
 /* Turns the result of a read or write into a byte count, and closes the pipe on EOF or an error. */
-static size_t pipe_moved(intptr_t *pipe, ssize_t count)
+static size_t pipe_result_handle(intptr_t *pipe, ssize_t count)
 {
     if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR))
         pipe_close(pipe);
@@ -199,15 +199,16 @@ size_t gm_child_write(struct gm_child *child, struct gm_bytes bytes)
 {
     if (child->input == 0 || bytes.size_bytes == 0)
         return 0;
-    return pipe_moved(&child->input,
-                      write(pipe_descriptor(child->input), bytes.data, bytes.size_bytes));
+    return pipe_result_handle(&child->input,
+                              write(pipe_descriptor(child->input), bytes.data, bytes.size_bytes));
 }
 
 size_t gm_child_read(struct gm_child *child, void *out, size_t size_bytes)
 {
     if (child->output == 0)
         return 0;
-    return pipe_moved(&child->output, read(pipe_descriptor(child->output), out, size_bytes));
+    return pipe_result_handle(&child->output,
+                              read(pipe_descriptor(child->output), out, size_bytes));
 }
 
 void gm_child_pipes_wait(const struct gm_child *child, bool to_write, int wait_ms)
@@ -252,7 +253,7 @@ void gm_child_kill_group(struct gm_child *child)
         (void)kill((pid_t)-child->group, SIGKILL);
 }
 
-static void child_collect(struct gm_child *child, int options)
+static void child_reap(struct gm_child *child, int options)
 {
     int state = 0; /* The status stays 0 if the embedding program has already reaped the child. */
     pid_t found;
@@ -268,7 +269,7 @@ static void child_collect(struct gm_child *child, int options)
 bool gm_child_runs(struct gm_child *child)
 {
     if (child->pid != 0)
-        child_collect(child, WNOHANG);
+        child_reap(child, WNOHANG);
     return child->pid != 0;
 }
 
@@ -276,7 +277,7 @@ int gm_child_wait(struct gm_child *child)
 {
     if (child->pid == 0)
         return 0;
-    child_collect(child, 0);
+    child_reap(child, 0);
     return child->code;
 }
 

@@ -20,29 +20,30 @@ struct gm_dir {
     char path[];
 };
 
-static enum gm_status outcome(bool done, const char *path, const char *what, struct gm_error *err)
+static enum gm_status ok_or_errno(bool done, const char *path, const char *what,
+                                  struct gm_error *err)
 {
     return done ? GM_OK : gm_error_errno(err, errno, path, what);
 }
 
 enum gm_status gm_dir_create(const char *path, gm_file_mode mode, struct gm_error *err)
 {
-    return outcome(mkdir(path, mode) == 0, path, "cannot create folder", err);
+    return ok_or_errno(mkdir(path, mode) == 0, path, "cannot create folder", err);
 }
 
 enum gm_status gm_dir_create_unique(char *path, struct gm_error *err)
 {
-    return outcome(mkdtemp(path) != NULL, path, "cannot create folder", err);
+    return ok_or_errno(mkdtemp(path) != NULL, path, "cannot create folder", err);
 }
 
 enum gm_status gm_dir_remove(const char *path, struct gm_error *err)
 {
-    return outcome(rmdir(path) == 0, path, "cannot remove", err);
+    return ok_or_errno(rmdir(path) == 0, path, "cannot remove", err);
 }
 
 enum gm_status gm_dir_write_check(const char *path, struct gm_error *err)
 {
-    return outcome(access(path, W_OK | X_OK) == 0, path, "cannot write", err);
+    return ok_or_errno(access(path, W_OK | X_OK) == 0, path, "cannot write", err);
 }
 
 /* ---- listing and searching ---- */
@@ -52,7 +53,7 @@ static enum gm_status names_read(int fd, const char *path, struct gm_names *out,
                                  struct gm_error *err)
 {
     DIR *folder = fd < 0 ? NULL : fdopendir(fd);
-    enum gm_status status = outcome(folder != NULL, path, "cannot list", err);
+    enum gm_status status = ok_or_errno(folder != NULL, path, "cannot list", err);
     *out = (struct gm_names){0};
     if (folder == NULL) {
         if (fd >= 0)
@@ -116,7 +117,7 @@ enum gm_status gm_dir_open(const char *path, struct gm_dir **out, struct gm_erro
     const size_t path_size = strlen(path) + 1;
     const int fd = open(path, OPEN_FOLDER);
     *out = NULL;
-    GM_TRY(outcome(fd >= 0, path, "cannot open", err));
+    GM_TRY(ok_or_errno(fd >= 0, path, "cannot open", err));
     struct gm_dir *dir = gm_mem_new(1, sizeof *dir + path_size);
     if (dir == NULL) {
         (void)close(fd);
@@ -140,7 +141,7 @@ void gm_dir_close(struct gm_dir **dir)
 enum gm_status gm_dir_redirect(struct gm_dir *dir, const struct gm_dir *other, struct gm_error *err)
 {
     const bool done = dup2(other->fd, dir->fd) >= 0 && fcntl(dir->fd, F_SETFD, FD_CLOEXEC) == 0;
-    return outcome(done, dir->path, "cannot open", err);
+    return ok_or_errno(done, dir->path, "cannot open", err);
 }
 
 /* The folder is reopened so that each listing has its own read position. */
@@ -154,7 +155,7 @@ enum gm_status gm_dir_info(struct gm_dir *dir, struct gm_file_info *out, struct 
     struct stat info;
     *out = (struct gm_file_info){0};
     if (fstat(dir->fd, &info) != 0)
-        return outcome(false, dir->path, "cannot stat", err);
+        return ok_or_errno(false, dir->path, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -172,7 +173,8 @@ enum gm_status gm_dir_try_lock(struct gm_dir *dir, struct gm_error *err)
 enum gm_status gm_dir_writable_disk(struct gm_dir *dir, struct gm_disk *out, struct gm_error *err)
 {
     *out = (struct gm_disk){0};
-    GM_TRY(outcome(faccessat(dir->fd, ".", W_OK, AT_EACCESS) == 0, dir->path, "cannot write", err));
+    GM_TRY(ok_or_errno(faccessat(dir->fd, ".", W_OK, AT_EACCESS) == 0, dir->path, "cannot write",
+                       err));
     return gm_descriptor_disk(dir->fd, dir->path, out, err);
 }
 
@@ -190,7 +192,7 @@ enum gm_status gm_dir_file_info(struct gm_dir *dir, const char *name, struct gm_
     struct stat info;
     *out = (struct gm_file_info){0};
     if (fstatat(dir->fd, name, &info, AT_SYMLINK_NOFOLLOW) != 0)
-        return outcome(false, name, "cannot stat", err);
+        return ok_or_errno(false, name, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -198,7 +200,8 @@ enum gm_status gm_dir_file_info(struct gm_dir *dir, const char *name, struct gm_
 enum gm_status gm_dir_file_rename(struct gm_dir *dir, const char *from, const char *to,
                                   struct gm_error *err)
 {
-    return outcome(renameat(dir->fd, from, dir->fd, to) == 0, to, "cannot rename into place", err);
+    return ok_or_errno(renameat(dir->fd, from, dir->fd, to) == 0, to, "cannot rename into place",
+                       err);
 }
 
 void gm_dir_file_discard(struct gm_dir *dir, const char *name)

@@ -21,8 +21,8 @@ struct gm_file {
     char name[];
 };
 
-static enum gm_status outcome(const struct gm_file *file, bool done, const char *what,
-                              struct gm_error *err)
+static enum gm_status ok_or_errno(const struct gm_file *file, bool done, const char *what,
+                                  struct gm_error *err)
 {
     return done ? GM_OK : gm_error_errno(err, errno, file->name, what);
 }
@@ -103,7 +103,7 @@ enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err)
     if (open == NULL)
         return GM_OK;
     const int rc = open->stream != NULL ? fclose(open->stream) : close(open->fd);
-    const enum gm_status status = outcome(open, rc == 0, "cannot write", err);
+    const enum gm_status status = ok_or_errno(open, rc == 0, "cannot write", err);
     gm_mem_free(open);
     *file = NULL;
     return status;
@@ -124,7 +124,7 @@ enum gm_status gm_file_read_some(struct gm_file *file, void *out, size_t size_by
     while ((got = read(file->fd, out, size_bytes)) < 0 && errno == EINTR)
         continue;
     *got_bytes = got < 0 ? 0 : (size_t)got;
-    return outcome(file, got >= 0, "cannot read", err);
+    return ok_or_errno(file, got >= 0, "cannot read", err);
 }
 
 enum gm_status gm_file_read_at(struct gm_file *file, uint64_t offset_bytes, void *out,
@@ -136,7 +136,7 @@ enum gm_status gm_file_read_at(struct gm_file *file, uint64_t offset_bytes, void
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
-            return outcome(file, got == 0, "cannot read", err);
+            return ok_or_errno(file, got == 0, "cannot read", err);
         *got_bytes += (size_t)got;
     }
     return GM_OK;
@@ -151,7 +151,7 @@ static enum gm_status bytes_write(struct gm_file *file, const uint64_t *offset_b
                                                  : pwrite(file->fd, data + done, size_bytes - done,
                                                           (off_t)(*offset_bytes + done));
         if (put < 0 && errno != EINTR)
-            return outcome(file, false, "cannot write", err);
+            return ok_or_errno(file, false, "cannot write", err);
         done += put < 0 ? 0 : (size_t)put;
     }
     return GM_OK;
@@ -174,12 +174,12 @@ enum gm_status gm_file_seek(struct gm_file *file, uint64_t offset_bytes, struct 
     const bool done = file->stream != NULL
                           ? fseeko(file->stream, (off_t)offset_bytes, SEEK_SET) == 0
                           : lseek(file->fd, (off_t)offset_bytes, SEEK_SET) >= 0;
-    return outcome(file, done, "cannot read", err);
+    return ok_or_errno(file, done, "cannot read", err);
 }
 
 enum gm_status gm_file_resize(struct gm_file *file, uint64_t size_bytes, struct gm_error *err)
 {
-    return outcome(file, ftruncate(file->fd, (off_t)size_bytes) == 0, "cannot write", err);
+    return ok_or_errno(file, ftruncate(file->fd, (off_t)size_bytes) == 0, "cannot write", err);
 }
 
 enum gm_status gm_descriptor_sync(int fd, const char *name, struct gm_error *err)
@@ -192,7 +192,8 @@ enum gm_status gm_descriptor_sync(int fd, const char *name, struct gm_error *err
 
 enum gm_status gm_file_sync(struct gm_file *file, struct gm_error *err)
 {
-    GM_TRY(outcome(file, !file->stream_writes || fflush(file->stream) == 0, "cannot write", err));
+    GM_TRY(
+        ok_or_errno(file, !file->stream_writes || fflush(file->stream) == 0, "cannot write", err));
     return gm_descriptor_sync(file->fd, file->name, err);
 }
 
@@ -269,7 +270,7 @@ enum gm_status gm_file_info(struct gm_file *file, struct gm_file_info *out, stru
     struct stat info;
     *out = (struct gm_file_info){0};
     if (fstat(file->fd, &info) != 0)
-        return outcome(file, false, "cannot stat", err);
+        return ok_or_errno(file, false, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -301,7 +302,7 @@ enum gm_status gm_file_reserve(struct gm_file *file, uint64_t offset_bytes, uint
                                struct gm_error *err)
 {
     const int rc = fallocate(file->fd, FALLOC_FL_KEEP_SIZE, (off_t)offset_bytes, (off_t)size_bytes);
-    return outcome(file, rc == 0 || (errno != ENOSPC && errno != EDQUOT), "cannot grow", err);
+    return ok_or_errno(file, rc == 0 || (errno != ENOSPC && errno != EDQUOT), "cannot grow", err);
 }
 
 /* posix_fadvise would also start the writeback, but would drop cached pages that are read next. */

@@ -18,7 +18,7 @@ void gm_machine_names_read(struct gm_machine_names *out)
     (void)snprintf(out->host, sizeof out->host, "%s", name.nodename);
 }
 
-static uint64_t setting(int name)
+static uint64_t sysconf_or_zero(int name)
 {
     const long value = sysconf(name);
     return value > 0 ? (uint64_t)value : 0;
@@ -26,17 +26,17 @@ static uint64_t setting(int name)
 
 uint64_t gm_machine_memory_bytes(void)
 {
-    return setting(_SC_PHYS_PAGES) * setting(_SC_PAGESIZE);
+    return sysconf_or_zero(_SC_PHYS_PAGES) * sysconf_or_zero(_SC_PAGESIZE);
 }
 
 uint32_t gm_machine_cpu_count(void)
 {
-    return (uint32_t)setting(_SC_NPROCESSORS_ONLN);
+    return (uint32_t)sysconf_or_zero(_SC_NPROCESSORS_ONLN);
 }
 
 uint32_t gm_machine_tick_rate(void)
 {
-    return (uint32_t)setting(_SC_CLK_TCK);
+    return (uint32_t)sysconf_or_zero(_SC_CLK_TCK);
 }
 
 bool gm_machine_has_arm_dot(void)

@@ -13,7 +13,8 @@
 
 _Static_assert(GM_PATH_MAX >= PATH_MAX, "realpath may write that much");
 
-static enum gm_status outcome(bool done, const char *path, const char *what, struct gm_error *err)
+static enum gm_status ok_or_errno(bool done, const char *path, const char *what,
+                                  struct gm_error *err)
 {
     return done ? GM_OK : gm_error_errno(err, errno, path, what);
 }
@@ -42,12 +43,12 @@ const char *gm_path_name(const char *path)
 
 enum gm_status gm_path_resolve(const char *path, char out[static GM_PATH_MAX], struct gm_error *err)
 {
-    return outcome(realpath(path, out) != NULL, path, "cannot find", err);
+    return ok_or_errno(realpath(path, out) != NULL, path, "cannot find", err);
 }
 
 enum gm_status gm_path_current(char out[static GM_PATH_MAX], struct gm_error *err)
 {
-    return outcome(getcwd(out, GM_PATH_MAX) != NULL, ".", "cannot find", err);
+    return ok_or_errno(getcwd(out, GM_PATH_MAX) != NULL, ".", "cannot find", err);
 }
 
 /* ---- querying a path ---- */
@@ -58,7 +59,7 @@ static enum gm_status info_read(int (*ask)(const char *, struct stat *), const c
     struct stat info;
     *out = (struct gm_file_info){0};
     if (ask(path, &info) != 0)
-        return outcome(false, path, "cannot stat", err);
+        return ok_or_errno(false, path, "cannot stat", err);
     gm_file_info_from_stat(&info, out);
     return GM_OK;
 }
@@ -123,7 +124,7 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_err
 {
     *out = (struct gm_disk){0};
     const int fd = open(path, O_PATH | O_CLOEXEC);
-    GM_TRY(outcome(fd >= 0, path, "cannot stat", err));
+    GM_TRY(ok_or_errno(fd >= 0, path, "cannot stat", err));
     const enum gm_status status = gm_descriptor_disk(fd, path, out, err);
     (void)close(fd);
     return status;
@@ -133,12 +134,12 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out, struct gm_err
 
 enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err)
 {
-    return outcome(rename(from, to) == 0, to, "cannot rename into place", err);
+    return ok_or_errno(rename(from, to) == 0, to, "cannot rename into place", err);
 }
 
 enum gm_status gm_path_remove(const char *path, struct gm_error *err)
 {
-    return outcome(unlink(path) == 0, path, "cannot remove", err);
+    return ok_or_errno(unlink(path) == 0, path, "cannot remove", err);
 }
 
 void gm_path_discard(const char *path)
@@ -148,12 +149,12 @@ void gm_path_discard(const char *path)
 
 enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *err)
 {
-    return outcome(link(from, to) == 0, to, "cannot link", err);
+    return ok_or_errno(link(from, to) == 0, to, "cannot link", err);
 }
 
 enum gm_status gm_path_alias(const char *target, const char *path, struct gm_error *err)
 {
-    return outcome(symlink(target, path) == 0, path, "cannot link", err);
+    return ok_or_errno(symlink(target, path) == 0, path, "cannot link", err);
 }
 
 enum gm_status gm_path_name_sync(const char *path, struct gm_error *err)
@@ -162,7 +163,7 @@ enum gm_status gm_path_name_sync(const char *path, struct gm_error *err)
     if (folder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
     const int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum gm_status status = outcome(fd >= 0, path, "cannot open its folder", err);
+    enum gm_status status = ok_or_errno(fd >= 0, path, "cannot open its folder", err);
     gm_mem_free(folder);
     GM_TRY(status);
     status = gm_descriptor_sync(fd, path, err);

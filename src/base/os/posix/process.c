@@ -42,7 +42,7 @@ enum gm_status gm_process_program(char out[static GM_PATH_MAX], struct gm_error 
                            "cannot find the running program");
 }
 
-const char *gm_process_program_again(void)
+const char *gm_process_reexec_path(void)
 {
     return SELF;
 }

@@ -184,7 +184,7 @@ void gm_socket_watch(gm_socket socket, unsigned silence_s)
     (void)setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
 }
 
-bool gm_socket_died(gm_socket socket)
+bool gm_socket_has_timed_out(gm_socket socket)
 {
     int why = 0;
     socklen_t size = sizeof why;

@@ -45,7 +45,7 @@ struct gm_locale *gm_locale_use(struct gm_locale *locale)
 
 /* ---- signals that a write raises ---- */
 
-static void signals_except(struct gm_write_signals left_out, sigset_t *out)
+static void write_signals_except(struct gm_write_signals left_out, sigset_t *out)
 {
     (void)sigemptyset(out);
     if (!left_out.broken_pipe)
@@ -57,7 +57,7 @@ static void signals_except(struct gm_write_signals left_out, sigset_t *out)
 struct gm_write_signals gm_write_signals_block(void)
 {
     sigset_t both, before;
-    signals_except((struct gm_write_signals){0}, &both);
+    write_signals_except((struct gm_write_signals){0}, &both);
     (void)pthread_sigmask(SIG_BLOCK, &both, &before);
     return (struct gm_write_signals){.broken_pipe = sigismember(&before, SIGPIPE) == 1,
                                      .file_too_large = sigismember(&before, SIGXFSZ) == 1};
@@ -66,7 +66,7 @@ struct gm_write_signals gm_write_signals_block(void)
 void gm_write_signals_restore(struct gm_write_signals before)
 {
     sigset_t ours;
-    signals_except(before, &ours);
+    write_signals_except(before, &ours);
     while (sigtimedwait(&ours, NULL, &(struct timespec){0}) > 0 || errno == EINTR)
         continue;
     (void)pthread_sigmask(SIG_UNBLOCK, &ours, NULL);

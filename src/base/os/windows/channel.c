@@ -51,8 +51,8 @@ static struct gm_channel *channel_new(HANDLE pipe, unsigned patience_s)
 
 /* Waits for an overlapped I/O call that has just returned `done`. It is cancelled after `wait_ms`,
    or once the optional event `stop` is set. */
-static DWORD call_finish(struct gm_channel *channel, BOOL done, OVERLAPPED *call, HANDLE stop,
-                         DWORD wait_ms, DWORD *moved_bytes)
+static DWORD overlapped_wait(struct gm_channel *channel, BOOL done, OVERLAPPED *call, HANDLE stop,
+                             DWORD wait_ms, DWORD *moved_bytes)
 {
     const HANDLE events[] = {channel->done, stop};
     *moved_bytes = 0;
@@ -65,7 +65,7 @@ static DWORD call_finish(struct gm_channel *channel, BOOL done, OVERLAPPED *call
 
 /* ---- the server ---- */
 
-static struct gm_channel *instance_new(const struct gm_channel_server *server, DWORD flags)
+static struct gm_channel *pipe_instance_new(const struct gm_channel_server *server, DWORD flags)
 {
     return channel_new(
         CreateNamedPipeA(server->pipe_name, PIPE_ACCESS_DUPLEX | FILE_FLAG_OVERLAPPED | flags,
@@ -78,10 +78,10 @@ static enum gm_status server_publish(struct gm_channel_server *server, const cha
                                      struct gm_error *err)
 {
     char letters[LETTERS];
-    gm_letters_draw(letters, sizeof letters);
+    gm_random_letters_fill(letters, sizeof letters);
     pipe_name_make(letters, server->pipe_name);
     if ((server->stopped = CreateEventW(NULL, TRUE, FALSE, NULL)) == NULL ||
-        (server->waiting = instance_new(server, FILE_FLAG_FIRST_PIPE_INSTANCE)) == NULL)
+        (server->waiting = pipe_instance_new(server, FILE_FLAG_FIRST_PIPE_INSTANCE)) == NULL)
         return gm_error_win32(err, GetLastError(), folder, "cannot make a control pipe");
     return gm_file_write(server->path, 0600,
                          (struct gm_bytes){(const uint8_t *)letters, sizeof letters}, err);
@@ -109,12 +109,12 @@ struct gm_channel *gm_channel_accept(struct gm_channel_server *server, unsigned 
     struct gm_channel *client = server->waiting;
     OVERLAPPED call = {.hEvent = client->done};
     DWORD none;
-    const DWORD code = call_finish(client, ConnectNamedPipe(client->pipe, &call), &call,
-                                   server->stopped, INFINITE, &none);
+    const DWORD code = overlapped_wait(client, ConnectNamedPipe(client->pipe, &call), &call,
+                                       server->stopped, INFINITE, &none);
     if (WaitForSingleObject(server->stopped, 0) == WAIT_OBJECT_0 ||
         (code != ERROR_SUCCESS && code != ERROR_PIPE_CONNECTED && code != ERROR_NO_DATA))
         return NULL;
-    struct gm_channel *next = instance_new(server, 0);
+    struct gm_channel *next = pipe_instance_new(server, 0);
     if (next == NULL)
         return NULL;
     server->waiting = next;
@@ -205,8 +205,8 @@ size_t gm_channel_read(struct gm_channel *channel, void *out, size_t size_bytes)
     OVERLAPPED call = {.hEvent = channel->done};
     const DWORD size = (DWORD)gm_u64_min(size_bytes, BUFFER_BYTES);
     DWORD got;
-    (void)call_finish(channel, ReadFile(channel->pipe, out, size, NULL, &call), &call, NULL,
-                      channel->patience_ms, &got);
+    (void)overlapped_wait(channel, ReadFile(channel->pipe, out, size, NULL, &call), &call, NULL,
+                          channel->patience_ms, &got);
     return got;
 }
 
@@ -218,7 +218,8 @@ bool gm_channel_write(struct gm_channel *channel, const void *data, size_t size_
         const DWORD size = (DWORD)gm_u64_min(size_bytes - done, BUFFER_BYTES);
         const BOOL at_once =
             WriteFile(channel->pipe, (const uint8_t *)data + done, size, NULL, &call);
-        if (call_finish(channel, at_once, &call, NULL, channel->patience_ms, &put) != ERROR_SUCCESS)
+        if (overlapped_wait(channel, at_once, &call, NULL, channel->patience_ms, &put) !=
+            ERROR_SUCCESS)
             return false;
     }
     return true;

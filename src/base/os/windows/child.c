@@ -62,7 +62,7 @@ static DWORD program_find(const char *program, wchar_t out[static GM_WIDE_PATH_M
 
 /* Quotes one argument so that the child's C library parses it back unchanged. Backslashes are
    doubled only before a quote. */
-static void word_append(struct gm_buf *line, const char *word)
+static void argument_quote(struct gm_buf *line, const char *word)
 {
     const bool quoted = word[0] == '\0' || strpbrk(word, " \t\n\v\"") != NULL;
     gm_buf_append(line, "\"", quoted);
@@ -85,7 +85,7 @@ static wchar_t *words_join(const char *const *words, bool as_command)
     gm_buf_init(&text, as_command ? 3 * COMMAND_CHARS : ENVIRONMENT_BYTES);
     for (; *words != NULL; words++) {
         if (as_command)
-            word_append(&text, *words);
+            argument_quote(&text, *words);
         else
             gm_buf_append(&text, *words, strlen(*words));
         gm_buf_append(&text, as_command && words[1] != NULL ? " " : "", 1);
@@ -100,7 +100,7 @@ static wchar_t *words_join(const char *const *words, bool as_command)
 }
 
 /* Duplicates a handle so that a child can inherit it. A missing stream becomes the null device. */
-static HANDLE stream_lend(HANDLE stream)
+static HANDLE inheritable_handle_new(HANDLE stream)
 {
     SECURITY_ATTRIBUTES inherited = {.nLength = sizeof inherited, .bInheritHandle = TRUE};
     HANDLE self = GetCurrentProcess(), copy;
@@ -162,7 +162,7 @@ static DWORD child_start(struct gm_child *child, const struct gm_child_setup *se
     if (job == NULL)
         return GetLastError();
     for (int i = 0; i < STREAMS; i++)
-        lent[i] = stream_lend(streams[i]);
+        lent[i] = inheritable_handle_new(streams[i]);
     DWORD code = process_create(setup, lent, flags | CREATE_SUSPENDED, &started);
     for (int i = 0; i < STREAMS; i++)
         (void)CloseHandle(lent[i]);
@@ -335,7 +335,7 @@ void gm_child_kill_group(struct gm_child *child)
 
 /* Reaps the child if it exits within `wait_ms`. If descendants are still running, their job object
    stays open until gm_child_kill_group, or until this process ends. */
-static void child_collect(struct gm_child *child, DWORD wait_ms)
+static void child_reap(struct gm_child *child, DWORD wait_ms)
 {
     JOBOBJECT_BASIC_ACCOUNTING_INFORMATION job;
     DWORD code = 0;
@@ -354,7 +354,7 @@ static void child_collect(struct gm_child *child, DWORD wait_ms)
 
 bool gm_child_runs(struct gm_child *child)
 {
-    child_collect(child, 0);
+    child_reap(child, 0);
     return child->pid != 0;
 }
 
@@ -362,7 +362,7 @@ int gm_child_wait(struct gm_child *child)
 {
     if (child->pid == 0)
         return 0;
-    child_collect(child, INFINITE);
+    child_reap(child, INFINITE);
     return child->code;
 }
 
@@ -371,8 +371,8 @@ int gm_child_attend(struct gm_child *child, const atomic_bool *stop)
     if (child->pid == 0)
         return 0;
     while (child->pid != 0 && !atomic_load(stop))
-        child_collect(child, 2 * POLL_MS);
+        child_reap(child, 2 * POLL_MS);
     gm_child_stop(child);
-    child_collect(child, INFINITE);
+    child_reap(child, INFINITE);
     return child->code;
 }

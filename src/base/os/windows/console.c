@@ -40,7 +40,7 @@ void gm_console_restore(void)
 
 /* This control handler is called last, so it runs only when the process is about to be
    terminated. */
-static BOOL WINAPI console_leave(DWORD what)
+static BOOL WINAPI console_exit_handle(DWORD what)
 {
     (void)what;
     gm_console_restore();
@@ -66,7 +66,7 @@ void gm_console_prepare(void)
     /* PowerShell also uses the console's code page to decode a program's piped output. */
     before.code_page = GetConsoleOutputCP();
     (void)SetConsoleOutputCP(CP_UTF8);
-    (void)SetConsoleCtrlHandler(console_leave, TRUE);
+    (void)SetConsoleCtrlHandler(console_exit_handle, TRUE);
     (void)atexit(gm_console_restore);
 }
 
@@ -139,7 +139,7 @@ int __mingw_printf(const char *restrict format, ...)
 
 /* ---- reading lines ---- */
 
-static bool room_ensure(char **line, size_t *room_bytes, size_t size_bytes)
+static bool line_capacity_ensure(char **line, size_t *room_bytes, size_t size_bytes)
 {
     if (*line != NULL && size_bytes <= *room_bytes)
         return true;
@@ -163,7 +163,7 @@ static size_t typed_line_read(HANDLE console, char **line, size_t *room_bytes)
     if (count >= 2 && typed[count - 2] == L'\r' && typed[count - 1] == L'\n')
         typed[--count - 1] = L'\n';
     typed[count] = L'\0';
-    return room_ensure(line, room_bytes, 3 * (size_t)count + 1) &&
+    return line_capacity_ensure(line, room_bytes, 3 * (size_t)count + 1) &&
                    gm_text_from_wide(typed, *line, *room_bytes) == ERROR_SUCCESS
                ? strlen(*line)
                : 0;
@@ -177,7 +177,7 @@ size_t gm_stdio_line_read(FILE *stream, char **line, size_t *room_bytes)
         return typed_line_read(console, line, room_bytes);
     _lock_file(stream);
     for (int c = 0; c != '\n' && (c = _fgetc_nolock(stream)) != EOF;) {
-        if (!room_ensure(line, room_bytes, size_bytes + 2)) {
+        if (!line_capacity_ensure(line, room_bytes, size_bytes + 2)) {
             size_bytes = 0;
             break;
         }

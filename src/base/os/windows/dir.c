@@ -37,7 +37,7 @@ enum gm_status gm_dir_create_unique(char *path, struct gm_error *err)
 {
     DWORD code;
     do {
-        gm_letters_draw(path + strlen(path) - UNIQUE_LETTERS, UNIQUE_LETTERS);
+        gm_random_letters_fill(path + strlen(path) - UNIQUE_LETTERS, UNIQUE_LETTERS);
         code = folder_make(path, true);
     } while (code == ERROR_ALREADY_EXISTS);
     return gm_error_win32(err, code, path, "cannot create folder");

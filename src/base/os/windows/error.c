@@ -53,7 +53,7 @@ static enum gm_status status_of(DWORD code)
 
 /* Adds to the error which part of the path Windows forbids as a name, since its own message is only
    "Path not found" or "Invalid name". */
-static void name_blame(const char *path, struct gm_error *err)
+static void invalid_name_explain(const char *path, struct gm_error *err)
 {
     for (const char *name = path + gm_path_root_length(path); *name != '\0';) {
         const size_t length = strcspn(name, "/\\");
@@ -78,7 +78,7 @@ enum gm_status gm_error_win32(struct gm_error *err, DWORD code, const char *path
     (void)gm_error_set(err, status, "%s: %s: %s", path, what, gm_win32_reason(code, reason));
     err->os_code = (int)code;
     if (code == ERROR_PATH_NOT_FOUND || code == ERROR_INVALID_NAME)
-        name_blame(path, err);
+        invalid_name_explain(path, err);
     const bool full = status == GM_NO_SPACE && code != ERROR_FILE_TOO_LARGE;
     return full ? gm_error_because(err, GM_REASON_DISK_FULL, status) : status;
 }
@@ -118,7 +118,7 @@ bool gm_error_is_disk_damage(const struct gm_error *err)
            err->os_code == ERROR_FILE_CORRUPT || err->os_code == ERROR_DATA_CHECKSUM_ERROR;
 }
 
-bool gm_hold_wait(unsigned *waited_ms)
+bool gm_locked_file_backoff(unsigned *waited_ms)
 {
     if (*waited_ms >= HOLD_PATIENCE_MS)
         return false;

@@ -30,13 +30,13 @@ struct gm_file {
     char name[];
 };
 
-static enum gm_status outcome(const struct gm_file *file, BOOL done, const char *what,
-                              struct gm_error *err)
+static enum gm_status ok_or_last_error(const struct gm_file *file, BOOL done, const char *what,
+                                       struct gm_error *err)
 {
     return gm_error_win32(err, gm_win32_code(done), file->name, what);
 }
 
-static OVERLAPPED place_at(uint64_t offset_bytes)
+static OVERLAPPED overlapped_at(uint64_t offset_bytes)
 {
     return (OVERLAPPED){.Offset = (DWORD)offset_bytes, .OffsetHigh = (DWORD)(offset_bytes >> 32)};
 }
@@ -56,7 +56,7 @@ DWORD gm_handle_open(const wchar_t *path, DWORD access, DWORD disposition, DWORD
         const bool going = code == ERROR_ACCESS_DENIED && RtlGetLastNtStatus() == delete_pending;
         if (going && disposition == OPEN_EXISTING)
             return ERROR_FILE_NOT_FOUND;
-        if (!(going || code == ERROR_SHARING_VIOLATION) || !gm_hold_wait(&waited_ms))
+        if (!(going || code == ERROR_SHARING_VIOLATION) || !gm_locked_file_backoff(&waited_ms))
             return code;
     }
 }
@@ -164,7 +164,7 @@ enum gm_status gm_file_open_unique(char *path, const char *name, struct gm_file 
     const unsigned flags = GM_FILE_READ | GM_FILE_WRITE | GM_FILE_NEW | GM_FILE_PRIVATE;
     DWORD code;
     do {
-        gm_letters_draw(path + strlen(path) - UNIQUE_LETTERS, UNIQUE_LETTERS);
+        gm_random_letters_fill(path + strlen(path) - UNIQUE_LETTERS, UNIQUE_LETTERS);
         code = file_open(path, name, flags, out);
     } while (code == ERROR_FILE_EXISTS);
     return gm_error_win32(err, code, name, "cannot create");
@@ -188,7 +188,7 @@ enum gm_status gm_file_finish(struct gm_file **file, struct gm_error *err)
     if (open == NULL)
         return GM_OK;
     if (open->stream == NULL)
-        status = outcome(open, CloseHandle(open->handle), "cannot write", err);
+        status = ok_or_last_error(open, CloseHandle(open->handle), "cannot write", err);
     else if (fclose(open->stream) != 0)
         status = gm_error_stdio(err, open->name, "cannot write");
     gm_mem_free(open);
@@ -232,7 +232,7 @@ enum gm_status gm_file_read_at(struct gm_file *file, uint64_t offset_bytes, void
 {
     size_t got = 1;
     for (*got_bytes = 0; *got_bytes < size_bytes && got > 0; *got_bytes += got) {
-        OVERLAPPED place = place_at(offset_bytes + *got_bytes);
+        OVERLAPPED place = overlapped_at(offset_bytes + *got_bytes);
         GM_TRY(piece_read(file, &place, (uint8_t *)out + *got_bytes, size_bytes - *got_bytes, &got,
                           err));
     }
@@ -247,11 +247,11 @@ static enum gm_status bytes_write(struct gm_file *file, const uint64_t *offset_b
     DWORD put = 0;
     for (size_t done = 0; done < size_bytes; done += put) {
         OVERLAPPED place =
-            place_at(appends || offset_bytes == NULL ? AT_END : *offset_bytes + done);
+            overlapped_at(appends || offset_bytes == NULL ? AT_END : *offset_bytes + done);
         const DWORD size = (DWORD)gm_u64_min(size_bytes - done, PIECE_BYTES);
         if (!WriteFile(file->handle, data + done, size, &put,
                        appends || offset_bytes != NULL ? &place : NULL))
-            return outcome(file, FALSE, "cannot write", err);
+            return ok_or_last_error(file, FALSE, "cannot write", err);
     }
     return GM_OK;
 }
@@ -272,8 +272,8 @@ enum gm_status gm_file_seek(struct gm_file *file, uint64_t offset_bytes, struct 
 {
     const LARGE_INTEGER to = {.QuadPart = (LONGLONG)offset_bytes};
     if (file->stream == NULL)
-        return outcome(file, SetFilePointerEx(file->handle, to, NULL, FILE_BEGIN), "cannot read",
-                       err);
+        return ok_or_last_error(file, SetFilePointerEx(file->handle, to, NULL, FILE_BEGIN),
+                                "cannot read", err);
     return _fseeki64(file->stream, to.QuadPart, SEEK_SET) == 0
                ? GM_OK
                : gm_error_stdio(err, file->name, "cannot read");
@@ -288,7 +288,7 @@ enum gm_status gm_file_resize(struct gm_file *file, uint64_t size_bytes, struct 
     do {
         code = gm_win32_code(
             SetFileInformationByHandle(file->handle, FileEndOfFileInfo, &end, sizeof end));
-    } while (code == ERROR_USER_MAPPED_FILE && gm_hold_wait(&waited_ms));
+    } while (code == ERROR_USER_MAPPED_FILE && gm_locked_file_backoff(&waited_ms));
     return gm_error_win32(err, code, file->name, "cannot write");
 }
 
@@ -305,8 +305,8 @@ enum gm_status gm_file_sync(struct gm_file *file, struct gm_error *err)
         writer = ReOpenFile(file->handle, GENERIC_WRITE, SHARE_ALL, 0);
         if (writer != INVALID_HANDLE_VALUE)
             break;
-        if (GetLastError() != ERROR_SHARING_VIOLATION || !gm_hold_wait(&waited_ms))
-            return outcome(file, FALSE, "cannot sync", err);
+        if (GetLastError() != ERROR_SHARING_VIOLATION || !gm_locked_file_backoff(&waited_ms))
+            return ok_or_last_error(file, FALSE, "cannot sync", err);
     }
     const DWORD code = gm_win32_code(FlushFileBuffers(writer));
     if (!writes)
@@ -332,7 +332,7 @@ FILE *gm_memory_stream_open(struct gm_memory_stream *memory)
     wchar_t wide[GM_WIDE_PATH_MAX];
     HANDLE handle;
     *memory = (struct gm_memory_stream){0};
-    gm_letters_draw(letters, sizeof letters - 1);
+    gm_random_letters_fill(letters, sizeof letters - 1);
     (void)snprintf(path, sizeof path, "%s/gradmill-%s", gm_user_temporary(), letters);
     if (gm_wide_from_path(path, wide) == ERROR_SUCCESS &&
         gm_handle_open(wide, GENERIC_READ | GENERIC_WRITE, CREATE_NEW,
@@ -365,7 +365,7 @@ char *gm_memory_stream_close(struct gm_memory_stream *memory)
 /* Locks on Windows are mandatory, so a byte far beyond the file's data is locked instead. */
 enum gm_status gm_file_try_lock(struct gm_file *file, struct gm_error *err)
 {
-    OVERLAPPED place = place_at(LOCKED_BYTE);
+    OVERLAPPED place = overlapped_at(LOCKED_BYTE);
     if (LockFileEx(file->handle, LOCKFILE_EXCLUSIVE_LOCK | LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0,
                    &place))
         return GM_OK;

@@ -53,7 +53,7 @@ double gm_fma_emulate(double a, double b, double c)
    checked only once. */
 static bool has_instruction;
 
-__attribute__((constructor)) static void instruction_find(void)
+__attribute__((constructor)) static void fma_support_detect(void)
 {
     has_instruction = gm_cpu_level_available(GM_CPU_AVX2);
 }

@@ -12,16 +12,16 @@
 
 #include "base/os/windows/native.h"
 
-static enum gm_status failure(struct gm_error *err, const char *what, HRESULT result)
+static enum gm_status hresult_report(struct gm_error *err, const char *what, HRESULT result)
 {
     char reason[GM_ERROR_TEXT_SIZE];
     return gm_error_set(err, GM_IO, "%s: %s (0x%08lx)", what,
                         gm_win32_reason((DWORD)result, reason), (unsigned long)result);
 }
 
-static enum gm_status last_failure(struct gm_error *err, const char *what)
+static enum gm_status last_error_report(struct gm_error *err, const char *what)
 {
-    return failure(err, what, HRESULT_FROM_WIN32(GetLastError()));
+    return hresult_report(err, what, HRESULT_FROM_WIN32(GetLastError()));
 }
 
 /* Converts UTF-8 to a COM string, which also works as an ordinary wide string, or returns NULL. */
@@ -45,7 +45,7 @@ enum gm_status gm_logon_user_read(char out[static GM_LOGON_USER_SIZE], struct gm
     if (!GetTokenInformation(GetCurrentProcessToken(), TokenUser, &token, sizeof token,
                              &size_bytes) ||
         !ConvertSidToStringSidA(token.user.User.Sid, &text))
-        return last_failure(err, "cannot identify this user");
+        return last_error_report(err, "cannot identify this user");
     (void)snprintf(out, GM_LOGON_USER_SIZE, "%s", text);
     (void)LocalFree(text);
     return GM_OK;
@@ -109,7 +109,8 @@ static HRESULT task_change(const char *name, const char *xml)
 enum gm_status gm_logon_task_write(const char *name, const char *xml, struct gm_error *err)
 {
     const HRESULT result = task_change(name, xml);
-    return SUCCEEDED(result) ? GM_OK : failure(err, "the Task Scheduler refuses the task", result);
+    return SUCCEEDED(result) ? GM_OK
+                             : hresult_report(err, "the Task Scheduler refuses the task", result);
 }
 
 enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err)
@@ -117,7 +118,7 @@ enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err)
     const HRESULT result = task_change(name, NULL);
     return SUCCEEDED(result) || result == HRESULT_FROM_WIN32(ERROR_FILE_NOT_FOUND)
                ? GM_OK
-               : failure(err, "the Task Scheduler does not remove the task", result);
+               : hresult_report(err, "the Task Scheduler does not remove the task", result);
 }
 
 /* ---- starting the program ---- */
@@ -135,7 +136,7 @@ enum gm_status gm_logon_program_start(const char *program, const char *folder, s
                        NULL, wide_folder, &startup, &process) ||
         CreateProcessW(wide_program, NULL, NULL, NULL, FALSE, flags, NULL, wide_folder, &startup,
                        &process);
-    const enum gm_status status = started ? GM_OK : last_failure(err, program);
+    const enum gm_status status = started ? GM_OK : last_error_report(err, program);
     if (started) {
         (void)CloseHandle(process.hThread);
         (void)CloseHandle(process.hProcess);
@@ -149,7 +150,7 @@ enum gm_status gm_logon_variable_set(const char *name, const char *value, struct
 {
     BSTR wide_name = text_widen(name), wide_value = text_widen(value);
     const enum gm_status status =
-        SetEnvironmentVariableW(wide_name, wide_value) ? GM_OK : last_failure(err, name);
+        SetEnvironmentVariableW(wide_name, wide_value) ? GM_OK : last_error_report(err, name);
     SysFreeString(wide_name);
     SysFreeString(wide_value);
     return status;

@@ -7,7 +7,7 @@
 
 NTSYSAPI LONG NTAPI RtlGetVersion(OSVERSIONINFOW *version);
 
-static bool text_take(const wchar_t *wide, char out[static GM_MACHINE_TEXT_SIZE])
+static bool wide_to_utf8_or_empty(const wchar_t *wide, char out[static GM_MACHINE_TEXT_SIZE])
 {
     const bool fits = gm_text_from_wide(wide, out, GM_MACHINE_TEXT_SIZE) == ERROR_SUCCESS;
     if (!fits)
@@ -26,7 +26,7 @@ void gm_machine_names_read(struct gm_machine_names *out)
         (void)snprintf(out->release, sizeof out->release, "%lu.%lu.%lu", version.dwMajorVersion,
                        version.dwMinorVersion, version.dwBuildNumber);
     if (GetComputerNameExW(ComputerNameDnsHostname, host, &(DWORD){ARRAYSIZE(host)}))
-        (void)text_take(host, out->host);
+        (void)wide_to_utf8_or_empty(host, out->host);
 }
 
 uint64_t gm_machine_memory_bytes(void)
@@ -62,7 +62,7 @@ bool gm_machine_cpu_name(char out[static GM_MACHINE_TEXT_SIZE])
         return false;
     for (size_t length = wcslen(name); length > 0 && name[length - 1] == L' ';)
         name[--length] = L'\0';
-    return text_take(name + wcsspn(name, L" "), out) && out[0] != '\0';
+    return wide_to_utf8_or_empty(name + wcsspn(name, L" "), out) && out[0] != '\0';
 }
 
 /* Windows never commits more memory than RAM and the page file can hold, so the remaining commit
@@ -94,7 +94,8 @@ bool gm_machine_has_gpu(unsigned pci_vendor)
     char wanted[16], id[GM_MACHINE_TEXT_SIZE];
     (void)snprintf(wanted, sizeof wanted, "PCI\\VEN_%04X", pci_vendor);
     for (DWORD i = 0; EnumDisplayDevicesW(NULL, i, &adapter, 0); i++) {
-        if (text_take(adapter.DeviceID, id) && _strnicmp(id, wanted, strlen(wanted)) == 0)
+        if (wide_to_utf8_or_empty(adapter.DeviceID, id) &&
+            _strnicmp(id, wanted, strlen(wanted)) == 0)
             return true;
     }
     return false;

@@ -22,7 +22,7 @@ static inline DWORD gm_win32_code(BOOL done)
 /* Backs off when a file is locked, as virus scanners, indexers and backup programs briefly do after
    it has changed. It waits a little, and returns whether the caller should try again. *waited_ms
    must be 0 for the first call. */
-bool gm_hold_wait(unsigned *waited_ms);
+bool gm_locked_file_backoff(unsigned *waited_ms);
 
 /* ---- text and paths ---- */
 
@@ -39,7 +39,7 @@ DWORD gm_wide_from_path(const char *path, wchar_t out[static GM_WIDE_PATH_MAX]) 
    prefix \\?\. */
 DWORD gm_path_from_wide(const wchar_t *wide, char out[static GM_PATH_MAX]) GM_MUST_USE;
 /* Fills `count` characters with random digits and small letters. It adds no terminating zero. */
-void gm_letters_draw(char *out, size_t count);
+void gm_random_letters_fill(char *out, size_t count);
 
 /* ---- files ---- */
 

@@ -166,7 +166,7 @@ enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *e
     if (code == ERROR_SUCCESS && (code = gm_wide_from_path(to, fresh)) == ERROR_SUCCESS) {
         do {
             code = gm_win32_code(CreateHardLinkW(fresh, old, NULL));
-        } while (code == ERROR_SHARING_VIOLATION && gm_hold_wait(&waited_ms));
+        } while (code == ERROR_SHARING_VIOLATION && gm_locked_file_backoff(&waited_ms));
     }
     return gm_error_win32(err, code, to, "cannot link");
 }

@@ -86,7 +86,7 @@ void gm_power_close(struct gm_power *power)
 }
 
 /* Power requests are reference-counted, so each call is made only when the state changes. */
-bool gm_power_hold(struct gm_power *power, bool holds, bool blocks_sleep)
+bool gm_power_inhibit(struct gm_power *power, bool holds, bool blocks_sleep)
 {
     if (holds != power->holds && PostMessageW(power->window.hwnd, MESSAGE_HOLD, holds, 0))
         power->holds = holds;

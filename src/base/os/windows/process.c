@@ -8,8 +8,8 @@ enum { KILLED_CODE = 128 + 9, STREAMS_MAX = 2048 };
 
 /* By default, the C library ends the process on an invalid argument, such as a year that strftime
    cannot write. With this empty handler the call fails with EINVAL, as on other systems. */
-static void argument_forgive(const wchar_t *expression, const wchar_t *function,
-                             const wchar_t *file, unsigned line, uintptr_t reserved)
+static void invalid_parameter_ignore(const wchar_t *expression, const wchar_t *function,
+                                     const wchar_t *file, unsigned line, uintptr_t reserved)
 {
     (void)expression, (void)function, (void)file, (void)line, (void)reserved;
 }
@@ -25,7 +25,7 @@ enum gm_status gm_process_start(struct gm_error *err)
        them. */
     (void)SetErrorMode(SEM_FAILCRITICALERRORS | SEM_NOOPENFILEERRORBOX);
     (void)_set_error_mode(_OUT_TO_STDERR);
-    (void)_set_invalid_parameter_handler(argument_forgive);
+    (void)_set_invalid_parameter_handler(invalid_parameter_ignore);
     (void)_setmaxstdio(STREAMS_MAX);
     gm_console_prepare();
     return GetACP() == CP_UTF8
@@ -65,7 +65,7 @@ enum gm_status gm_process_program(char out[static GM_PATH_MAX], struct gm_error 
         "gradmill", "cannot find the running program");
 }
 
-static BOOL CALLBACK program_note(INIT_ONCE *once, void *path, void **context)
+static BOOL CALLBACK program_path_cache(INIT_ONCE *once, void *path, void **context)
 {
     (void)once, (void)context;
     return gm_process_program(path, NULL) == GM_OK;
@@ -76,12 +76,12 @@ const char *gm_process_module(void)
 {
     static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
     static char path[GM_PATH_MAX];
-    return InitOnceExecuteOnce(&once, program_note, path, NULL) ? path : NULL;
+    return InitOnceExecuteOnce(&once, program_path_cache, path, NULL) ? path : NULL;
 }
 
 /* A running program's file cannot be overwritten on Windows. If an upgrade has moved it aside, this
    path starts the new version. */
-const char *gm_process_program_again(void)
+const char *gm_process_reexec_path(void)
 {
     const char *path = gm_process_module();
     return path != NULL ? path : "gradmill";

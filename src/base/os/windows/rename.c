@@ -29,7 +29,7 @@ static bool is_unsupported(DWORD code)
 
 /* Whether the error may mean that another program has the file open. For a rename's target, or a
    file in a renamed folder, Windows reports that as ERROR_ACCESS_DENIED. */
-static bool may_be_held(DWORD code)
+static bool may_be_locked(DWORD code)
 {
     return code == ERROR_SHARING_VIOLATION || code == ERROR_ACCESS_DENIED;
 }
@@ -52,7 +52,7 @@ static DWORD aside_move(const wchar_t *path, wchar_t aside[static GM_WIDE_PATH_M
 {
     char name[sizeof ".gone-" + ASIDE_LETTERS] = ".gone-";
     const size_t folder_length = (size_t)(wcsrchr(path, L'\\') + 1 - path);
-    gm_letters_draw(name + strlen(name), ASIDE_LETTERS);
+    gm_random_letters_fill(name + strlen(name), ASIDE_LETTERS);
     memcpy(aside, path, folder_length * sizeof *path);
     const DWORD code =
         gm_wide_from_text(name, aside + folder_length, GM_WIDE_PATH_MAX - folder_length);
@@ -160,11 +160,11 @@ static DWORD rename_patiently(const wchar_t *from, const wchar_t *to)
         if (is_unsupported(code))
             code = gm_win32_code(
                 MoveFileExW(from, to, MOVEFILE_REPLACE_EXISTING | MOVEFILE_WRITE_THROUGH));
-        if (may_be_held(code) && is_folder(to))
+        if (may_be_locked(code) && is_folder(to))
             return of_folder ? ERROR_DIR_NOT_EMPTY : ERROR_DIRECTORY_NOT_SUPPORTED;
         if (code == ERROR_ACCESS_DENIED && !of_folder && waited_ms >= ONE_STEP_PATIENCE_MS)
             code = rename_in_two_steps(from, to);
-        if (!may_be_held(code) || !gm_hold_wait(&waited_ms))
+        if (!may_be_locked(code) || !gm_locked_file_backoff(&waited_ms))
             return code;
     }
 }

@@ -37,7 +37,7 @@ static struct {
 } us;
 
 /* This cannot fail, since a process may always read its own token, and nothing here allocates. */
-static BOOL CALLBACK us_find(INIT_ONCE *once, void *parameter, void **context)
+static BOOL CALLBACK current_user_init(INIT_ONCE *once, void *parameter, void **context)
 {
     HANDLE token = NULL;
     DWORD size;
@@ -63,7 +63,7 @@ static BOOL CALLBACK us_find(INIT_ONCE *once, void *parameter, void **context)
 SECURITY_ATTRIBUTES *gm_security_private(void)
 {
     static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
-    (void)InitOnceExecuteOnce(&once, us_find, NULL, NULL);
+    (void)InitOnceExecuteOnce(&once, current_user_init, NULL, NULL);
     return &us.attributes;
 }
 
@@ -81,7 +81,7 @@ void gm_security_inherit(wchar_t *path)
 
 /* Whether a SID is somebody other than this user, the system or the administrators. The OWNER
    RIGHTS SID does not count, because the owner is checked separately. */
-static bool is_stranger(PSID sid)
+static bool is_other_user(PSID sid)
 {
     return !EqualSid(sid, us.user.token.User.Sid) && !IsWellKnownSid(sid, WinLocalSystemSid) &&
            !IsWellKnownSid(sid, WinBuiltinAdministratorsSid) &&
@@ -90,14 +90,14 @@ static bool is_stranger(PSID sid)
 
 /* Returns the rights that the ACL grants to other users. Deny entries are ignored, so the result
    can only overstate those rights. */
-static ACCESS_MASK strangers_rights(ACL *list)
+static ACCESS_MASK other_users_rights(ACL *list)
 {
     ACCESS_MASK rights = 0;
     ACCESS_ALLOWED_ACE *entry;
     for (DWORD i = 0; i < list->AceCount && GetAce(list, i, (void **)&entry); i++) {
         const BYTE type = entry->Header.AceType;
         if (type != ACCESS_DENIED_ACE_TYPE && (entry->Header.AceFlags & INHERIT_ONLY_ACE) == 0 &&
-            (type != ACCESS_ALLOWED_ACE_TYPE || is_stranger(&entry->SidStart)))
+            (type != ACCESS_ALLOWED_ACE_TYPE || is_other_user(&entry->SidStart)))
             rights |= entry->Mask;
     }
     return rights;
@@ -114,11 +114,11 @@ static void descriptor_describe(PSECURITY_DESCRIPTOR descriptor, struct gm_file_
         return;
     info->is_ours =
         EqualSid(owner, us.user.token.User.Sid) || EqualSid(owner, us.owner.token.Owner);
-    if ((!info->is_ours && is_stranger(owner)) ||
+    if ((!info->is_ours && is_other_user(owner)) ||
         !GetSecurityDescriptorDacl(descriptor, &has_list, &list, &defaulted) || !has_list ||
         list == NULL)
         return;
-    const ACCESS_MASK rights = strangers_rights(list);
+    const ACCESS_MASK rights = other_users_rights(list);
     info->others_write = (rights & WRITE_RIGHTS) != 0;
     info->is_private = !info->others_write && (rights & (FILE_READ_DATA | GENERIC_READ)) == 0;
 }
@@ -143,7 +143,7 @@ void gm_security_describe(HANDLE handle, struct gm_file_info *info)
 
 /* ---- stubs for what only Linux has ---- */
 
-bool gm_access_lasts(const char *path, char group[static GM_GROUP_NAME_SIZE])
+bool gm_access_survives_logout(const char *path, char group[static GM_GROUP_NAME_SIZE])
 {
     (void)path;
     group[0] = '\0';

@@ -15,7 +15,7 @@
 
 /* Whether a user is logged in and active in another session. A session at the logon screen is
    merely connected, and does not count. */
-static bool other_is_active(void)
+static bool other_session_is_active(void)
 {
     WTS_SESSION_INFOW *sessions;
     DWORD count, own;
@@ -68,7 +68,7 @@ bool gm_session_read(struct gm_session *out)
     const bool locked = state == QUNS_NOT_PRESENT;
     *out = (struct gm_session){
         .input_ago_ms = ago_ms > MAXDWORD - 60000 ? 0 : ago_ms,
-        .other_is_active = other_is_active(),
+        .other_is_active = other_session_is_active(),
         .is_full_screen = !locked && (state == QUNS_RUNNING_D3D_FULL_SCREEN ||
                                       state == QUNS_PRESENTATION_MODE || foreground_fills_screen()),
         .display_is_needed = !locked && (needs & ES_DISPLAY_REQUIRED) != 0};

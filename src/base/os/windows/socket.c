@@ -37,7 +37,7 @@ static void winsock_start(void)
     (void)InitOnceExecuteOnce(&once, winsock_load, NULL, NULL);
 }
 
-static enum gm_status failure(int code, struct gm_error *err)
+static enum gm_status winsock_error_report(int code, struct gm_error *err)
 {
     char reason[GM_ERROR_TEXT_SIZE];
     return gm_error_set(err, GM_PEER, "%s", gm_win32_reason((DWORD)code, reason));
@@ -91,11 +91,11 @@ enum gm_status gm_host_resolve(const char *host, bool numeric_only, struct gm_ho
     size_t count = 0;
     *out = (struct gm_host_addresses){0};
     if (host[0] == '\0' || gm_wide_from_text(host, name, ARRAYSIZE(name)) != ERROR_SUCCESS)
-        return failure(WSAHOST_NOT_FOUND, err);
+        return winsock_error_report(WSAHOST_NOT_FOUND, err);
     winsock_start();
     const int code = GetAddrInfoW(name, NULL, &hints, &found);
     if (code != 0)
-        return failure(code, err);
+        return winsock_error_report(code, err);
     for (const ADDRINFOW *at = found; at != NULL; at = at->ai_next)
         count++;
     out->all = gm_mem_new(count, sizeof *out->all);
@@ -106,12 +106,12 @@ enum gm_status gm_host_resolve(const char *host, bool numeric_only, struct gm_ho
                                   sizeof next->text, NULL, 0, NI_NUMERICHOST) == 0;
     }
     FreeAddrInfoW(found);
-    return out->all != NULL ? GM_OK : failure(ERROR_NOT_ENOUGH_MEMORY, err);
+    return out->all != NULL ? GM_OK : winsock_error_report(ERROR_NOT_ENOUGH_MEMORY, err);
 }
 
 enum gm_status gm_host_resolve_timeout(struct gm_error *err)
 {
-    return failure(WSATRY_AGAIN, err);
+    return winsock_error_report(WSATRY_AGAIN, err);
 }
 
 /* ---- sockets ---- */
@@ -152,7 +152,7 @@ enum gm_status gm_socket_listen(const struct gm_ip *ip, uint16_t port, int backl
         (ip->version == 4 || option_set(*out, IPPROTO_IPV6, IPV6_V6ONLY, FALSE)) &&
         bind(*out, &at.any, sizeof at) == 0 && listen(*out, backlog) == 0)
         return GM_OK;
-    const enum gm_status status = failure(WSAGetLastError(), err);
+    const enum gm_status status = winsock_error_report(WSAGetLastError(), err);
     gm_socket_close(*out);
     *out = GM_SOCKET_NONE;
     return status;
@@ -224,7 +224,7 @@ void gm_socket_watch(gm_socket socket, unsigned silence_s)
     (void)option_set(socket, IPPROTO_TCP, TCP_MAXRT, silence_s);
 }
 
-bool gm_socket_died(gm_socket socket)
+bool gm_socket_has_timed_out(gm_socket socket)
 {
     const int why = option_get(socket, SO_ERROR);
     return why == WSAETIMEDOUT || why == WSAENETRESET || why == WSAECONNABORTED ||

@@ -23,7 +23,7 @@ DWORD gm_text_from_wide(const wchar_t *wide, char *out, size_t size_bytes)
 }
 
 /* Only lowercase letters are used, because Windows' file names are case-insensitive. */
-void gm_letters_draw(char *out, size_t count)
+void gm_random_letters_fill(char *out, size_t count)
 {
     static const char letters[] = "0123456789abcdefghijklmnopqrstuv";
     const NTSTATUS drawn =
@@ -98,7 +98,7 @@ DWORD gm_path_from_wide(const wchar_t *wide, char out[static GM_PATH_MAX])
 
 /* Whether the path is in one of Linux's system folders, which portable code tries to read. On
    Windows "/proc" would be C:\proc, which any user could create and fill with false data. */
-static bool is_of_linux(const char *path)
+static bool is_linux_system_path(const char *path)
 {
     static const char *const folders[] = {"/dev", "/proc", "/run", "/sys"};
     for (size_t i = 0; i < ARRAYSIZE(folders); i++) {
@@ -130,7 +130,7 @@ static DWORD full_path_make(const char *path, wchar_t out[static GM_WIDE_PATH_MA
 
 /* Checks that each ".." follows an existing folder. Windows removes ".." together with the name
    before it without looking at the disk, but such a path must fail as it does on Linux. */
-static bool ascents_are_real(char *path, wchar_t scratch[static GM_WIDE_PATH_MAX])
+static bool dot_dots_follow_folders(char *path, wchar_t scratch[static GM_WIDE_PATH_MAX])
 {
     bool real = true;
     for (char *at = path; real && (at = strstr(at, "/..")) != NULL; at++) {
@@ -157,7 +157,7 @@ DWORD gm_wide_from_path(const char *path, wchar_t out[static GM_WIDE_PATH_MAX])
        wildcards or reserved. */
     if (strpbrk(ours + gm_path_root_length(ours), ":*?\"<>|") != NULL)
         return ERROR_INVALID_NAME;
-    if (ours[0] == '\0' || is_of_linux(ours) || !ascents_are_real(ours, out))
+    if (ours[0] == '\0' || is_linux_system_path(ours) || !dot_dots_follow_folders(ours, out))
         return ERROR_PATH_NOT_FOUND;
     return full_path_make(ours, out);
 }

@@ -34,7 +34,7 @@ bool gm_stop_send(DWORD process_id)
 
 /* Handles a console event. For any but Ctrl-C and Ctrl-Break, Windows ends the process when this
    returns or after some seconds, so the handler blocks to leave time for an orderly exit. */
-static BOOL WINAPI console_hear(DWORD what)
+static BOOL WINAPI console_event_handle(DWORD what)
 {
     if (!atomic_load(&listening))
         return FALSE;
@@ -62,7 +62,7 @@ static BOOL CALLBACK events_make(INIT_ONCE *once, void *parameter, void **contex
         if (events[i] == NULL && (events[i] = CreateEventW(NULL, FALSE, FALSE, NULL)) == NULL)
             return FALSE;
     }
-    (void)SetConsoleCtrlHandler(console_hear, TRUE);
+    (void)SetConsoleCtrlHandler(console_event_handle, TRUE);
     return TRUE;
 }
 

@@ -4,7 +4,7 @@ static const wchar_t CLASS[] = L"Gradmill";
 
 enum { MESSAGE_END = WM_APP + 0x100 };
 
-static LRESULT CALLBACK window_call(HWND hwnd, UINT message, WPARAM wparam, LPARAM lparam)
+static LRESULT CALLBACK window_procedure(HWND hwnd, UINT message, WPARAM wparam, LPARAM lparam)
 {
     struct gm_window *window = (struct gm_window *)GetWindowLongPtrW(hwnd, GWLP_USERDATA);
     if (message == MESSAGE_END) {
@@ -24,8 +24,9 @@ static LRESULT CALLBACK window_call(HWND hwnd, UINT message, WPARAM wparam, LPAR
 static DWORD WINAPI window_main(void *arg)
 {
     struct gm_window *window = arg;
-    const WNDCLASSW class = {
-        .lpfnWndProc = window_call, .hInstance = GetModuleHandleW(NULL), .lpszClassName = CLASS};
+    const WNDCLASSW class = {.lpfnWndProc = window_procedure,
+                             .hInstance = GetModuleHandleW(NULL),
+                             .lpszClassName = CLASS};
     /* This fails harmlessly for a second window, since the class is already registered. */
     (void)RegisterClassW(&class);
     const HWND hwnd = CreateWindowExW(WS_EX_TOOLWINDOW, CLASS, window->title, WS_POPUP, 0, 0, 0, 0,

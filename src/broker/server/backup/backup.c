@@ -130,8 +130,8 @@ static enum gm_status checkpoint_put(struct gm_link_tree *tree, const char *from
     return status;
 }
 
-static enum gm_status still_keep(const struct gm_snapshot *still, struct gm_backup *keep,
-                                 struct gm_error *err)
+static enum gm_status snapshot_copy(const struct gm_snapshot *still, struct gm_backup *keep,
+                                    struct gm_error *err)
 {
     static const char *const parts[] = {"blobs", "fraud", "log"};
     struct gm_link_tree tree = {.stop = keep->stop};
@@ -157,7 +157,7 @@ enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err)
     if (status == GM_OK)
         status = gm_snapshot_take(&still, keep->folder, log, keep->stop, err);
     if (status == GM_OK) {
-        status = still_keep(&still, keep, err);
+        status = snapshot_copy(&still, keep, err);
         gm_snapshot_drop(&still);
     }
     gm_file_close(&lock);
@@ -180,7 +180,7 @@ static enum gm_status move_if_there(const char *from, const char *to, struct gm_
 
 /* Renames a damaged state.db, along with SQLite's -shm and -wal files, to make room for the
    restored one. */
-static enum gm_status damaged_move(const char *folder, struct gm_error *err)
+static enum gm_status damaged_state_move(const char *folder, struct gm_error *err)
 {
     static const char *const ends[] = {"-shm", "-wal", ""};
     char from[] = "state.db-wal";
@@ -216,8 +216,8 @@ static enum gm_status target_check(const struct gm_backup *keep, struct gm_error
 
 /* Restores the transparency log unless it is there. Its key is copied last, so a log that has a key
    is complete. */
-static enum gm_status log_return(struct gm_link_tree *tree, const struct gm_backup *keep,
-                                 struct gm_error *err)
+static enum gm_status log_restore(struct gm_link_tree *tree, const struct gm_backup *keep,
+                                  struct gm_error *err)
 {
     char *from = gm_path_join(keep->backup, "log");
     char *to = log_path(keep);
@@ -236,7 +236,7 @@ static enum gm_status log_return(struct gm_link_tree *tree, const struct gm_back
     return status;
 }
 
-static enum gm_status state_mark(const char *folder, struct gm_error *err)
+static enum gm_status state_mark_restored(const char *folder, struct gm_error *err)
 {
     struct gm_store *state = NULL;
     char *path = gm_path_join(folder, "state.db");
@@ -249,14 +249,14 @@ static enum gm_status state_mark(const char *folder, struct gm_error *err)
     return status;
 }
 
-static enum gm_status state_return(struct gm_store *state, struct gm_backup *keep,
-                                   struct gm_error *err)
+static enum gm_status state_restore(struct gm_store *state, struct gm_backup *keep,
+                                    struct gm_error *err)
 {
     struct gm_link_tree tree = {.stop = keep->stop, .replaces = true};
-    GM_TRY(damaged_move(keep->folder, err));
+    GM_TRY(damaged_state_move(keep->folder, err));
     GM_TRY(gm_link_tree_add(&tree, keep->backup, keep->folder, "blobs", err));
     GM_TRY(gm_link_tree_add(&tree, keep->backup, keep->folder, "fraud", err));
-    GM_TRY(log_return(&tree, keep, err));
+    GM_TRY(log_restore(&tree, keep, err));
     gm_link_tree_prune(keep->backup, keep->folder, "blobs");
     keep->file_count = tree.file_count;
     keep->size_bytes = tree.size_bytes;
@@ -264,7 +264,7 @@ static enum gm_status state_return(struct gm_store *state, struct gm_backup *kee
     return note_write(keep->folder, AT, keep->backup, err);
 }
 
-static void fault_take(void *ctx, const char *text)
+static void damage_error_set(void *ctx, const char *text)
 {
     (void)gm_error_set(ctx, GM_INVALID, "%s", text);
 }
@@ -283,7 +283,7 @@ static enum gm_status backup_open(const struct gm_backup *keep, struct gm_store 
         return gm_error_set(err, status, "%s: not a complete backup: it has no state.db",
                             keep->backup);
     GM_TRY(status);
-    status = gm_store_sqlite_test(*state, fault_take, &fault, err);
+    status = gm_store_sqlite_test(*state, damage_error_set, &fault, err);
     if (status == GM_OK && fault.text[0] != '\0')
         status = gm_error_set(err, GM_INVALID, "%s: this backup is damaged, too: %s", keep->backup,
                               fault.text);
@@ -303,9 +303,9 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
     if (status == GM_OK)
         status = target_check(keep, err);
     if (status == GM_OK)
-        status = state_return(state, keep, err);
+        status = state_restore(state, keep, err);
     gm_file_close(&lock);
     gm_store_close(state);
     /* This comes after the unlock, since opening the store takes the folder's lock itself. */
-    return status == GM_OK ? state_mark(keep->folder, err) : status;
+    return status == GM_OK ? state_mark_restored(keep->folder, err) : status;
 }

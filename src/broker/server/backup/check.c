@@ -16,9 +16,9 @@
 
 enum { TOLD_MAX = 20, READ_BYTES = 1 << 20 };
 
-static void damage(struct gm_broker_health *health, const char *format, ...) GM_PRINTF(2, 3);
+static void damage_report(struct gm_broker_health *health, const char *format, ...) GM_PRINTF(2, 3);
 
-static void damage(struct gm_broker_health *health, const char *format, ...)
+static void damage_report(struct gm_broker_health *health, const char *format, ...)
 {
     char text[GM_ERROR_TEXT_SIZE];
     va_list values;
@@ -30,16 +30,16 @@ static void damage(struct gm_broker_health *health, const char *format, ...)
     health->found(health->ctx, text);
 }
 
-static bool is_enough(const struct gm_broker_health *health)
+static bool should_stop_early(const struct gm_broker_health *health)
 {
     return health->first_is_enough && health->damage_count > 0;
 }
 
 /* ---- checking the database ---- */
 
-static void page_found(void *ctx, const char *text)
+static void page_damage_report(void *ctx, const char *text)
 {
-    damage(ctx, "state.db: %s", text);
+    damage_report(ctx, "state.db: %s", text);
 }
 
 struct reading {
@@ -59,12 +59,13 @@ static enum gm_status entry_read(void *ctx, const struct gm_entry *entry, struct
     if (gm_broker_passes(status))
         return gm_error_set(err, status, "%s", gm_status_sentence(status));
     if (status != GM_OK)
-        damage(reading->health, "state.db: an entry of kind %d: %s", (int)entry->key.kind,
-               fault.text[0] != '\0' ? fault.text : gm_status_sentence(status));
+        damage_report(reading->health, "state.db: an entry of kind %d: %s", (int)entry->key.kind,
+                      fault.text[0] != '\0' ? fault.text : gm_status_sentence(status));
     return GM_OK;
 }
 
-static enum gm_status place_read(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status ledger_sequence_check(void *ctx, const struct gm_entry *entry,
+                                            struct gm_error *err)
 {
     uint64_t *next = ctx;
     const struct gm_entry_key wanted = gm_broker_log_key(*next);
@@ -83,11 +84,13 @@ static enum gm_status ledger_check(struct gm_store *state, struct gm_broker_heal
     const struct gm_entry_key first = gm_broker_log_key(0);
     GM_TRY(gm_broker_ledger_next(state, &end, err));
     const struct gm_entry_key last = gm_broker_log_key(end);
-    const enum gm_status status = gm_store_range(state, &first, &last, place_read, &next, err);
+    const enum gm_status status =
+        gm_store_range(state, &first, &last, ledger_sequence_check, &next, err);
     if (status != GM_OK && status != GM_INVALID)
         return status;
     if (next < end)
-        damage(health, "state.db: the ledger lacks entry %" PRIu64 " of %" PRIu64, next, end);
+        damage_report(health, "state.db: the ledger lacks entry %" PRIu64 " of %" PRIu64, next,
+                      end);
     return GM_OK;
 }
 
@@ -97,7 +100,7 @@ static enum gm_status state_check(struct gm_store *state, struct gm_broker *brok
 {
     struct reading reading = {broker, health, false};
     struct gm_broker_out out;
-    GM_TRY(gm_store_sqlite_test(state, page_found, health, err));
+    GM_TRY(gm_store_sqlite_test(state, page_damage_report, health, err));
     /* Any further errors would only be consequences of this damage. */
     if (health->damage_count > 0)
         return GM_OK;
@@ -111,7 +114,7 @@ static enum gm_status state_check(struct gm_store *state, struct gm_broker *brok
     gm_broker_out_init(&out);
     enum gm_status status = gm_broker_snapshot(broker, &out);
     if (status == GM_INTERNAL) {
-        damage(health, "state.db: an invariant of the broker is violated: %s", out.err.text);
+        damage_report(health, "state.db: an invariant of the broker is violated: %s", out.err.text);
         status = GM_OK;
     }
     gm_broker_out_fini(&out);
@@ -128,8 +131,8 @@ static enum gm_status start_check(struct gm_store *state, const struct gm_broker
     if (gm_broker_passes(status))
         return gm_error_set(err, status, "%s", fault.text);
     if (status != GM_OK)
-        damage(health, "a broker would not start: %s",
-               fault.text[0] != '\0' ? fault.text : gm_status_sentence(status));
+        damage_report(health, "a broker would not start: %s",
+                      fault.text[0] != '\0' ? fault.text : gm_status_sentence(status));
     return GM_OK;
 }
 
@@ -200,8 +203,8 @@ static enum gm_status blob_check(struct gm_blob_store *blobs, const struct gm_ha
         return gm_error_set(err, status, "%s", fault.text);
     const struct gm_hash found = gm_blake3_final(&hasher);
     if (status == GM_INVALID || !gm_hash_equal(&found, root)) {
-        damage(health, "blob %s: damaged%s%s", gm_hash_hex(hex, root),
-               fault.text[0] != '\0' ? ": " : "", fault.text);
+        damage_report(health, "blob %s: damaged%s%s", gm_hash_hex(hex, root),
+                      fault.text[0] != '\0' ? ": " : "", fault.text);
         return GM_OK;
     }
     health->blob_count++;
@@ -224,11 +227,12 @@ static enum gm_status blobs_check(struct gm_blob_store *blobs, const struct gm_b
         if (gm_blob_store_has(blobs, &needed.roots[i], NULL))
             continue;
         health->missing_count++;
-        damage(health, "blob %s: missing, and a job needs it", gm_hash_hex(hex, &needed.roots[i]));
+        damage_report(health, "blob %s: missing, and a job needs it",
+                      gm_hash_hex(hex, &needed.roots[i]));
     }
     if (status == GM_OK)
         status = roots_list(&all, broker, gm_broker_live_roots, err);
-    for (size_t i = 0; i < all.count && status == GM_OK && !is_enough(health); i++) {
+    for (size_t i = 0; i < all.count && status == GM_OK && !should_stop_early(health); i++) {
         status = stop != NULL && atomic_load(stop)
                      ? gm_error_set(err, GM_CANCELLED, "stopped")
                      : blob_check(blobs, &all.roots[i], room, health, err);
@@ -241,9 +245,9 @@ static enum gm_status blobs_check(struct gm_blob_store *blobs, const struct gm_b
 
 /* ---- the whole check ---- */
 
-static enum gm_status still_check(const struct gm_snapshot *still,
-                                  struct gm_broker_runner *partition, const atomic_bool *stop,
-                                  struct gm_broker_health *health, struct gm_error *err)
+static enum gm_status snapshot_check(const struct gm_snapshot *still,
+                                     struct gm_broker_runner *partition, const atomic_bool *stop,
+                                     struct gm_broker_health *health, struct gm_error *err)
 {
     /* A throwaway key will do, since the check does not depend on the broker's identity. */
     struct gm_key key;
@@ -276,7 +280,7 @@ enum gm_status gm_broker_check(const char *folder, const atomic_bool *stop,
     struct gm_error fault = {.text = ""};
     enum gm_status status = gm_snapshot_take(&still, folder, NULL, stop, &fault);
     if (status == GM_INVALID) {
-        damage(health, "%s", fault.text);
+        damage_report(health, "%s", fault.text);
         return GM_OK;
     }
     if (status != GM_OK)
@@ -285,7 +289,7 @@ enum gm_status gm_broker_check(const char *folder, const atomic_bool *stop,
     struct gm_broker_runner *partition = gm_mem_new(1, sizeof *partition);
     if (partition != NULL) {
         gm_buf_init(&partition->looked_up, 0);
-        status = still_check(&still, partition, stop, health, err);
+        status = snapshot_check(&still, partition, stop, health, err);
         gm_blob_store_close(partition->blobs);
         gm_buf_fini(&partition->looked_up);
     } else {

@@ -74,8 +74,8 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
 }
 
 /* Gives the broker one event that needs no reply, and then checks all of its invariants. */
-static enum gm_status step_take(struct gm_broker *broker, struct gm_broker_time now,
-                                struct gm_error *err)
+static enum gm_status trial_step_run(struct gm_broker *broker, struct gm_broker_time now,
+                                     struct gm_error *err)
 {
     const struct gm_broker_event event = {.kind = GM_BROKER_PAUSE, .now = now};
     struct gm_broker_out out;
@@ -102,7 +102,7 @@ static enum gm_status broker_start(struct gm_store *copy, const struct gm_broker
     if (status == GM_OK)
         status = gm_broker_load_finish(broker, now, err);
     if (status == GM_OK)
-        status = step_take(broker, now, err);
+        status = trial_step_run(broker, now, err);
     gm_broker_free(broker);
     return status;
 }

@@ -7,8 +7,8 @@
 /* Adds the transparency log to the snapshot. The checkpoint is copied first, because the entries
    that it signs never disappear. A partial tile file can be replaced by a fuller one meanwhile, so
    the linking repeats until no file was missed. */
-static enum gm_status log_take(const struct gm_snapshot *still, struct gm_link_tree *tree,
-                               const char *log_folder, struct gm_error *err)
+static enum gm_status log_capture(const struct gm_snapshot *still, struct gm_link_tree *tree,
+                                  const char *log_folder, struct gm_error *err)
 {
     char *key = gm_path_join(log_folder, "log.key");
     char *from = gm_path_join(log_folder, "public");
@@ -37,8 +37,8 @@ static enum gm_status log_take(const struct gm_snapshot *still, struct gm_link_t
 
 /* Adds the database and the files that it names to the snapshot. Most blobs are linked before the
    database is locked, so that the running broker waits only briefly. */
-static enum gm_status state_take(struct gm_snapshot *still, struct gm_link_tree *tree,
-                                 const char *folder, const char *path, struct gm_error *err)
+static enum gm_status database_capture(struct gm_snapshot *still, struct gm_link_tree *tree,
+                                       const char *folder, const char *path, struct gm_error *err)
 {
     struct gm_store *pause;
     GM_TRY(gm_link_tree_add(tree, folder, still->folder, "blobs", err));
@@ -50,9 +50,9 @@ static enum gm_status state_take(struct gm_snapshot *still, struct gm_link_tree 
     return status == GM_OK ? gm_link_tree_add(tree, folder, still->folder, "fraud", err) : status;
 }
 
-static enum gm_status all_take(struct gm_snapshot *still, const char *folder,
-                               const char *log_folder, const char *path, const atomic_bool *stop,
-                               struct gm_error *err)
+static enum gm_status snapshot_fill(struct gm_snapshot *still, const char *folder,
+                                    const char *log_folder, const char *path,
+                                    const atomic_bool *stop, struct gm_error *err)
 {
     struct gm_link_tree tree = {.stop = stop};
     gm_tree_remove(still->folder); /* A process that was killed may have left its snapshot here. */
@@ -60,8 +60,8 @@ static enum gm_status all_take(struct gm_snapshot *still, const char *folder,
     /* The log is captured before the database, which then has every entry that the log has signed,
        since entries are stored before they are signed. */
     if (log_folder != NULL)
-        GM_TRY(log_take(still, &tree, log_folder, err));
-    return state_take(still, &tree, folder, path, err);
+        GM_TRY(log_capture(still, &tree, log_folder, err));
+    return database_capture(still, &tree, folder, path, err);
 }
 
 enum gm_status gm_snapshot_take(struct gm_snapshot *still, const char *folder,
@@ -80,7 +80,7 @@ enum gm_status gm_snapshot_take(struct gm_snapshot *still, const char *folder,
     else if ((status = gm_file_lock(lock, &still->lock, err)) == GM_BUSY)
         status = gm_error_set(err, status, "%s: a backup or a check is under way", folder);
     if (status == GM_OK) {
-        status = all_take(still, folder, log_folder, path, stop, err);
+        status = snapshot_fill(still, folder, log_folder, path, stop, err);
     } else {
         /* Without the lock, the folder may be another process's snapshot and must not be
            removed. */

@@ -32,7 +32,7 @@ static bool is_abandoned(const struct gm_broker_base_order *order, uint64_t now_
     return now_ms > order->asked_ms + ABANDONED_MS;
 }
 
-static bool is_awaited(const struct gm_broker_base_order *order, uint64_t now_ms)
+static bool is_still_polled(const struct gm_broker_base_order *order, uint64_t now_ms)
 {
     return now_ms <= order->asked_ms + SILENT_MS;
 }
@@ -43,8 +43,8 @@ static bool is_replaced(const struct gm_broker_bases *bases,
                         const struct gm_broker_base_order *order, uint64_t now_ms)
 {
     for (const struct gm_broker_base_order *at = bases->orders;
-         !is_awaited(order, now_ms) && at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
-        if (at->state == GM_BASE_WAITS && is_awaited(at, now_ms) &&
+         !is_still_polled(order, now_ms) && at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
+        if (at->state == GM_BASE_WAITS && is_still_polled(at, now_ms) &&
             gm_key_public_equal(&at->key, &order->key))
             return true;
     }
@@ -83,8 +83,8 @@ static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
 
 /* Returns the running order that fetches the same base model, which may be another buyer's, or else
    `order` itself. The caller holds bases->lock. */
-static const struct gm_broker_base_order *order_lead(const struct gm_broker_bases *bases,
-                                                     const struct gm_broker_base_order *order)
+static const struct gm_broker_base_order *order_fetching_same_base(
+    const struct gm_broker_bases *bases, const struct gm_broker_base_order *order)
 {
     for (const struct gm_broker_base_order *at = bases->orders;
          order != NULL && at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
@@ -101,7 +101,7 @@ static enum gm_status order_poll(const struct gm_broker_bases *bases,
                                  struct gm_msg_base *out, char waits[static GM_WIRE_TEXT_MAX],
                                  struct gm_error *err)
 {
-    const struct gm_broker_base_order *lead = order_lead(bases, order);
+    const struct gm_broker_base_order *lead = order_fetching_same_base(bases, order);
     if (lead != order)
         order->since_ms = now_ms; /* Time spent on another order's fetch does not time out. */
     if (order == NULL ||
@@ -139,7 +139,7 @@ static bool has_uploaded(struct gm_broker_runner *runner, const struct gm_key_pu
 }
 
 /* Maps transient failures to GM_LIMIT, so that the buyer uploads the model instead of retrying. */
-static enum gm_status final_status(enum gm_status status)
+static enum gm_status non_retryable_status(enum gm_status status)
 {
     return status == GM_REFUSED || status == GM_UNTRUSTED || status == GM_UNSUPPORTED ? status
                                                                                       : GM_LIMIT;
@@ -170,7 +170,7 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
     if (status == GM_OK)
         gm_request_reply(request, &reply);
     else
-        gm_request_refuse(request, final_status(status), 0, err.text);
+        gm_request_refuse(request, non_retryable_status(status), 0, err.text);
 }
 
 /* ---- carrying out one order ---- */
@@ -319,7 +319,7 @@ static enum gm_status tensors_stage(const struct work *work, bool held, struct g
 
 /* Pins the blobs that an earlier order derived, so that they stay while the rest are derived.
    Returns whether all of the manifest's blobs are there. */
-static bool known_hold(struct work *work)
+static bool derived_blobs_hold(struct work *work)
 {
     bool whole = work->known;
     for (size_t i = 0; work->known && i < work->manifest.count; i++) {
@@ -331,7 +331,7 @@ static bool known_hold(struct work *work)
     return whole;
 }
 
-static enum gm_status work_do(struct work *work, struct gm_error *err)
+static enum gm_status base_derive(struct work *work, struct gm_error *err)
 {
     const struct gm_derive_calls calls = {.ctx = work,
                                           .admit = download_admit,
@@ -352,7 +352,7 @@ static enum gm_status work_do(struct work *work, struct gm_error *err)
     if ((work->held = gm_mem_new(2 * work->manifest.count, sizeof *work->held)) == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     GM_TRY(tensors_stage(work, false, err));
-    if (!known_hold(work)) {
+    if (!derived_blobs_hold(work)) {
         GM_TRY(fetch_charge(work, ORDER_BYTES, err));
         GM_TRY(gm_derive(&work->runner->bases.deriver, &work->order->manifest, &work->manifest,
                          UINT64_MAX, &calls, err));
@@ -365,7 +365,7 @@ static void order_run(struct gm_broker_runner *runner, struct gm_broker_base_ord
 {
     struct work work = {.runner = runner, .order = order};
     struct gm_error outcome = {.text = ""};
-    outcome.status = work_do(&work, &outcome);
+    outcome.status = base_derive(&work, &outcome);
     if (outcome.status != GM_OK)
         gm_log(runner->config.log, GM_LOG_INFO, "a base does not come from the Hub: %s",
                outcome.text);
@@ -390,7 +390,7 @@ static struct gm_broker_base_order *order_take(struct gm_broker_bases *bases)
     (void)pthread_mutex_lock(&bases->lock);
     for (struct gm_broker_base_order *at = bases->orders;
          at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
-        if (at->state == GM_BASE_WAITS && is_awaited(at, gm_broker_now_ms()) &&
+        if (at->state == GM_BASE_WAITS && is_still_polled(at, gm_broker_now_ms()) &&
             (next == NULL || at->since_ms < next->since_ms))
             next = at;
     }

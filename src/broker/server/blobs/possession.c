@@ -7,8 +7,8 @@
 #include "trust/blake3/blake3.h"
 #include "trust/merkle/blob_tree.h"
 
-static bool is_awaited(struct gm_broker_runner *runner, struct gm_request *request,
-                       const struct gm_hash *root)
+static bool is_upload_awaited(struct gm_broker_runner *runner, struct gm_request *request,
+                              const struct gm_hash *root)
 {
     (void)pthread_mutex_lock(&runner->core);
     const bool awaited = gm_broker_awaits(runner->broker, gm_request_peer(request), root);
@@ -16,7 +16,7 @@ static bool is_awaited(struct gm_broker_runner *runner, struct gm_request *reque
     return awaited;
 }
 
-static enum gm_status unannounced(struct gm_error *err)
+static enum gm_status unannounced_error(struct gm_error *err)
 {
     return gm_error_set(err, GM_STALE, "the blob was not announced: begin again");
 }
@@ -38,8 +38,8 @@ static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_r
 
 /* Stored pieces that this peer has not uploaded are listed as missing, unless it can prove
    possession, for which it gets a nonce. The lock `arriving` is held. */
-static enum gm_status pieces_ask(const struct gm_uploader *uploader, bool can_prove,
-                                 struct gm_buf *missing, struct gm_buf *nonce)
+static enum gm_status unproven_pieces_request(const struct gm_uploader *uploader, bool can_prove,
+                                              struct gm_buf *missing, struct gm_buf *nonce)
 {
     const uint64_t count = gm_blob_piece_count(uploader->size_bytes);
     if (missing->size_bytes == 0) {
@@ -72,7 +72,7 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
     struct gm_hash root;
     uint64_t left = 1;
     memcpy(root.bytes, begin->root, GM_HASH_SIZE);
-    if (!is_awaited(runner, request, &root))
+    if (!is_upload_awaited(runner, request, &root))
         return GM_OK;
     GM_TRY(gm_blob_list_check(&root, begin->size_bytes, (const struct gm_hash *)values.data,
                               values.size_bytes / GM_HASH_SIZE, err));
@@ -83,7 +83,7 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
     if (status == GM_OK)
         left = uploader->left;
     if (status == GM_OK && left != 0)
-        status = pieces_ask(uploader, can_prove, missing, nonce);
+        status = unproven_pieces_request(uploader, can_prove, missing, nonce);
     (void)pthread_mutex_unlock(&runner->arriving);
     return status == GM_OK && left == 0
                ? uploaded_note(runner, request, &root, begin->size_bytes, err)
@@ -100,9 +100,9 @@ static bool piece_fits(const struct gm_uploader *uploader, const struct gm_msg_p
 
 /* Returns whether the piece has the expected hash, which is computed outside the lock. Sets *known
    to whether the peer has announced the blob. */
-static bool piece_right(struct gm_broker_runner *runner, struct gm_request *request,
-                        const struct gm_msg_put_piece *piece, const struct gm_hash *root,
-                        bool *known)
+static bool piece_hash_matches(struct gm_broker_runner *runner, struct gm_request *request,
+                               const struct gm_msg_put_piece *piece, const struct gm_hash *root,
+                               bool *known)
 {
     struct gm_hash wanted = *root;
     bool single = true;
@@ -133,7 +133,7 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
     uint64_t left = 1;
     bool known = true;
     memcpy(root.bytes, piece->root, GM_HASH_SIZE);
-    const bool right = checked || piece_right(runner, request, piece, &root, &known);
+    const bool right = checked || piece_hash_matches(runner, request, piece, &root, &known);
     if (!right && known)
         return gm_error_set(err, GM_UNTRUSTED, "this is not a piece of the blob");
     (void)pthread_mutex_lock(&runner->arriving);
@@ -141,15 +141,15 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
         gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
     const bool counts = right && uploader != NULL && piece_fits(uploader, piece);
     if (counts) {
-        gm_uploader_note(uploader, piece->piece_index);
+        gm_uploader_piece_mark(uploader, piece->piece_index);
         size_bytes = uploader->size_bytes;
         left = uploader->left;
         uploader->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
     /* This key's announcement may have expired while another key's upload kept the blob open. */
-    if (!counts && is_awaited(runner, request, &root))
-        return unannounced(err);
+    if (!counts && is_upload_awaited(runner, request, &root))
+        return unannounced_error(err);
     return left == 0 ? uploaded_note(runner, request, &root, size_bytes, err) : GM_OK;
 }
 
@@ -157,9 +157,10 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
 
 /* Compares the peer's nonce-keyed hashes with those of the stored pieces. No lock is held, because
    reading and hashing are slow. */
-static enum gm_status shown_check(struct gm_broker_runner *runner,
-                                  const struct gm_msg_put_show *show,
-                                  const struct gm_uploader *uploader, struct gm_error *err)
+static enum gm_status possession_proof_check(struct gm_broker_runner *runner,
+                                             const struct gm_msg_put_show *show,
+                                             const struct gm_uploader *uploader,
+                                             struct gm_error *err)
 {
     const uint64_t piece_count = gm_blob_piece_count(uploader->size_bytes);
     const uint64_t count = show->hashes.size_bytes / GM_HASH_SIZE;
@@ -197,12 +198,12 @@ enum gm_status gm_broker_possession_show(struct gm_broker_runner *runner,
         copy = *uploader;
     (void)pthread_mutex_unlock(&runner->arriving);
     if (uploader == NULL)
-        return unannounced(err);
-    GM_TRY(shown_check(runner, show, &copy, err));
+        return unannounced_error(err);
+    GM_TRY(possession_proof_check(runner, show, &copy, err));
     (void)pthread_mutex_lock(&runner->arriving);
     uploader = gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
     for (uint64_t i = 0; uploader != NULL && i < show->hashes.size_bytes / GM_HASH_SIZE; i++)
-        gm_uploader_note(uploader, show->first + i);
+        gm_uploader_piece_mark(uploader, show->first + i);
     if (uploader != NULL) {
         left = uploader->left;
         uploader->used_ms = gm_broker_now_ms();

@@ -4,17 +4,17 @@
 
 enum { REST_MS = 1000, REST_MAX_MS = 30000, BUCKET_EVERY_MS = 10000 };
 
-static void root_spare(void *ctx, const struct gm_hash *root)
+static void blob_pin(void *ctx, const struct gm_hash *root)
 {
     gm_blob_store_spare(ctx, root);
 }
 
-static bool is_wanted(struct gm_broker_runner *runner)
+static bool is_rescan_needed(struct gm_broker_runner *runner)
 {
     (void)pthread_mutex_lock(&runner->core);
     const bool wanted = gm_broker_missing(runner->broker).any;
     if (wanted)
-        gm_broker_shared_roots(runner->broker, root_spare, runner->blobs);
+        gm_broker_shared_roots(runner->broker, blob_pin, runner->blobs);
     (void)pthread_mutex_unlock(&runner->core);
     return wanted;
 }
@@ -39,7 +39,7 @@ void *gm_broker_rescan_thread(void *context)
             return NULL;
         const uint64_t began_ms = gm_broker_now_ms();
         const bool bucket = runner->mirror != NULL && began_ms >= bucket_ms;
-        if (is_wanted(runner))
+        if (is_rescan_needed(runner))
             blobs_seek(runner, bucket);
         const uint64_t now_ms = gm_broker_now_ms();
         if (bucket)

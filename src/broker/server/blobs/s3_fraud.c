@@ -54,8 +54,8 @@ static enum gm_status folder_list(const char *folder, const struct gm_file_names
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
 }
 
-static enum gm_status object_note(void *ctx, const char *name, uint64_t size_bytes,
-                                  struct gm_error *err)
+static enum gm_status proof_name_collect(void *ctx, const char *name, uint64_t size_bytes,
+                                         struct gm_error *err)
 {
     (void)size_bytes;
     return !is_proof(name) || gm_file_names_add(ctx, name) == GM_OK
@@ -64,9 +64,9 @@ static enum gm_status object_note(void *ctx, const char *name, uint64_t size_byt
 }
 
 /* Uploads or downloads, as `act` says, the files of `some` that are not in `others`. */
-static enum gm_status some_carry(const struct gm_s3_fraud *proofs, enum gm_bucket_act act,
-                                 const struct gm_file_names *some,
-                                 const struct gm_file_names *others, struct gm_error *err)
+static enum gm_status proofs_transfer(const struct gm_s3_fraud *proofs, enum gm_bucket_act act,
+                                      const struct gm_file_names *some,
+                                      const struct gm_file_names *others, struct gm_error *err)
 {
     for (size_t i = 0; i < some->count;) {
         const char *names[FILES_AT_ONCE];
@@ -75,35 +75,35 @@ static enum gm_status some_carry(const struct gm_s3_fraud *proofs, enum gm_bucke
             if (!gm_file_names_have(others, some->all[i].text))
                 names[count++] = some->all[i].text;
         }
-        GM_TRY(gm_bucket_files(proofs->bucket, act, proofs->folder, names, count, err));
+        GM_TRY(gm_bucket_files_transfer(proofs->bucket, act, proofs->folder, names, count, err));
     }
     return GM_OK;
 }
 
-static enum gm_status look(struct gm_s3_fraud *proofs, struct gm_error *err)
+static enum gm_status bucket_proofs_fetch(struct gm_s3_fraud *proofs, struct gm_error *err)
 {
     const struct gm_file_names none = {.all = NULL};
     struct gm_file_names here = {.all = NULL};
     proofs->there.count = 0;
-    enum gm_status status = gm_bucket_list(proofs->bucket, object_note, &proofs->there, err);
+    enum gm_status status = gm_bucket_list(proofs->bucket, proof_name_collect, &proofs->there, err);
     gm_file_names_sort(&proofs->there);
     if (status == GM_OK)
         status = folder_list(proofs->folder, &none, &here, err);
     if (status == GM_OK)
-        status = some_carry(proofs, GM_BUCKET_GET, &proofs->there, &here, err);
+        status = proofs_transfer(proofs, GM_BUCKET_GET, &proofs->there, &here, err);
     gm_mem_free(here.all);
     proofs->looked = status == GM_OK;
     return status;
 }
 
-enum gm_status gm_s3_fraud_settle(struct gm_s3_fraud *proofs, struct gm_error *err)
+enum gm_status gm_s3_fraud_sync(struct gm_s3_fraud *proofs, struct gm_error *err)
 {
     struct gm_file_names fresh = {.all = NULL};
     if (!proofs->looked)
-        GM_TRY(look(proofs, err));
+        GM_TRY(bucket_proofs_fetch(proofs, err));
     enum gm_status status = folder_list(proofs->folder, &proofs->there, &fresh, err);
     if (status == GM_OK)
-        status = some_carry(proofs, GM_BUCKET_PUT, &fresh, &proofs->there, err);
+        status = proofs_transfer(proofs, GM_BUCKET_PUT, &fresh, &proofs->there, err);
     for (size_t i = 0; i < fresh.count && status == GM_OK; i++)
         status = gm_file_names_add(&proofs->there, fresh.all[i].text);
     if (fresh.count > 0)

@@ -20,6 +20,6 @@ enum gm_status gm_s3_fraud_open(struct gm_s3_fraud *proofs, const char *url, con
 void gm_s3_fraud_close(struct gm_s3_fraud *proofs); /* The struct may be all zeros. */
 /* Uploads the local folder's new proofs to the bucket. The first call also downloads the proofs
    that other brokers have put there. */
-enum gm_status gm_s3_fraud_settle(struct gm_s3_fraud *proofs, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_s3_fraud_sync(struct gm_s3_fraud *proofs, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -45,7 +45,7 @@ enum gm_status gm_s3_mirror_open(const struct gm_s3_mirror_config *config,
         status = gm_bucket_open(config->url, &mirror->bucket, err);
     mirror->shared = config->origin != NULL;
     if (status == GM_OK && mirror->shared)
-        status = gm_bucket_presign(mirror->bucket, config->origin, err);
+        status = gm_bucket_public_origin_set(mirror->bucket, config->origin, err);
     if (status == GM_OK && config->proofs != NULL)
         status = gm_s3_fraud_open(&mirror->proofs, config->url, config->proofs, err);
     if (status != GM_OK) {
@@ -77,8 +77,8 @@ struct look {
     struct gm_file_names there, missing;
 };
 
-static enum gm_status object_look(void *ctx, const char *name, uint64_t size_bytes,
-                                  struct gm_error *err)
+static enum gm_status object_compare_with_local(void *ctx, const char *name, uint64_t size_bytes,
+                                                struct gm_error *err)
 {
     struct look *look = ctx;
     struct gm_file_info info;
@@ -99,15 +99,15 @@ static enum gm_status missing_get(const struct look *look, struct gm_error *err)
         size_t count = 0;
         while (count < FILES_AT_ONCE && i < missing->count)
             names[count++] = missing->all[i++].text;
-        GM_TRY(gm_bucket_files(look->mirror->bucket, GM_BUCKET_GET, look->mirror->folder, names,
-                               count, err));
+        GM_TRY(gm_bucket_files_transfer(look->mirror->bucket, GM_BUCKET_GET, look->mirror->folder,
+                                        names, count, err));
     }
     return GM_OK;
 }
 
 /* Deletes the local files that have left the bucket since the last pull. A file that was never seen
    in the bucket stays, since it may be the only copy. */
-static void removed_follow(struct look *look)
+static void removed_files_delete(struct look *look)
 {
     const struct gm_file_names *before = &look->mirror->there;
     for (size_t i = 0; i < before->count; i++) {
@@ -123,12 +123,12 @@ static void removed_follow(struct look *look)
 enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *err)
 {
     struct look look = {.mirror = mirror};
-    enum gm_status status = gm_bucket_list(mirror->bucket, object_look, &look, err);
+    enum gm_status status = gm_bucket_list(mirror->bucket, object_compare_with_local, &look, err);
     if (status == GM_OK)
         status = missing_get(&look, err);
     if (status == GM_OK) {
         gm_file_names_sort(&look.there);
-        removed_follow(&look);
+        removed_files_delete(&look);
         gm_mem_free(mirror->there.all);
         mirror->there = look.there;
         look.there.all = NULL;
@@ -139,7 +139,7 @@ enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *e
 }
 
 /* Returns whether the store has removed this blob and its deletion from the bucket is pending. */
-static bool is_gone(struct gm_s3_mirror *mirror, const char *name)
+static bool is_deletion_pending(struct gm_s3_mirror *mirror, const char *name)
 {
     bool gone = false;
     (void)pthread_mutex_lock(&mirror->lock);
@@ -154,14 +154,15 @@ enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool
 {
     struct look look = {.mirror = mirror};
     (void)pthread_mutex_lock(&mirror->work);
-    enum gm_status status = gm_bucket_list(mirror->bucket, object_look, &look, err);
+    enum gm_status status = gm_bucket_list(mirror->bucket, object_compare_with_local, &look, err);
     (void)pthread_mutex_unlock(&mirror->work);
     /* Blobs are fetched one at a time, so that other jobs' uploads get their turn. */
     for (size_t i = 0; i < look.missing.count && status == GM_OK && !atomic_load(stop); i++) {
         const char *name = look.missing.all[i].text;
         (void)pthread_mutex_lock(&mirror->work);
-        if (!is_gone(mirror, name))
-            status = gm_bucket_files(mirror->bucket, GM_BUCKET_GET, mirror->folder, &name, 1, err);
+        if (!is_deletion_pending(mirror, name))
+            status = gm_bucket_files_transfer(mirror->bucket, GM_BUCKET_GET, mirror->folder, &name,
+                                              1, err);
         (void)pthread_mutex_unlock(&mirror->work);
     }
     gm_mem_free(look.there.all);
@@ -171,13 +172,13 @@ enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool
 
 /* ---- to the bucket ---- */
 
-static bool there_has(void *ctx, const char *name)
+static bool bucket_has(void *ctx, const char *name)
 {
     const struct gm_s3_mirror *mirror = ctx;
     return gm_file_names_have(&mirror->there, name);
 }
 
-static void gone_note(void *ctx, const char *name)
+static void deletion_queue(void *ctx, const char *name)
 {
     struct gm_s3_mirror *mirror = ctx;
     (void)pthread_mutex_lock(&mirror->lock);
@@ -189,7 +190,7 @@ static void gone_note(void *ctx, const char *name)
 
 /* Takes these names off the list of pending deletions, so that a blob which is uploaded again is
    not deleted afterwards. */
-static void gone_forget(struct gm_s3_mirror *mirror, const char *const *names, size_t count)
+static void deletions_cancel(struct gm_s3_mirror *mirror, const char *const *names, size_t count)
 {
     struct gm_file_names *gone = &mirror->gone;
     size_t kept = 0;
@@ -210,9 +211,9 @@ static enum gm_status files_put(void *ctx, const char *const *names, size_t coun
 {
     struct gm_s3_mirror *mirror = ctx;
     (void)pthread_mutex_lock(&mirror->work);
-    gone_forget(mirror, names, count);
+    deletions_cancel(mirror, names, count);
     enum gm_status status =
-        gm_bucket_files(mirror->bucket, GM_BUCKET_PUT, mirror->folder, names, count, err);
+        gm_bucket_files_transfer(mirror->bucket, GM_BUCKET_PUT, mirror->folder, names, count, err);
     (void)pthread_mutex_unlock(&mirror->work);
     /* These failures may be temporary, so they are reported as GM_IO, which is retried. */
     return status == GM_REFUSED || status == GM_NOT_FOUND ? GM_IO : status;
@@ -224,7 +225,7 @@ void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *stor
     gm_blob_store_mirror(store, &follower);
 }
 
-enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error *err)
+enum gm_status gm_s3_mirror_sync(struct gm_s3_mirror *mirror, struct gm_error *err)
 {
     struct gm_file_name some[FILES_AT_ONCE];
     const char *names[FILES_AT_ONCE];
@@ -236,15 +237,17 @@ enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error 
         names[count] = some[count].text;
     }
     (void)pthread_mutex_unlock(&mirror->lock);
-    enum gm_status status = mirror->tidied ? GM_OK : gm_bucket_tidy(mirror->bucket, err);
+    enum gm_status status =
+        mirror->tidied ? GM_OK : gm_bucket_stale_uploads_abort(mirror->bucket, err);
     /* The cleanup is tried only once, since some S3 servers do not support it. */
     mirror->tidied = true;
     if (status == GM_OK)
-        status = gm_bucket_files(mirror->bucket, GM_BUCKET_DROP, mirror->folder, names, count, err);
+        status = gm_bucket_files_transfer(mirror->bucket, GM_BUCKET_DROP, mirror->folder, names,
+                                          count, err);
     if (status == GM_OK)
-        gone_forget(mirror, names, count);
+        deletions_cancel(mirror, names, count);
     if (status == GM_OK && mirror->proofs.bucket != NULL)
-        status = gm_s3_fraud_settle(&mirror->proofs, err);
+        status = gm_s3_fraud_sync(&mirror->proofs, err);
     (void)pthread_mutex_unlock(&mirror->work);
     return status;
 }
@@ -257,7 +260,7 @@ void gm_s3_mirror_url(const struct gm_s3_mirror *mirror, const struct gm_hash *r
     char name[GM_HASH_HEX_SIZE];
     const uint64_t life_s = LIFE_S + (size_bytes >> 20);
     const size_t before_bytes = out->size_bytes;
-    if (mirror->shared && gm_bucket_address(mirror->bucket, gm_hash_hex(name, root),
-                                            gm_clock_unix_s(), life_s, out) != GM_OK)
+    if (mirror->shared && gm_bucket_presigned_url(mirror->bucket, gm_hash_hex(name, root),
+                                                  gm_clock_unix_s(), life_s, out) != GM_OK)
         out->size_bytes = before_bytes;
 }

@@ -9,7 +9,7 @@ struct gm_s3_mirror;
 
 struct gm_s3_mirror_config {
     const char *url; /* The bucket's URL, in the form that s3/bucket.h describes. */
-    /* The address at which clients reach the bucket (gm_bucket_presign), or NULL. */
+    /* The address at which clients reach the bucket (gm_bucket_public_origin_set), or NULL. */
     const char *origin;
     const char *blobs;  /* The local folder of blobs, which is created if necessary. */
     const char *proofs; /* The existing local folder of fraud proofs, or NULL not to mirror them. */
@@ -29,7 +29,7 @@ enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool
 void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store);
 /* Deletes from the bucket what the store has removed, and syncs fraud proofs (s3_fraud.h). Call it
    about every second, but only while this broker is the active one. */
-enum gm_status gm_s3_mirror_settle(struct gm_s3_mirror *mirror, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_s3_mirror_sync(struct gm_s3_mirror *mirror, struct gm_error *err) GM_MUST_USE;
 /* Appends a temporary presigned URL for a blob in the bucket, or nothing if clients cannot reach
    the bucket. Any thread may call it. */
 void gm_s3_mirror_url(const struct gm_s3_mirror *mirror, const struct gm_hash *root,

@@ -98,7 +98,7 @@ bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index)
     return (uploader->uploaded[index / 8] >> (index % 8) & 1) != 0;
 }
 
-void gm_uploader_note(struct gm_uploader *uploader, uint64_t index)
+void gm_uploader_piece_mark(struct gm_uploader *uploader, uint64_t index)
 {
     if (gm_uploader_uploaded(uploader, index))
         return;

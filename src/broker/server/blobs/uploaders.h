@@ -42,7 +42,7 @@ struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
                                      const struct gm_key_public *key, const struct gm_hash *root);
 
 /* Records that the key has uploaded the piece, or has proved that it holds it. */
-void gm_uploader_note(struct gm_uploader *uploader, uint64_t index);
+void gm_uploader_piece_mark(struct gm_uploader *uploader, uint64_t index);
 bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index);
 
 #endif

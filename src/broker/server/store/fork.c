@@ -111,8 +111,8 @@ static enum gm_status credits_restore(struct gm_broker_runner *runner, struct gm
 
 /* ---- archiving the lost history ---- */
 
-static enum gm_status name_move(const char *folder, const char *aside, const char *name,
-                                struct gm_error *err)
+static enum gm_status file_move_aside(const char *folder, const char *aside, const char *name,
+                                      struct gm_error *err)
 {
     char *from = gm_path_join(folder, name);
     char *to = gm_path_join(aside, name);
@@ -136,8 +136,8 @@ static enum gm_status name_move(const char *folder, const char *aside, const cha
 /* Moves the lost history into a folder fork-N. The transparency log's key moves with it, so that no
    key signs two histories. ledger.db moves last, so that after a crash the next start finds the
    fork again. */
-static enum gm_status history_keep(const struct gm_broker_runner *runner, uint64_t first,
-                                   uint64_t end, struct gm_error *err)
+static enum gm_status lost_history_archive(const struct gm_broker_runner *runner, uint64_t first,
+                                           uint64_t end, struct gm_error *err)
 {
     static const char *const names[] = {"public", "log.key", "ledger.db"};
     char name[32];
@@ -147,7 +147,7 @@ static enum gm_status history_keep(const struct gm_broker_runner *runner, uint64
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     enum gm_status status = gm_dir_make(aside, 0755, err);
     for (size_t i = 0; i < sizeof names / sizeof *names && status == GM_OK; i++)
-        status = name_move(runner->log_folder, aside, names[i], err);
+        status = file_move_aside(runner->log_folder, aside, names[i], err);
     if (status == GM_OK)
         gm_log(runner->config.log, GM_LOG_WARN,
                "the database lost entries %" PRIu64 " to %" PRIu64
@@ -188,5 +188,5 @@ enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *cha
     gm_store_close(copy);
     gm_mem_free(path);
     *changed = found || bans;
-    return status == GM_OK && found ? history_keep(runner, first, end, err) : status;
+    return status == GM_OK && found ? lost_history_archive(runner, first, end, err) : status;
 }

@@ -12,7 +12,8 @@ struct mark {
     struct gm_hash hash;
 };
 
-static enum gm_status mark_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status entry_fingerprint_take(void *ctx, const struct gm_entry *entry,
+                                             struct gm_error *err)
 {
     (void)err;
     *(struct mark *)ctx = (struct mark){true, gm_token_kind_of(entry->value) == GM_TOKEN_POSTING,
@@ -29,8 +30,8 @@ enum gm_status gm_broker_fork_find(struct gm_store *store, struct gm_store *copy
     *out = GM_BROKER_NO_FORK;
     for (uint64_t number = next < end ? next : end; number-- > 0;) {
         struct mark ours = {.there = false}, theirs = {.there = false};
-        GM_TRY(gm_store_get(store, gm_broker_log_key(number), mark_visit, &ours, err));
-        GM_TRY(gm_store_get(copy, gm_broker_log_key(number), mark_visit, &theirs, err));
+        GM_TRY(gm_store_get(store, gm_broker_log_key(number), entry_fingerprint_take, &ours, err));
+        GM_TRY(gm_store_get(copy, gm_broker_log_key(number), entry_fingerprint_take, &theirs, err));
         if (ours.there && theirs.there && !gm_hash_equal(&ours.hash, &theirs.hash))
             *out = number;
         else if (ours.posting)

@@ -11,7 +11,7 @@
 
 enum { CHUNK_ENTRIES = 512 };
 
-bool gm_broker_ledger_has(enum gm_entry_kind kind)
+bool gm_broker_kind_is_ledger(enum gm_entry_kind kind)
 {
     return kind == GM_ENTRY_KEY || kind == GM_ENTRY_DISPUTE || kind >= GM_ENTRY_LOADED ||
            gm_entry_is_membership(kind) ||
@@ -29,7 +29,8 @@ enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out)
     return out->status;
 }
 
-static enum gm_status next_read(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status first_field_read(void *ctx, const struct gm_entry *entry,
+                                       struct gm_error *err)
 {
     struct gm_cbor_reader reader;
     gm_cbor_reader_init(&reader, entry->value, err);
@@ -43,7 +44,7 @@ enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out, stru
     const struct gm_entry_key from = gm_broker_book_key();
     const struct gm_entry_key to = {.kind = GM_ENTRY_BOOK + 1};
     *out = 0;
-    return gm_store_range(store, &from, &to, next_read, out, err);
+    return gm_store_range(store, &from, &to, first_field_read, out, err);
 }
 
 /* A batch of entries for the store `to`. The batch owns copies of their bytes. */
@@ -53,7 +54,7 @@ struct load {
     bool drops; /* Visited entries are queued for deletion instead of being copied. */
 };
 
-static enum gm_status load_store(struct load *load, struct gm_error *err)
+static enum gm_status batch_commit(struct load *load, struct gm_error *err)
 {
     GM_TRY(gm_store_apply(load->to, load->out.entries, load->out.entry_count, err));
     gm_broker_out_reset(&load->out);
@@ -70,7 +71,8 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
 }
 
 /* Queues a ledger entry and, for a posting, an index entry for each account that it touches. */
-static enum gm_status place_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status ledger_entry_queue(void *ctx, const struct gm_entry *entry,
+                                         struct gm_error *err)
 {
     struct load *load = ctx;
     struct gm_posting_token posting;
@@ -95,12 +97,12 @@ static enum gm_status log_copy(struct gm_store *from, struct load *load, uint64_
     while (status == GM_BUSY) {
         const struct gm_entry_key first = gm_broker_log_key(next);
         const struct gm_entry_key last = gm_broker_log_key(end);
-        status = gm_store_range(from, &first, &last, place_load, load, err);
+        status = gm_store_range(from, &first, &last, ledger_entry_queue, load, err);
         if (status != GM_OK && status != GM_BUSY)
             return status;
         for (size_t i = 0; i < load->out.entry_count; i++)
             next += load->out.entries[i].key.kind == GM_ENTRY_LOG;
-        GM_TRY(load_store(load, err));
+        GM_TRY(batch_commit(load, err));
     }
     return GM_OK;
 }
@@ -109,7 +111,7 @@ static enum gm_status log_copy(struct gm_store *from, struct load *load, uint64_
    belong to jobs. */
 static enum gm_status state_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    return gm_broker_ledger_has(entry->key.kind) ? entry_load(ctx, entry, err) : GM_OK;
+    return gm_broker_kind_is_ledger(entry->key.kind) ? entry_load(ctx, entry, err) : GM_OK;
 }
 
 /* Replaces the ledger's current state in one transaction. Workers' records are never deleted,
@@ -126,7 +128,7 @@ static enum gm_status state_copy(struct gm_store *from, struct load *load, bool 
     GM_TRY(gm_store_range(from, &workers, &end, state_load, load, err));
     if (restores)
         GM_TRY(gm_broker_mail_merge(from, load->to, &load->out, err));
-    return load_store(load, err);
+    return batch_commit(load, err);
 }
 
 /* Queues a marker that tells the broker how many ledger entries its jobs already reflect. An
@@ -136,7 +138,7 @@ static enum gm_status restored_mark(struct load *load, uint64_t next, struct gm_
     const struct gm_entry_key key = {.kind = GM_ENTRY_RESTORED};
     const struct gm_entry_key after = {.kind = GM_ENTRY_RESTORED + 1};
     struct gm_buf value;
-    GM_TRY(gm_store_range(load->to, &key, &after, next_read, &next, err));
+    GM_TRY(gm_store_range(load->to, &key, &after, first_field_read, &next, err));
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
     gm_cbor_put_map(&value, 1);
     gm_cbor_put_u64(&value, 0);
@@ -156,7 +158,7 @@ enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *
     gm_broker_out_init(&load.out);
     enum gm_status status = restored_mark(&load, next, err);
     if (status == GM_OK)
-        status = load_store(&load, err);
+        status = batch_commit(&load, err);
     gm_broker_out_fini(&load.out);
     return status;
 }
@@ -206,8 +208,8 @@ static enum gm_status workers_load(struct gm_store *store, const struct gm_broke
     return gm_store_range(store, &from, &to, worker_load, *out, err);
 }
 
-static enum gm_status bans_note(const struct gm_broker *one, const struct gm_broker *other,
-                                struct load *load, struct gm_error *err)
+static enum gm_status missing_bans_queue(const struct gm_broker *one, const struct gm_broker *other,
+                                         struct load *load, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     struct gm_buf value;
@@ -241,12 +243,12 @@ enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *cop
     if (status == GM_OK)
         status = workers_load(copy, rules, &theirs, err);
     if (status == GM_OK)
-        status = bans_note(ours, theirs, &load, err);
+        status = missing_bans_queue(ours, theirs, &load, err);
     if (status == GM_OK)
-        status = bans_note(theirs, ours, &load, err);
+        status = missing_bans_queue(theirs, ours, &load, err);
     *noted = status == GM_OK && load.out.entry_count > 0;
     if (*noted)
-        status = load_store(&load, err);
+        status = batch_commit(&load, err);
     gm_broker_out_fini(&load.out);
     gm_broker_free(ours);
     gm_broker_free(theirs);
@@ -257,8 +259,8 @@ enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *cop
 
 /* Copies the membership records that are newer in `from`. Each begins with its version, in the
    position where the ledger's header has its length, so the same code reads both. */
-static enum gm_status newer_copy(struct gm_store *from, struct gm_store *to, bool *copied,
-                                 struct gm_error *err)
+static enum gm_status newer_members_copy(struct gm_store *from, struct gm_store *to, bool *copied,
+                                         struct gm_error *err)
 {
     const struct gm_entry_key first = {.kind = GM_ENTRY_MEMBER};
     const struct gm_entry_key end = {.kind = GM_ENTRY_ACCESS + 1};
@@ -276,15 +278,15 @@ static enum gm_status newer_copy(struct gm_store *from, struct gm_store *to, boo
         while (at < old.out.entry_count &&
                (order = gm_entry_key_compare(&old.out.entries[at].key, &entry->key)) < 0)
             at++;
-        status = next_read(&version, entry, err);
+        status = first_field_read(&version, entry, err);
         if (status == GM_OK && order == 0)
-            status = next_read(&old_version, &old.out.entries[at], err);
+            status = first_field_read(&old_version, &old.out.entries[at], err);
         if (version > old_version)
             load.out.entries[count++] = *entry;
     }
     load.out.entry_count = count;
     if (status == GM_OK && count > 0)
-        status = load_store(&load, err);
+        status = batch_commit(&load, err);
     *copied = count > 0;
     gm_broker_out_fini(&load.out);
     gm_broker_out_fini(&old.out);
@@ -295,6 +297,6 @@ enum gm_status gm_broker_members_merge(struct gm_store *store, struct gm_store *
                                        struct gm_error *err)
 {
     bool copied;
-    GM_TRY(newer_copy(copy, store, changed, err));
-    return newer_copy(store, copy, &copied, err);
+    GM_TRY(newer_members_copy(copy, store, changed, err));
+    return newer_members_copy(store, copy, &copied, err);
 }

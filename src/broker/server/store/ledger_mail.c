@@ -36,13 +36,13 @@ static enum gm_status message_keep(void *ctx, const struct gm_entry *entry, stru
     return gm_broker_out_put(merge->out, entry->key, entry->value);
 }
 
-static enum gm_status message_repeat(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status message_resend(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct merge *merge = ctx;
     struct gm_broker_mail mail;
     if (gm_broker_mail_read(entry->value, &mail) != GM_OK)
         return gm_error_set(err, GM_INVALID, "a malformed message for another partition");
-    if (!gm_broker_mail_repeat(&mail))
+    if (!gm_broker_mail_resend_prepare(&mail))
         return GM_OK;
     return gm_broker_mail_put(merge->out, merge->partition, ++merge->counts.sent, &mail);
 }
@@ -68,7 +68,7 @@ static enum gm_status partition_merge(struct gm_store *copy, struct gm_store *st
         return GM_OK;
     merge->counts.sent = gm_u64_max(sent, stored.sent);
     GM_TRY(messages_visit(store, sent, stored.sent, message_keep, merge, err));
-    GM_TRY(messages_visit(copy, merge->counts.gone, stored.sent, message_repeat, merge, err));
+    GM_TRY(messages_visit(copy, merge->counts.gone, stored.sent, message_resend, merge, err));
     struct gm_buf value;
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
     gm_schema_put(gm_broker_partition_fields, &merge->counts, &value);

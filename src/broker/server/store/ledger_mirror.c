@@ -49,7 +49,7 @@ static struct gm_entry entry_take(const uint8_t **at)
 
 /* ---- the transparency log ---- */
 
-static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status log_leaf_append(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct gm_tlog_writer *writer = ctx;
     struct gm_buf leaf;
@@ -67,17 +67,18 @@ static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct 
 }
 
 /* Appends to the transparency log the mirror's entries that it lacks, and publishes it. */
-static enum gm_status log_go_on(struct gm_broker_ledger_mirror *second, struct gm_error *err)
+static enum gm_status log_catch_up(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
     uint64_t end;
     GM_TRY(gm_broker_ledger_next(second->store, &end, err));
     const struct gm_entry_key first = gm_broker_log_key(gm_tlog_writer_size(second->writer));
     const struct gm_entry_key last = gm_broker_log_key(end);
-    GM_TRY(gm_store_range(second->store, &first, &last, place_add, second->writer, err));
+    GM_TRY(gm_store_range(second->store, &first, &last, log_leaf_append, second->writer, err));
     return gm_tlog_writer_publish(second->writer, gm_clock_unix_s() * 1000, err);
 }
 
-static enum gm_status hash_take(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status leaf_hash_compute(void *ctx, const struct gm_entry *entry,
+                                        struct gm_error *err)
 {
     struct gm_buf leaf;
     (void)err;
@@ -100,7 +101,7 @@ static enum gm_status log_check(struct gm_broker_ledger_mirror *second, struct g
         return GM_OK;
     const struct gm_entry_key first = gm_broker_log_key(size - 1);
     const struct gm_entry_key last = gm_broker_log_key(size);
-    GM_TRY(gm_store_range(second->store, &first, &last, hash_take, &ours, err));
+    GM_TRY(gm_store_range(second->store, &first, &last, leaf_hash_compute, &ours, err));
     GM_TRY(gm_tlog_writer_leaf_hash(second->writer, size - 1, &theirs, err));
     if (size <= end && gm_hash_equal(&ours, &theirs))
         return GM_OK;
@@ -116,7 +117,7 @@ static enum gm_status log_open(struct gm_broker_ledger_mirror *second, struct gm
     GM_TRY(gm_tlog_writer_open(second->folder, &second->writer, err));
     enum gm_status status = log_check(second, err);
     if (status == GM_OK)
-        status = log_go_on(second, err);
+        status = log_catch_up(second, err);
     if (status != GM_OK) {
         gm_tlog_writer_close(second->writer);
         second->writer = NULL;
@@ -156,7 +157,7 @@ static enum gm_status batch_write(struct gm_broker_ledger_mirror *second, struct
     gm_buf_init(batch, SIZE_MAX);
     if (second->writer == NULL)
         return log_open(second, err);
-    const enum gm_status status = log_go_on(second, err);
+    const enum gm_status status = log_catch_up(second, err);
     if (status != GM_OK) {
         gm_tlog_writer_close(second->writer);
         second->writer = NULL;
@@ -188,7 +189,7 @@ static bool batch_take(struct gm_broker_ledger_mirror *second, struct gm_buf *ba
     return last;
 }
 
-static void *second_thread(void *context)
+static void *mirror_thread(void *context)
 {
     struct gm_broker_ledger_mirror *second = context;
     struct gm_buf batch;
@@ -225,8 +226,8 @@ static enum gm_status files_protect(const char *path, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status places_level(struct gm_broker_ledger_mirror *second, struct gm_store *store,
-                                   bool *restored, struct gm_error *err)
+static enum gm_status stores_reconcile(struct gm_broker_ledger_mirror *second,
+                                       struct gm_store *store, bool *restored, struct gm_error *err)
 {
     char *path = gm_path_join(second->folder, "ledger.db");
     bool copied, members;
@@ -254,11 +255,11 @@ enum gm_status gm_broker_ledger_mirror_open(struct gm_broker_ledger_mirror *seco
     *second = (struct gm_broker_ledger_mirror){.folder = folder, .log = log};
     *restored = false;
     GM_TRY(gm_dir_make(folder, 0755, err));
-    GM_TRY(places_level(second, store, restored, err));
+    GM_TRY(stores_reconcile(second, store, restored, err));
     GM_TRY(log_open(second, err));
     gm_buf_init(&second->entries, SIZE_MAX);
     if (!gm_clock_locks_init(&second->lock, &second->filled) ||
-        pthread_create(&second->thread, NULL, second_thread, second) != 0)
+        pthread_create(&second->thread, NULL, mirror_thread, second) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "cannot start the thread of the transparency log");
     second->started = true;
     return GM_OK;
@@ -271,7 +272,7 @@ void gm_broker_ledger_mirror_put(struct gm_broker_ledger_mirror *second,
         return;
     (void)pthread_mutex_lock(&second->lock);
     for (size_t i = 0; i < count; i++) {
-        if (gm_broker_ledger_has(entries[i].key.kind))
+        if (gm_broker_kind_is_ledger(entries[i].key.kind))
             entry_append(&second->entries, &entries[i]);
     }
     if (second->entries.size_bytes > BEHIND_BYTES)

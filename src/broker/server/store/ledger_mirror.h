@@ -83,7 +83,7 @@ enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out,
 enum gm_status gm_broker_ledger_query(void *store, struct gm_bytes party, uint64_t first,
                                       struct gm_buf *out, uint64_t *next) GM_MUST_USE;
 /* Returns whether entries of this kind belong to the ledger, and so are mirrored. */
-bool gm_broker_ledger_has(enum gm_entry_kind kind);
+bool gm_broker_kind_is_ledger(enum gm_entry_kind kind);
 /* Appends the transparency log's leaf for a ledger entry: the hash for a posting, and the entry
    itself for any other kind. */
 enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out) GM_MUST_USE;

@@ -17,7 +17,8 @@ struct mentions {
     uint32_t key_bytes;
 };
 
-static enum gm_status mention_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status posting_number_collect(void *ctx, const struct gm_entry *entry,
+                                             struct gm_error *err)
 {
     struct mentions *mentions = ctx;
     const uint8_t *at = entry->key.bytes + entry->key.size_bytes - sizeof(uint64_t);
@@ -70,8 +71,8 @@ static enum gm_status page_visit(void *ctx, const struct gm_entry *entry, struct
 
 /* Reads a page of all parties' postings. The range is limited, because a store may fetch all rows
    before it visits any. */
-static enum gm_status all_query(struct gm_store *store, uint64_t first, uint64_t end,
-                                struct gm_buf *out, uint64_t *next)
+static enum gm_status all_postings_query(struct gm_store *store, uint64_t first, uint64_t end,
+                                         struct gm_buf *out, uint64_t *next)
 {
     struct page page = {out, first + MENTIONS_MAX < end ? first + MENTIONS_MAX : 0};
     const struct gm_entry_key from = gm_broker_log_key(first);
@@ -88,11 +89,12 @@ enum gm_status gm_broker_ledger_query(void *store, struct gm_bytes party, uint64
     uint64_t end;
     GM_TRY(gm_broker_ledger_next(store, &end, NULL));
     if (party.size_bytes == GM_BROKER_PARTY_ALL.size_bytes)
-        return all_query(store, first, end, out, next);
+        return all_postings_query(store, first, end, out, next);
     const struct gm_entry_key from = gm_broker_mention_key(party, first);
     const struct gm_entry_key to = gm_broker_mention_key(party, end);
     struct mentions mentions = {.key_bytes = from.size_bytes};
-    const enum gm_status status = gm_store_range(store, &from, &to, mention_visit, &mentions, NULL);
+    const enum gm_status status =
+        gm_store_range(store, &from, &to, posting_number_collect, &mentions, NULL);
     *next = 0;
     if (status != GM_OK && status != GM_CANCELLED)
         return status;

@@ -38,7 +38,7 @@ enum gm_status gm_partition_schema(struct gm_pq *pq, uint32_t partition,
                : gm_error_set(err, GM_INVALID, "postgres: its search_path names no schema");
 }
 
-static enum gm_status line_ready(struct gm_partition_mail *mailbox, struct gm_error *err)
+static enum gm_status connection_ensure(struct gm_partition_mail *mailbox, struct gm_error *err)
 {
     struct gm_pq *pq = &mailbox->pq;
     if (pq->line != NULL)
@@ -113,13 +113,13 @@ enum gm_status gm_partition_mail_look(
     struct gm_broker_notice notices[static GM_BROKER_PARTITIONS_MAX], struct gm_error *err)
 {
     uint8_t bytes[NOTICE_BYTES + GM_BROKER_LOG_TEXT_SIZE];
-    GM_TRY(line_ready(mailbox, err));
+    GM_TRY(connection_ensure(mailbox, err));
     const size_t size_bytes =
         notice_write(&notices[mailbox->partition - 1], mailbox->partition, bytes);
     const struct gm_pq_value values[] = {{.number = mailbox->partition},
                                          {.bytes = {bytes, size_bytes}}};
-    GM_TRY(gm_pq_ask(&mailbox->pq, "tell", values, 2, NULL, NULL, err));
-    return gm_pq_ask(&mailbox->pq, "hear", values, 1, notice_visit, notices, err);
+    GM_TRY(gm_pq_prepared_query(&mailbox->pq, "tell", values, 2, NULL, NULL, err));
+    return gm_pq_prepared_query(&mailbox->pq, "hear", values, 1, notice_visit, notices, err);
 }
 
 /* ---- messages ---- */
@@ -168,9 +168,9 @@ enum gm_status gm_partition_mail_fetch(struct gm_partition_mail *mailbox, uint32
                                          {.bytes = {end.bytes, end.size_bytes}}};
     struct reading reading = {visit, ctx};
     char name[NAME_SIZE];
-    GM_TRY(line_ready(mailbox, err));
+    GM_TRY(connection_ensure(mailbox, err));
     GM_TRY(fetch_prepare(mailbox, from, name, err));
-    return gm_pq_ask(&mailbox->pq, name, values, 2, mail_visit, &reading, err);
+    return gm_pq_prepared_query(&mailbox->pq, name, values, 2, mail_visit, &reading, err);
 }
 
 /* ---- opening and closing ---- */

@@ -31,15 +31,17 @@ enum { LOOK_MS = 100 };
 /* ---- failures ---- */
 
 /* Sets the error from the first line of libpq's message. The other lines are only hints. */
-static enum gm_status say(struct gm_error *err, enum gm_status status, const char *text)
+static enum gm_status database_error_set(struct gm_error *err, enum gm_status status,
+                                         const char *text)
 {
     (void)gm_error_set(err, status, "postgres: %.*s", (int)strcspn(text, "\n"), text);
     return gm_error_because(err, GM_REASON_DATABASE, status);
 }
 
-static enum gm_status line_lost(struct gm_pq *pq, struct gm_error *err)
+static enum gm_status connection_fail(struct gm_pq *pq, struct gm_error *err)
 {
-    (void)say(err, GM_IO, pq->silent ? "the server does not answer" : pq->PQerrorMessage(pq->line));
+    (void)database_error_set(
+        err, GM_IO, pq->silent ? "the server does not answer" : pq->PQerrorMessage(pq->line));
     gm_pq_close(pq);
     return GM_IO;
 }
@@ -47,7 +49,7 @@ static enum gm_status line_lost(struct gm_pq *pq, struct gm_error *err)
 /* Returns whether the connection is unusable. SQLSTATE class 57P means that the server is shutting
    down. A server that has become read-only (25006) is dropped too, so that the next connection
    finds the primary. */
-static bool is_lost(const struct gm_pq *pq, const void *result)
+static bool is_connection_lost(const struct gm_pq *pq, const void *result)
 {
     const char *state = result == NULL ? NULL : pq->PQresultErrorField(result, FIELD_SQLSTATE);
     return pq->PQstatus(pq->line) != LINE_OK || result == NULL || state == NULL ||
@@ -83,12 +85,12 @@ static enum gm_status result_end(struct gm_pq *pq, void *result, struct gm_error
         pq->PQclear(result);
         return GM_IO;
     }
-    if (is_lost(pq, result)) {
+    if (is_connection_lost(pq, result)) {
         pq->PQclear(result);
-        return line_lost(pq, err);
+        return connection_fail(pq, err);
     }
     status = failure_status(pq->PQresultErrorField(result, FIELD_SQLSTATE));
-    (void)say(err, status, pq->PQresultErrorMessage(result));
+    (void)database_error_set(err, status, pq->PQresultErrorMessage(result));
     pq->PQclear(result);
     return status;
 }
@@ -155,7 +157,7 @@ static enum gm_status session_begin(struct gm_pq *pq, struct gm_error *err)
     if (getsockopt(pq->PQsocket(pq->line), IPPROTO_TCP, TCP_USER_TIMEOUT, &pq->wait_ms, &size) != 0)
         pq->wait_ms = 0; /* A Unix socket has no such option, and gets no timeout. */
     if (pq->PQsetnonblocking(pq->line, 1) != 0)
-        return line_lost(pq, err);
+        return connection_fail(pq, err);
     const enum gm_status status = gm_pq_run(pq, settings_sql, NULL, 0, err);
     if (status != GM_OK)
         gm_pq_close(pq);
@@ -197,7 +199,7 @@ enum gm_status gm_pq_open(struct gm_pq *pq, const char *url, struct gm_error *er
         return gm_error_set(err, GM_NO_MEMORY, "postgres: not enough memory");
     if (pq->PQstatus(pq->line) == LINE_OK)
         return session_begin(pq, err);
-    (void)say(err, GM_UNAVAILABLE, pq->PQerrorMessage(pq->line));
+    (void)database_error_set(err, GM_UNAVAILABLE, pq->PQerrorMessage(pq->line));
     gm_pq_close(pq);
     return GM_UNAVAILABLE;
 }
@@ -253,13 +255,14 @@ static bool statement_send(struct gm_pq *pq, const char *name, const struct gm_p
     return pq->PQsendQueryPrepared(pq->line, name, count, data, sizes, formats, BINARY) == 1;
 }
 
-enum gm_status gm_pq_ask(struct gm_pq *pq, const char *name, const struct gm_pq_value *values,
-                         int count, gm_pq_visit *visit, void *ctx, struct gm_error *err)
+enum gm_status gm_pq_prepared_query(struct gm_pq *pq, const char *name,
+                                    const struct gm_pq_value *values, int count, gm_pq_visit *visit,
+                                    void *ctx, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
     void *result;
     if (!statement_send(pq, name, values, count) || pq->PQsetSingleRowMode(pq->line) != 1)
-        return line_lost(pq, err);
+        return connection_fail(pq, err);
     while (pq->line != NULL && (result = result_next(pq)) != NULL) {
         if (status == GM_OK && pq->PQresultStatus(result) == RESULT_SINGLE_TUPLE)
             status = visit(ctx, pq, result, err);
@@ -299,7 +302,7 @@ enum gm_status gm_pq_entry(const struct gm_pq *pq, const void *row, struct gm_en
 
 enum gm_status gm_pq_begin(struct gm_pq *pq, struct gm_error *err)
 {
-    return pq->PQenterPipelineMode(pq->line) == 1 ? GM_OK : line_lost(pq, err);
+    return pq->PQenterPipelineMode(pq->line) == 1 ? GM_OK : connection_fail(pq, err);
 }
 
 /* Reads the pending results and returns the first failure, after which the server skips the rest of
@@ -323,11 +326,11 @@ enum gm_status gm_pq_put(struct gm_pq *pq, const char *name, const struct gm_pq_
                          int count, struct gm_error *err)
 {
     if (!statement_send(pq, name, values, count))
-        return line_lost(pq, err);
+        return connection_fail(pq, err);
     if (++pq->sent < PUTS_MAX)
         return GM_OK;
     if (pq->PQsendFlushRequest(pq->line) != 1 || pq->PQflush(pq->line) < 0)
-        return line_lost(pq, err);
+        return connection_fail(pq, err);
     return results_take(pq, err);
 }
 
@@ -338,7 +341,7 @@ enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
         return GM_IO;
     if (pq->PQpipelineSync(pq->line) != 1) {
         *unknown = true;
-        return line_lost(pq, err);
+        return connection_fail(pq, err);
     }
     enum gm_status status = results_take(pq, err);
     void *result = pq->line == NULL ? NULL : result_next(pq);
@@ -350,5 +353,5 @@ enum gm_status gm_pq_end(struct gm_pq *pq, bool *unknown, struct gm_error *err)
     /* The outcome is known only if a statement failed, and so aborted the transaction, before the
        connection was lost. */
     *unknown = status == GM_OK || status == GM_IO;
-    return pq->line == NULL ? GM_IO : line_lost(pq, err);
+    return pq->line == NULL ? GM_IO : connection_fail(pq, err);
 }

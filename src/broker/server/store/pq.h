@@ -47,9 +47,9 @@ enum gm_status gm_pq_prepare(struct gm_pq *pq, const char *name, const char *sql
    remaining rows are discarded and the query returns that error. */
 typedef enum gm_status gm_pq_visit(void *ctx, const struct gm_pq *pq, const void *row,
                                    struct gm_error *err);
-enum gm_status gm_pq_ask(struct gm_pq *pq, const char *name, const struct gm_pq_value *values,
-                         int count, gm_pq_visit *visit, void *ctx,
-                         struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_pq_prepared_query(struct gm_pq *pq, const char *name,
+                                    const struct gm_pq_value *values, int count, gm_pq_visit *visit,
+                                    void *ctx, struct gm_error *err) GM_MUST_USE;
 /* Decodes a row whose columns are kind, key and value. */
 enum gm_status gm_pq_entry(const struct gm_pq *pq, const void *row, struct gm_entry *out,
                            struct gm_error *err) GM_MUST_USE;

@@ -18,15 +18,15 @@ struct place {
     struct gm_store *store;
 };
 
-static void place_close(struct place *place)
+static void store_location_close(struct place *place)
 {
     gm_store_close(place->store);
     gm_mem_free(place->path);
 }
 
 /* Opens the store in a folder or at a URL. With `old`, a folder must already have a state.db. */
-static enum gm_status place_open(const char *name, bool old, struct place *out,
-                                 struct gm_error *err)
+static enum gm_status store_location_open(const char *name, bool old, struct place *out,
+                                          struct gm_error *err)
 {
     *out = (struct place){.name = name};
     if (gm_store_is_url(name))
@@ -41,7 +41,8 @@ static enum gm_status place_open(const char *name, bool old, struct place *out,
     return gm_store_sqlite_open(out->path, &out->store, err);
 }
 
-static enum gm_status first_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status any_entry_reject(void *ctx, const struct gm_entry *entry,
+                                       struct gm_error *err)
 {
     (void)ctx;
     (void)entry;
@@ -72,7 +73,8 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
 
 /* Queues an entry, or returns GM_BUSY if the batch is full. A scan resumes at the previous batch's
    last entry, which is skipped. */
-static enum gm_status part_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status batch_entry_queue(void *ctx, const struct gm_entry *entry,
+                                        struct gm_error *err)
 {
     struct batch *batch = ctx;
     if (batch->out.entry_count == PART_ENTRIES)
@@ -92,14 +94,14 @@ static enum gm_status batch_put(struct batch *batch, struct gm_error *err)
 }
 
 /* Copies or deletes, in batches, the entries of `from` that a broker does not load at its start. */
-static enum gm_status rest_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
+static enum gm_status history_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
 {
     const struct gm_entry_key end = {.kind = (enum gm_entry_kind)KINDS_END};
     enum gm_status status = GM_BUSY;
     batch->last = (struct gm_entry_key){.kind = GM_ENTRY_LOADED};
     while (status == GM_BUSY) {
         const struct gm_entry_key begin = batch->last;
-        status = gm_store_range(from, &begin, &end, part_load, batch, err);
+        status = gm_store_range(from, &begin, &end, batch_entry_queue, batch, err);
         if (status == GM_OK || status == GM_BUSY)
             GM_TRY(batch_put(batch, err));
     }
@@ -108,17 +110,17 @@ static enum gm_status rest_move(struct gm_store *from, struct batch *batch, stru
 
 static enum gm_status entries_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
 {
-    GM_TRY(gm_store_scan(batch->to, first_visit, NULL, err));
+    GM_TRY(gm_store_scan(batch->to, any_entry_reject, NULL, err));
     batch->drops = true; /* First delete what an interrupted move has left in the destination. */
-    GM_TRY(rest_move(batch->to, batch, err));
+    GM_TRY(history_move(batch->to, batch, err));
     batch->drops = false;
-    GM_TRY(rest_move(from, batch, err));
+    GM_TRY(history_move(from, batch, err));
     GM_TRY(gm_store_scan(from, entry_load, batch, err));
     return gm_store_apply(batch->to, batch->out.entries, batch->out.entry_count, err);
 }
 
 /* Renames the old database's file or table, so that no broker resumes from it. */
-static enum gm_status place_leave(struct place *place, struct gm_error *err)
+static enum gm_status old_store_retire(struct place *place, struct gm_error *err)
 {
     if (place->path == NULL)
         return gm_store_postgres_leave(place->store, err);
@@ -141,9 +143,9 @@ enum gm_status gm_broker_state_move(const char *from, const char *to, const atom
                                     uint64_t *entry_count, struct gm_error *err)
 {
     struct place old, fresh = {.store = NULL};
-    enum gm_status status = place_open(from, true, &old, err);
+    enum gm_status status = store_location_open(from, true, &old, err);
     if (status == GM_OK)
-        status = place_open(to, false, &fresh, err);
+        status = store_location_open(to, false, &fresh, err);
     if (status == GM_OK) {
         struct batch batch = {.to = fresh.store, .stop = stop};
         gm_broker_out_init(&batch.out);
@@ -154,8 +156,8 @@ enum gm_status gm_broker_state_move(const char *from, const char *to, const atom
             (void)gm_error_at(err, status, "%s", fresh.path != NULL ? to : "the database");
     }
     if (status == GM_OK)
-        status = place_leave(&old, err);
-    place_close(&fresh);
-    place_close(&old);
+        status = old_store_retire(&old, err);
+    store_location_close(&fresh);
+    store_location_close(&old);
     return status;
 }

@@ -71,7 +71,7 @@ static const char tables_sql[] =
 
 /* ---- connecting, and the leader row ---- */
 
-static enum gm_status overtaken(struct store_postgres *postgres, struct gm_error *err)
+static enum gm_status leadership_lost(struct store_postgres *postgres, struct gm_error *err)
 {
     postgres->over = true;
     gm_pq_close(&postgres->pq);
@@ -118,7 +118,7 @@ static enum gm_status schema_enter(struct store_postgres *postgres, struct gm_er
 }
 
 /* Opens a connection with durable commits, and creates the tables if they are missing. */
-static enum gm_status line_open(struct store_postgres *postgres, struct gm_error *err)
+static enum gm_status connection_open(struct store_postgres *postgres, struct gm_error *err)
 {
     struct gm_pq *pq = &postgres->pq;
     int64_t missing;
@@ -148,8 +148,8 @@ enum {
 };
 
 /* Reads the leader row without locking it, and checks the database's version. */
-static enum gm_status row_read(struct store_postgres *postgres, int64_t row[static ROW_COUNT],
-                               struct gm_error *err)
+static enum gm_status leader_row_read(struct store_postgres *postgres,
+                                      int64_t row[static ROW_COUNT], struct gm_error *err)
 {
     GM_TRY(gm_pq_run(
         &postgres->pq,
@@ -183,7 +183,7 @@ static enum gm_status session_end(struct gm_pq *pq, int64_t fence, struct gm_err
     return gm_pq_run(pq, sql, NULL, 0, err);
 }
 
-static enum gm_status number_hold(struct store_postgres *postgres, struct gm_error *err)
+static enum gm_status fence_lock_take(struct store_postgres *postgres, struct gm_error *err)
 {
     char sql[128];
     (void)snprintf(sql, sizeof sql, "SELECT pg_advisory_lock(" LOCK ", %" PRId32 ")",
@@ -193,8 +193,8 @@ static enum gm_status number_hold(struct store_postgres *postgres, struct gm_err
 
 /* Writes this broker's fencing token to the leader row. Returns GM_NOT_FOUND if the row has changed
    since it was read. */
-static enum gm_status row_claim(struct store_postgres *postgres,
-                                const int64_t row[static ROW_COUNT], struct gm_error *err)
+static enum gm_status leader_row_claim(struct store_postgres *postgres,
+                                       const int64_t row[static ROW_COUNT], struct gm_error *err)
 {
     char sql[384], host[HOLDER_SIZE / 2];
     struct gm_machine_names machine;
@@ -255,7 +255,7 @@ static enum gm_status transaction_end(struct store_postgres *postgres, enum gm_s
     const enum gm_status ended = gm_pq_end(&postgres->pq, unknown, status == GM_OK ? err : NULL);
     if (status == GM_OK)
         status = ended;
-    return status == GM_STALE ? overtaken(postgres, err) : status;
+    return status == GM_STALE ? leadership_lost(postgres, err) : status;
 }
 
 /* ---- reconnecting ---- */
@@ -291,19 +291,20 @@ static void divergence_note(struct store_postgres *postgres, int64_t written)
 
 /* Reconnects and reclaims the leader row. Unless `done` is NULL, it receives whether the
    transaction with an unknown outcome was committed. */
-static enum gm_status line_renew(struct store_postgres *postgres, bool *done, struct gm_error *err)
+static enum gm_status connection_renew(struct store_postgres *postgres, bool *done,
+                                       struct gm_error *err)
 {
     int64_t row[ROW_COUNT];
-    GM_TRY(line_open(postgres, err));
+    GM_TRY(connection_open(postgres, err));
     /* This broker's old session may still be committing, so the row is read only after that session
        has released the advisory lock. */
     GM_TRY(session_end(&postgres->pq, postgres->fence, err));
-    GM_TRY(number_hold(postgres, err));
-    GM_TRY(row_read(postgres, row, err));
+    GM_TRY(fence_lock_take(postgres, err));
+    GM_TRY(leader_row_read(postgres, row, err));
     /* A promoted replica may lack even this broker's claim of the leader row. */
     const bool ours = row[ROW_FENCE] == postgres->fence;
     if (!ours && (row[ROW_FENCE] > postgres->fence || row[ROW_HELD] != 0))
-        return overtaken(postgres, err);
+        return leadership_lost(postgres, err);
     const int64_t lost = postgres->written - row[ROW_WRITTEN];
     const bool committed = ours && lost == -1 && done != NULL;
     const bool replays =
@@ -312,7 +313,7 @@ static enum gm_status line_renew(struct store_postgres *postgres, bool *done, st
         divergence_note(postgres, row[ROW_WRITTEN]);
     /* With synchronous replication this write waits for the replica, as the interrupted commit
        would have. */
-    GM_TRY(row_claim(postgres, row, err));
+    GM_TRY(leader_row_claim(postgres, row, err));
     GM_TRY(statements_prepare(&postgres->pq, err));
     if (done != NULL)
         *done = committed;
@@ -320,12 +321,13 @@ static enum gm_status line_renew(struct store_postgres *postgres, bool *done, st
 }
 
 /* Reconnects if necessary. A connection whose setup fails halfway is closed again. */
-static enum gm_status line_ready(struct store_postgres *postgres, bool *done, struct gm_error *err)
+static enum gm_status connection_ensure(struct store_postgres *postgres, bool *done,
+                                        struct gm_error *err)
 {
     if (postgres->over)
-        return overtaken(postgres, err);
+        return leadership_lost(postgres, err);
     const enum gm_status status =
-        postgres->pq.line != NULL ? GM_OK : line_renew(postgres, done, err);
+        postgres->pq.line != NULL ? GM_OK : connection_renew(postgres, done, err);
     if (status != GM_OK)
         gm_pq_close(&postgres->pq);
     if (status == GM_OK && postgres->store.diverged)
@@ -338,7 +340,7 @@ static enum gm_status line_ready(struct store_postgres *postgres, bool *done, st
 
 /* ---- becoming the leader ---- */
 
-static enum gm_status holder_tell(struct store_postgres *postgres, struct gm_error *err)
+static enum gm_status leader_busy_error(struct store_postgres *postgres, struct gm_error *err)
 {
     char holder[HOLDER_SIZE + sizeof AWAITED];
     GM_TRY(gm_pq_run_text(&postgres->pq, "SELECT holder FROM gradmill_broker", holder,
@@ -349,8 +351,8 @@ static enum gm_status holder_tell(struct store_postgres *postgres, struct gm_err
 
 /* On a promoted replica a healthy leader looks dead. This moves its last heartbeat into the future,
    so that every standby waits for it. */
-static enum gm_status holder_await(struct store_postgres *postgres,
-                                   const int64_t row[static ROW_COUNT], struct gm_error *err)
+static enum gm_status leader_grace_extend(struct store_postgres *postgres,
+                                          const int64_t row[static ROW_COUNT], struct gm_error *err)
 {
     char sql[320];
     (void)snprintf(sql, sizeof sql,
@@ -359,24 +361,25 @@ static enum gm_status holder_await(struct store_postgres *postgres,
                    " WHERE xmin = '%" PRId64 "'",
                    FAILOVER_S, row[ROW_XMIN]);
     GM_TRY(gm_pq_run(&postgres->pq, sql, NULL, 0, err));
-    return holder_tell(postgres, err);
+    return leader_busy_error(postgres, err);
 }
 
-static enum gm_status row_take(struct store_postgres *postgres, bool standby, struct gm_error *err)
+static enum gm_status leadership_take(struct store_postgres *postgres, bool standby,
+                                      struct gm_error *err)
 {
     int64_t row[ROW_COUNT];
-    GM_TRY(row_read(postgres, row, err));
+    GM_TRY(leader_row_read(postgres, row, err));
     const bool held = row[ROW_HELD] != 0;
     if (standby && !held && row[ROW_PROMOTED] != 0)
-        return holder_await(postgres, row, err);
+        return leader_grace_extend(postgres, row, err);
     if ((held || standby) && row[ROW_SILENT] < (held ? SILENT_MS : RETURN_MS))
-        return holder_tell(postgres, err);
+        return leader_busy_error(postgres, err);
     /* The old leader's open transaction is killed, since no server timeout ends a stalled
        pipeline. */
     const enum gm_status ended =
         row[ROW_WRITING] != 0 ? session_end(&postgres->pq, row[ROW_FENCE], err) : GM_OK;
     if (ended != GM_OK)
-        return ended == GM_REFUSED ? holder_tell(postgres, err) : ended;
+        return ended == GM_REFUSED ? leader_busy_error(postgres, err) : ended;
     /* The fencing token comes from the clock, because incrementing a lagging replica's token could
        give out the same one twice. */
     postgres->fence = row[ROW_NOW] > row[ROW_FENCE] ? row[ROW_NOW] : row[ROW_FENCE] + 1;
@@ -386,17 +389,17 @@ static enum gm_status row_take(struct store_postgres *postgres, bool standby, st
                        "the database failed over, and the broker that was active has not written "
                        "since. If the replica lagged, the last credits are only in that broker's "
                        "ledger.db: it restores them when it is next active, so do not repeat them");
-    GM_TRY(number_hold(postgres, err));
-    const enum gm_status status = row_claim(postgres, row, err);
-    return status == GM_NOT_FOUND ? holder_tell(postgres, err) : status;
+    GM_TRY(fence_lock_take(postgres, err));
+    const enum gm_status status = leader_row_claim(postgres, row, err);
+    return status == GM_NOT_FOUND ? leader_busy_error(postgres, err) : status;
 }
 
-static enum gm_status store_take(struct store_postgres *postgres, bool standby,
-                                 struct gm_error *err)
+static enum gm_status connect_as_leader(struct store_postgres *postgres, bool standby,
+                                        struct gm_error *err)
 {
     GM_TRY(gm_pq_load(&postgres->pq, err));
-    GM_TRY(line_open(postgres, err));
-    GM_TRY(row_take(postgres, standby, err));
+    GM_TRY(connection_open(postgres, err));
+    GM_TRY(leadership_take(postgres, standby, err));
     return statements_prepare(&postgres->pq, err);
 }
 
@@ -428,19 +431,20 @@ static enum gm_status postgres_scan(struct gm_store *store, const struct gm_entr
     struct store_postgres *postgres = (struct store_postgres *)store;
     struct scan scan = {.visit = visit, .ctx = ctx, .last = *from, .rows = PAGE_ROWS};
     struct gm_pq_value values[4];
-    GM_TRY(line_ready(postgres, NULL, err));
+    GM_TRY(connection_ensure(postgres, NULL, err));
     key_values(to, values + 2);
     for (const char *name = "rows"; scan.rows == PAGE_ROWS; name = "more") {
         const struct gm_entry_key begin = scan.last;
         scan.rows = 0;
         key_values(&begin, values);
-        GM_TRY(gm_pq_ask(&postgres->pq, name, values, 4, row_visit, &scan, err));
+        GM_TRY(gm_pq_prepared_query(&postgres->pq, name, values, 4, row_visit, &scan, err));
     }
     return GM_OK;
 }
 
-static enum gm_status transaction(struct store_postgres *postgres, const struct gm_entry *entries,
-                                  size_t count, bool *unknown, struct gm_error *err)
+static enum gm_status transaction_run(struct store_postgres *postgres,
+                                      const struct gm_entry *entries, size_t count, bool *unknown,
+                                      struct gm_error *err)
 {
     enum gm_status status = transaction_begin(postgres, count > 0, err);
     if (status == GM_OK)
@@ -450,15 +454,15 @@ static enum gm_status transaction(struct store_postgres *postgres, const struct 
 
 /* Reconnects to learn whether an interrupted transaction was committed. After DOUBT_MS it counts as
    failed. If it was committed after all, the next connection finds that the store has diverged. */
-static enum gm_status doubt_settle(struct store_postgres *postgres, bool *done,
-                                   struct gm_error *err)
+static enum gm_status unknown_commit_resolve(struct store_postgres *postgres, bool *done,
+                                             struct gm_error *err)
 {
     const uint64_t begun_ns = gm_clock_monotonic_ns();
-    enum gm_status status = line_ready(postgres, done, err);
+    enum gm_status status = connection_ensure(postgres, done, err);
     while (status == GM_IO && postgres->pq.line == NULL &&
            gm_clock_monotonic_ns() - begun_ns < (uint64_t)DOUBT_MS * 1000000) {
         gm_clock_wait_ms(AGAIN_MS);
-        status = line_ready(postgres, done, err);
+        status = connection_ensure(postgres, done, err);
     }
     return status;
 }
@@ -469,10 +473,11 @@ static enum gm_status entries_write(struct store_postgres *postgres, const struc
 {
     for (int attempt = 0; attempt < 2; attempt++) {
         bool unknown = false, done = false;
-        const enum gm_status status = transaction(postgres, entries, count, &unknown, err);
+        const enum gm_status status = transaction_run(postgres, entries, count, &unknown, err);
         if (status != GM_IO || postgres->pq.line != NULL)
             return status;
-        GM_TRY(unknown ? doubt_settle(postgres, &done, err) : line_ready(postgres, NULL, err));
+        GM_TRY(unknown ? unknown_commit_resolve(postgres, &done, err)
+                       : connection_ensure(postgres, NULL, err));
         if (done)
             return GM_OK;
     }
@@ -486,19 +491,19 @@ static enum gm_status postgres_apply(struct gm_store *store, const struct gm_ent
     struct store_postgres *postgres = (struct store_postgres *)store;
     if (count == 0)
         return GM_OK;
-    GM_TRY(line_ready(postgres, NULL, err));
+    GM_TRY(connection_ensure(postgres, NULL, err));
     GM_TRY(entries_write(postgres, entries, count, err));
     postgres->written++;
     gm_journal_add(&postgres->journal, entries, count);
     return GM_OK;
 }
 
-static enum gm_status postgres_keep(struct gm_store *store, struct gm_error *err)
+static enum gm_status postgres_heartbeat(struct gm_store *store, struct gm_error *err)
 {
     struct store_postgres *postgres = (struct store_postgres *)store;
     bool unknown; /* The outcome does not matter, since the heartbeat writes no entries. */
-    GM_TRY(line_ready(postgres, NULL, err));
-    return transaction(postgres, NULL, 0, &unknown, err);
+    GM_TRY(connection_ensure(postgres, NULL, err));
+    return transaction_run(postgres, NULL, 0, &unknown, err);
 }
 
 /* ---- opening and closing ---- */
@@ -530,7 +535,7 @@ enum gm_status gm_store_postgres_open(const char *url, uint32_t partition, bool 
                                       struct gm_store **out, struct gm_error *err)
 {
     static const struct gm_store_ops ops = {postgres_close, postgres_scan, postgres_apply,
-                                            postgres_keep};
+                                            postgres_heartbeat};
     struct store_postgres *postgres = gm_mem_new(1, sizeof *postgres);
     if (postgres == NULL || (postgres->url = gm_mem_copy_text(url)) == NULL) {
         gm_mem_free(postgres);
@@ -538,7 +543,7 @@ enum gm_status gm_store_postgres_open(const char *url, uint32_t partition, bool 
     }
     postgres->store.ops = &ops;
     postgres->partition = partition;
-    const enum gm_status status = store_take(postgres, standby, err);
+    const enum gm_status status = connect_as_leader(postgres, standby, err);
     if (status != GM_OK) {
         /* Closing first discards whatever the failed attempt had begun. */
         gm_pq_close(&postgres->pq);
@@ -552,7 +557,7 @@ enum gm_status gm_store_postgres_open(const char *url, uint32_t partition, bool 
 enum gm_status gm_store_postgres_leave(struct gm_store *store, struct gm_error *err)
 {
     struct store_postgres *postgres = (struct store_postgres *)store;
-    GM_TRY(postgres_keep(store, err));
+    GM_TRY(postgres_heartbeat(store, err));
     return gm_pq_run(&postgres->pq,
                      "DROP TABLE IF EXISTS gradmill_entry_moved;"
                      "ALTER TABLE gradmill_entry RENAME TO gradmill_entry_moved;"

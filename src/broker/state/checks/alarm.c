@@ -44,8 +44,8 @@ struct subject {
     const struct gm_broker_job *job;
 };
 
-static bool told_lately(const struct gm_broker *broker, enum gm_alarm_kind kind,
-                        struct subject subject)
+static bool was_raised_recently(const struct gm_broker *broker, enum gm_alarm_kind kind,
+                                struct subject subject)
 {
     static const struct gm_key_public no_key;
     static const struct gm_broker_id no_job;
@@ -62,16 +62,16 @@ static bool told_lately(const struct gm_broker *broker, enum gm_alarm_kind kind,
     return false;
 }
 
-static enum gm_status raise(struct gm_broker *broker, enum gm_alarm_kind kind,
-                            struct subject subject, const char *format, ...) GM_PRINTF(4, 5);
-static enum gm_status raise(struct gm_broker *broker, enum gm_alarm_kind kind,
-                            struct subject subject, const char *format, ...)
+static enum gm_status alarm_raise(struct gm_broker *broker, enum gm_alarm_kind kind,
+                                  struct subject subject, const char *format, ...) GM_PRINTF(4, 5);
+static enum gm_status alarm_raise(struct gm_broker *broker, enum gm_alarm_kind kind,
+                                  struct subject subject, const char *format, ...)
 {
     struct gm_broker_alarms *all = &broker->alarms;
     char hex[GM_KEY_HEX_SIZE] = "";
     va_list arguments;
     all->count[kind]++;
-    if (told_lately(broker, kind, subject))
+    if (was_raised_recently(broker, kind, subject))
         return GM_OK;
     struct gm_broker_alarm *alarm = &all->newest[all->total++ % GM_BROKER_ALARMS];
     *alarm = (struct gm_broker_alarm){
@@ -95,8 +95,8 @@ static enum gm_status raise(struct gm_broker *broker, enum gm_alarm_kind kind,
 
 /* Returns the rule with a minimum deviation that is `share` of the usual value, for metrics such as
    a loss that have no natural unit. */
-static struct gm_drift_rule beside(struct gm_drift_rule rule, const struct gm_drift *drift,
-                                   double share)
+static struct gm_drift_rule rule_with_relative_floor(struct gm_drift_rule rule,
+                                                     const struct gm_drift *drift, double share)
 {
     rule.least = fabs(drift->middle) * share + 1e-9;
     return rule;
@@ -105,17 +105,18 @@ static struct gm_drift_rule beside(struct gm_drift_rule rule, const struct gm_dr
 enum gm_status gm_alarm_loss(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const double loss = gm_bits_f32(job->losses.last);
-    const struct gm_drift_rule rule = beside(loss_rule, &job->watch.usual_loss, 0.02);
+    const struct gm_drift_rule rule =
+        rule_with_relative_floor(loss_rule, &job->watch.usual_loss, 0.02);
     double usual;
-    if (!gm_drift_take(&job->watch.usual_loss, &rule, loss, &usual))
+    if (!gm_drift_sample_add(&job->watch.usual_loss, &rule, loss, &usual))
         return GM_OK;
-    return raise(broker, GM_ALARM_LOSS, (struct subject){.job = job},
-                 ": the loss is %.4g at %s %u, and was about %.4g", loss, gm_broker_unit(job)->word,
-                 job->step, usual);
+    return alarm_raise(broker, GM_ALARM_LOSS, (struct subject){.job = job},
+                       ": the loss is %.4g at %s %u, and was about %.4g", loss,
+                       gm_broker_unit(job)->word, job->step, usual);
 }
 
 /* Returns the output index of the program's largest gradient tensor, and its blob's size. */
-static uint32_t largest_find(const struct gm_program *program, uint64_t *out_bytes)
+static uint32_t largest_gradient_find(const struct gm_program *program, uint64_t *out_bytes)
 {
     uint32_t largest = GM_OUTPUT_GRADIENTS;
     *out_bytes = 0;
@@ -134,13 +135,14 @@ static uint32_t largest_find(const struct gm_program *program, uint64_t *out_byt
 
 /* Computes the mean square of a sample from the middle of the task's largest gradient tensor.
    Returns false if it cannot be read. */
-static bool strength_read(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_broker_task *task, double *out)
+static bool gradient_mean_square_read(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      const struct gm_broker_task *task, double *out)
 {
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
     float sample[SAMPLE_FLOATS];
     uint64_t blob_bytes;
-    const uint32_t at = largest_find(job->programs.gradient, &blob_bytes);
+    const uint32_t at = largest_gradient_find(job->programs.gradient, &blob_bytes);
     const size_t bytes = blob_bytes < sizeof sample ? (size_t)blob_bytes : sizeof sample;
     double sum = 0;
     if (bytes == 0 || blobs->read(blobs->ctx, &task->roots[at], (blob_bytes - bytes) / 8 * 4,
@@ -158,26 +160,28 @@ static bool strength_read(const struct gm_broker *broker, const struct gm_broker
 enum gm_status gm_alarm_shard(struct gm_broker *broker, struct gm_broker_job *job,
                               const struct gm_broker_task *task)
 {
-    const struct gm_drift_rule rule = beside(shard_rule, &job->watch.usual_shard, 0.5);
+    const struct gm_drift_rule rule =
+        rule_with_relative_floor(shard_rule, &job->watch.usual_shard, 0.5);
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &task->key);
     double strength, usual;
     if (peer == NULL || job->recipe.keys != NULL || !gm_broker_may_use_shards(job) ||
-        !strength_read(broker, job, task, &strength))
+        !gradient_mean_square_read(broker, job, task, &strength))
         return GM_OK;
     const bool still = strength == 0 && job->watch.usual_shard.seen >= shard_rule.warm;
-    const bool strong = gm_drift_take(&job->watch.usual_shard, &rule, strength, &usual);
+    const bool strong = gm_drift_sample_add(&job->watch.usual_shard, &rule, strength, &usual);
     peer->odd_gradients = still || strong ? peer->odd_gradients + 1 : 0;
     if (peer->odd_gradients < ODD_GRADIENTS)
         return GM_OK;
-    return raise(broker, GM_ALARM_SHARD, (struct subject){&task->key, job},
-                 ": %u gradients in a row are outliers: shard %u of step %u has a mean square of "
-                 "%.3g, the others %.3g",
-                 peer->odd_gradients, task->id.index, task->id.step, strength, usual);
+    return alarm_raise(
+        broker, GM_ALARM_SHARD, (struct subject){&task->key, job},
+        ": %u gradients in a row are outliers: shard %u of step %u has a mean square of "
+        "%.3g, the others %.3g",
+        peer->odd_gradients, task->id.index, task->id.step, strength, usual);
 }
 
 /* Detects a jump of the broker's own clock, and then resets the workers' clock baselines, since all
    of their clocks would seem to have jumped. */
-static enum gm_status own_clock_look(struct gm_broker *broker)
+static enum gm_status own_clock_check(struct gm_broker *broker)
 {
     struct gm_broker_alarms *all = &broker->alarms;
     const struct gm_broker_time now = broker->event->now;
@@ -191,12 +195,12 @@ static enum gm_status own_clock_look(struct gm_broker *broker)
         for (uint32_t j = 0; j < GM_SLOTS_MAX; j++)
             broker->peers[i]->slots[j].habits.clock = (struct gm_drift){.seen = 0};
     }
-    return raise(broker, GM_ALARM_CLOCK, (struct subject){.key = NULL},
-                 "the broker's own clock jumped by %+lld s", (long long)jump_ms / 1000);
+    return alarm_raise(broker, GM_ALARM_CLOCK, (struct subject){.key = NULL},
+                       "the broker's own clock jumped by %+lld s", (long long)jump_ms / 1000);
 }
 
-static enum gm_status rate_look(struct gm_broker *broker, const struct gm_broker_lease *lease,
-                                struct gm_broker_habits *habits, uint64_t flops)
+static enum gm_status slowdown_check(struct gm_broker *broker, const struct gm_broker_lease *lease,
+                                     struct gm_broker_habits *habits, uint64_t flops)
 {
     const int64_t took_ms = (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms;
     double usual;
@@ -204,11 +208,12 @@ static enum gm_status rate_look(struct gm_broker *broker, const struct gm_broker
     if (took_ms < 1000 || lease->role != GM_BROKER_RESULT || lease->task.kind != GM_TASK_GRADIENT)
         return GM_OK;
     const double needed = (double)took_ms / ((double)flops + 1);
-    const struct gm_drift_rule rule = beside(rate_rule, &habits->rate, 0.2);
-    if (!gm_drift_take(&habits->rate, &rule, needed, &usual))
+    const struct gm_drift_rule rule = rule_with_relative_floor(rate_rule, &habits->rate, 0.2);
+    if (!gm_drift_sample_add(&habits->rate, &rule, needed, &usual))
         return GM_OK;
-    return raise(broker, GM_ALARM_RATE, (struct subject){.key = &lease->key},
-                 ", slot %u: it is %.1f times slower than before", lease->slot, needed / usual);
+    return alarm_raise(broker, GM_ALARM_RATE, (struct subject){.key = &lease->key},
+                       ", slot %u: it is %.1f times slower than before", lease->slot,
+                       needed / usual);
 }
 
 enum gm_status gm_alarm_work(struct gm_broker *broker, const struct gm_broker_lease *lease,
@@ -216,31 +221,32 @@ enum gm_status gm_alarm_work(struct gm_broker *broker, const struct gm_broker_le
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     double usual;
-    GM_TRY(own_clock_look(broker));
+    GM_TRY(own_clock_check(broker));
     if (peer == NULL || gm_broker_was_absent(broker, lease->granted_mono_ms))
         return GM_OK;
     struct gm_broker_habits *habits = &peer->slots[lease->slot].habits;
     const double ahead_s = (double)issued_s - (double)broker->event->now.unix_ms / 1000;
-    if (gm_drift_take(&habits->clock, &clock_rule, ahead_s, &usual))
-        GM_TRY(raise(broker, GM_ALARM_CLOCK, (struct subject){.key = &lease->key},
-                     ", slot %u: its clock jumped by %+.0f s", lease->slot, ahead_s - usual));
-    return rate_look(broker, lease, habits, flops);
+    if (gm_drift_sample_add(&habits->clock, &clock_rule, ahead_s, &usual))
+        GM_TRY(alarm_raise(broker, GM_ALARM_CLOCK, (struct subject){.key = &lease->key},
+                           ", slot %u: its clock jumped by %+.0f s", lease->slot, ahead_s - usual));
+    return slowdown_check(broker, lease, habits, flops);
 }
 
-enum gm_status gm_alarm_beat(struct gm_broker *broker, const struct gm_broker_lease *lease,
-                             uint64_t after_ms)
+enum gm_status gm_alarm_heartbeat_check(struct gm_broker *broker,
+                                        const struct gm_broker_lease *lease, uint64_t after_ms)
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     const double beats = (double)after_ms / (double)broker->config.heartbeat_ms;
     double usual;
     if (peer == NULL ||
-        !gm_drift_take(&peer->slots[lease->slot].habits.line, &line_rule, beats, &usual))
+        !gm_drift_sample_add(&peer->slots[lease->slot].habits.line, &line_rule, beats, &usual))
         return GM_OK;
-    return raise(broker, GM_ALARM_LINE, (struct subject){.key = &lease->key},
-                 ", slot %u: its heartbeats take %.1f s instead of %.1f s: the link is poor or the "
-                 "machine is busy",
-                 lease->slot, beats * (double)broker->config.heartbeat_ms / 1000,
-                 usual * (double)broker->config.heartbeat_ms / 1000);
+    return alarm_raise(
+        broker, GM_ALARM_LINE, (struct subject){.key = &lease->key},
+        ", slot %u: its heartbeats take %.1f s instead of %.1f s: the link is poor or the "
+        "machine is busy",
+        lease->slot, beats * (double)broker->config.heartbeat_ms / 1000,
+        usual * (double)broker->config.heartbeat_ms / 1000);
 }
 
 enum gm_status gm_alarm_capacity(struct gm_broker *broker, const struct gm_key_public *key,
@@ -248,8 +254,9 @@ enum gm_status gm_alarm_capacity(struct gm_broker *broker, const struct gm_key_p
 {
     if (before == 0 || now >= before / 10 * 7)
         return GM_OK;
-    return raise(broker, GM_ALARM_CAPACITY, (struct subject){.key = key},
-                 ": a device proved %.3g FLOP/s, down from %.3g", (double)now, (double)before);
+    return alarm_raise(broker, GM_ALARM_CAPACITY, (struct subject){.key = key},
+                       ": a device proved %.3g FLOP/s, down from %.3g", (double)now,
+                       (double)before);
 }
 
 /* Returns the job's average step time, which under DiLoCo is that of an inner step, or 0 before any
@@ -265,7 +272,7 @@ static uint64_t step_ms(const struct gm_broker_job *job)
 /* Returns whether a worker has yet to finish its segment's first step, which holds off the stall
    alarm: downloading the base model may take an hour, and has its own deadline. Once one worker has
    missed that deadline, the next gets no such grace. */
-static bool segment_begins(const struct gm_broker_job *job)
+static bool segment_is_starting(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     bool begins = tip != NULL && gm_broker_segment_done(tip) == 0;
@@ -276,8 +283,8 @@ static bool segment_begins(const struct gm_broker_job *job)
 }
 
 /* Raises an alarm if the job has stalled, at most once per training step. */
-static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job *job,
-                                 gm_alarm_describe *describe)
+static enum gm_status stall_check(struct gm_broker *broker, struct gm_broker_job *job,
+                                  gm_alarm_describe *describe)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     const uint64_t progress_ms = job->segments.progress_mono_ms;
@@ -285,18 +292,20 @@ static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job 
     const uint64_t since_ms = now_ms > moved_ms ? now_ms - moved_ms : 0;
     char text[GM_WIRE_TEXT_MAX];
     if (gm_broker_job_over(job) || !job->loaded || job->watch.stalled_step == job->step + 1 ||
-        since_ms < STALL_MS_MIN || since_ms < STALL_STEPS * step_ms(job) || segment_begins(job))
+        since_ms < STALL_MS_MIN || since_ms < STALL_STEPS * step_ms(job) ||
+        segment_is_starting(job))
         return GM_OK;
     job->watch.stalled_step = job->step + 1;
     describe(broker, job, now_ms, text);
-    return raise(broker, GM_ALARM_STALL, (struct subject){.job = job},
-                 ": no step for %llu minutes: %.140s", (unsigned long long)since_ms / 60000, text);
+    return alarm_raise(broker, GM_ALARM_STALL, (struct subject){.job = job},
+                       ": no step for %llu minutes: %.140s", (unsigned long long)since_ms / 60000,
+                       text);
 }
 
 enum gm_status gm_alarm_tick(struct gm_broker *broker, gm_alarm_describe *describe)
 {
-    GM_TRY(own_clock_look(broker));
+    GM_TRY(own_clock_check(broker));
     for (size_t i = 0; i < broker->index.active_count; i++)
-        GM_TRY(stall_look(broker, broker->index.active[i], describe));
+        GM_TRY(stall_check(broker, broker->index.active[i], describe));
     return GM_OK;
 }

@@ -20,8 +20,9 @@ enum gm_status gm_alarm_work(struct gm_broker *broker, const struct gm_broker_le
                              uint64_t flops, uint64_t issued_s) GM_MUST_USE;
 /* Raises an alarm if heartbeats have become slow. This one came `after_ms` after the previous
    one. */
-enum gm_status gm_alarm_beat(struct gm_broker *broker, const struct gm_broker_lease *lease,
-                             uint64_t after_ms) GM_MUST_USE;
+enum gm_status gm_alarm_heartbeat_check(struct gm_broker *broker,
+                                        const struct gm_broker_lease *lease,
+                                        uint64_t after_ms) GM_MUST_USE;
 /* Raises an alarm if a device has proved much less speed than before. `before` is 0 if there was no
    earlier proof. */
 enum gm_status gm_alarm_capacity(struct gm_broker *broker, const struct gm_key_public *key,

@@ -34,7 +34,7 @@ static bool lease_is_open(const struct gm_broker *broker, const struct gm_broker
     return lease != NULL && gm_broker_lease_open(lease);
 }
 
-static bool is_held(const struct gm_broker_task *task)
+static bool is_leased_out(const struct gm_broker_task *task)
 {
     return task->state == GM_BROKER_LEASED || task->state == GM_BROKER_COMMITTED;
 }
@@ -42,7 +42,7 @@ static bool is_held(const struct gm_broker_task *task)
 const char *gm_broker_parting_broken(const struct gm_broker *broker,
                                      const struct gm_broker_task *task)
 {
-    if ((is_held(task) && lease_is_open(broker, &task->lease)) ||
+    if ((is_leased_out(task) && lease_is_open(broker, &task->lease)) ||
         (task->replaying && lease_is_open(broker, &task->replay_lease)) ||
         (task->replica == GM_BROKER_REPLICA_RUNNING && lease_is_open(broker, &task->replica_lease)))
         return "a task is removed under an open lease";
@@ -51,8 +51,9 @@ const char *gm_broker_parting_broken(const struct gm_broker *broker,
 
 /* Returns whether the task still holds a banned worker's unconfirmed result. A ban must undo every
    result that no replay confirmed, or else mark its step as doubtful. */
-static bool is_unseen_of(const struct gm_broker_job *job, const struct gm_broker_task *task,
-                         const struct gm_broker_worker *worker)
+static bool is_unconfirmed_and_banned(const struct gm_broker_job *job,
+                                      const struct gm_broker_task *task,
+                                      const struct gm_broker_worker *worker)
 {
     if (worker->banned && gm_broker_task_awaited(job, task) &&
         gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, task->id.step))
@@ -62,16 +63,16 @@ static bool is_unseen_of(const struct gm_broker_job *job, const struct gm_broker
 }
 
 /* Checks the invariants of a task whose result a worker has signed. */
-static const char *result_broken(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_broker_task *task,
-                                 const struct gm_broker_lease *lease)
+static const char *result_violation(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    const struct gm_broker_task *task,
+                                    const struct gm_broker_lease *lease)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &task->key);
     if (worker == NULL)
         return "a result of nobody";
     if (lease == NULL)
         return "a result whose lease is forgotten";
-    if (is_unseen_of(job, task, worker))
+    if (is_unconfirmed_and_banned(job, task, worker))
         return "an unseen result of a banned key";
     if (task->replay != GM_BROKER_UNSEEN &&
         !gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind)))
@@ -91,7 +92,7 @@ static const char *result_broken(const struct gm_broker *broker, const struct gm
 const char *gm_broker_task_broken(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_task *task)
 {
-    if (is_held(task) && !lease_is_open(broker, &task->lease))
+    if (is_leased_out(task) && !lease_is_open(broker, &task->lease))
         return "a task waits for a lease that is over";
     if (task->replaying && !lease_is_open(broker, &task->replay_lease))
         return "a task waits for a replay that is over";
@@ -99,12 +100,13 @@ const char *gm_broker_task_broken(const struct gm_broker *broker, const struct g
         return "a task waits for a replica that is over";
     if (task->state < GM_BROKER_COMMITTED || !job->loaded)
         return NULL;
-    return result_broken(broker, job, task, gm_broker_lease_find(broker, &task->lease));
+    return result_violation(broker, job, task, gm_broker_lease_find(broker, &task->lease));
 }
 
 /* ---- leases ---- */
 
-static bool is_known(const struct gm_broker_lease *lease, const struct gm_broker_task *task)
+static bool task_refers_to_lease(const struct gm_broker_lease *lease,
+                                 const struct gm_broker_task *task)
 {
     switch (lease->role) {
     case GM_BROKER_REPLAY:
@@ -126,7 +128,7 @@ static bool is_known(const struct gm_broker_lease *lease, const struct gm_broker
 
 /* Returns whether the task's result is visible to the buyer. While a worker is computing a task,
    only trusted workers may be able to learn its result. */
-static bool is_shown(const struct gm_broker_job *job, const struct gm_broker_task *task)
+static bool is_result_published(const struct gm_broker_job *job, const struct gm_broker_task *task)
 {
     for (size_t i = 0; i < job->past_count; i++) {
         if (gm_task_id_equal(job->past[i]->id, task->id))
@@ -135,14 +137,15 @@ static bool is_shown(const struct gm_broker_job *job, const struct gm_broker_tas
     return false;
 }
 
-static const char *open_broken(const struct gm_broker_lease *lease, const struct gm_broker_job *job,
-                               const struct gm_broker_task *task)
+static const char *open_lease_violation(const struct gm_broker_lease *lease,
+                                        const struct gm_broker_job *job,
+                                        const struct gm_broker_task *task)
 {
     if (job == NULL || job->state != GM_JOB_RUNNING)
         return "an open lease of a job that is over";
     if (task == NULL)
         return "an open lease without its task";
-    if (!is_known(lease, task))
+    if (!task_refers_to_lease(lease, task))
         return "an open lease that its task does not know";
     if (lease->role == GM_BROKER_RESULT)
         return NULL;
@@ -150,14 +153,14 @@ static const char *open_broken(const struct gm_broker_lease *lease, const struct
         return "a key checks its own work";
     if (job->loaded && !gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind)))
         return "a replay of other bits";
-    if (lease->role == GM_BROKER_REPLICA && is_shown(job, task))
+    if (lease->role == GM_BROKER_REPLICA && is_result_published(job, task))
         return "a result is shown while others work on it";
     return NULL;
 }
 
 /* Checks the invariants of a lease's audit. `task` is NULL for a proof of capacity. */
-static const char *audit_broken(const struct gm_broker_lease *lease,
-                                const struct gm_broker_task *task)
+static const char *audit_violation(const struct gm_broker_lease *lease,
+                                   const struct gm_broker_task *task)
 {
     const bool proof = lease->role == GM_BROKER_PROOF;
     if (lease->audit == GM_BROKER_AUDIT_NONE)
@@ -181,8 +184,9 @@ static const char *audit_broken(const struct gm_broker_lease *lease,
 
 /* Checks the leases that keep their own inputs, so that a trusted worker can recompute the task
    whatever has become of the job. */
-static const char *owed_broken(const struct gm_broker *broker, const struct gm_broker_lease *lease,
-                               const struct gm_broker_job *job)
+static const char *redo_violation(const struct gm_broker *broker,
+                                  const struct gm_broker_lease *lease,
+                                  const struct gm_broker_job *job)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     const bool open = gm_broker_lease_open(lease);
@@ -197,9 +201,9 @@ static const char *owed_broken(const struct gm_broker *broker, const struct gm_b
     return worker == NULL || worker->banned ? "a banned key owes an answer" : NULL;
 }
 
-static const char *segment_broken(const struct gm_broker *broker,
-                                  const struct gm_broker_lease *lease,
-                                  const struct gm_broker_job *job)
+static const char *segment_violation(const struct gm_broker *broker,
+                                     const struct gm_broker_lease *lease,
+                                     const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *segment = lease->segment;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
@@ -230,17 +234,17 @@ const char *gm_broker_lease_broken(const struct gm_broker *broker,
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
-    const char *broken = owed_broken(broker, lease, job);
+    const char *broken = redo_violation(broker, lease, job);
     if (lease->role == GM_BROKER_SEGMENT)
-        return segment_broken(broker, lease, job);
+        return segment_violation(broker, lease, job);
     if (lease->role == GM_BROKER_PROOF)
-        return job != NULL ? "a proof about a job" : audit_broken(lease, NULL);
+        return job != NULL ? "a proof about a job" : audit_violation(lease, NULL);
     if (broken != NULL || gm_broker_lease_apart(lease))
         return broken;
     if (gm_broker_lease_open(lease))
-        broken = open_broken(lease, job, task);
+        broken = open_lease_violation(lease, job, task);
     if (broken == NULL)
-        broken = audit_broken(lease, task);
+        broken = audit_violation(lease, task);
     /* The task is checked too, since it may be waiting for this lease, which may have ended. */
     return broken != NULL || task == NULL ? broken : gm_broker_task_broken(broker, job, task);
 }
@@ -262,7 +266,7 @@ const char *gm_broker_provenance_broken(const struct gm_broker *broker,
 /* Returns whether the job still has a state from which any step can be recomputed after a ban: the
    initial state, or the one with which it moved here from another broker. A finished job may have
    deleted it. */
-static bool has_beginning(const struct gm_broker_job *job)
+static bool has_starting_state(const struct gm_broker_job *job)
 {
     if (job->kept_count == 0)
         return job->step == 0;
@@ -282,7 +286,7 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
                                                       : "nothing is left to do, but the job runs";
     if (job->tasks[job->task_count - 1]->id.step > job->step)
         return "a task of the future";
-    if (!has_beginning(job))
+    if (!has_starting_state(job))
         return "the first state is not kept";
     if (begun && gm_broker_kept_find(job, job->step) == NULL)
         return "the running state is not kept";
@@ -294,7 +298,8 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
 /* ---- workers ---- */
 
 /* Checks that a ban has taken full effect. Like the ban itself, this scans all jobs. */
-static const char *ban_broken(const struct gm_broker *broker, const struct gm_broker_worker *worker)
+static const char *ban_violation(const struct gm_broker *broker,
+                                 const struct gm_broker_worker *worker)
 {
     if (gm_broker_escrow_held(&worker->escrow) != 0)
         return "a banned key has pay to come";
@@ -303,7 +308,7 @@ static const char *ban_broken(const struct gm_broker *broker, const struct gm_br
         if (!job->loaded) /* The ban is applied to this job once its missing blobs are back. */
             continue;
         for (size_t j = 0; j < job->task_count; j++) {
-            if (is_unseen_of(job, job->tasks[j], worker))
+            if (is_unconfirmed_and_banned(job, job->tasks[j], worker))
                 return "an unseen result of a banned key";
         }
     }
@@ -313,7 +318,7 @@ static const char *ban_broken(const struct gm_broker *broker, const struct gm_br
 const char *gm_broker_worker_broken(const struct gm_broker *broker,
                                     const struct gm_broker_worker *worker)
 {
-    return worker->banned ? ban_broken(broker, worker) : NULL;
+    return worker->banned ? ban_violation(broker, worker) : NULL;
 }
 
 /* ---- the ledger ---- */

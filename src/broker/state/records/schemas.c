@@ -77,15 +77,16 @@ static const struct gm_schema_field recheck_fields[] = {
 
 /* Writes the step for which a worker has claimed NaN, plus one, or zero if there is no such
    claim. */
-static void claimed_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
+static void nan_claim_step_put(const struct gm_schema_field *field, const void *record,
+                               struct gm_buf *out)
 {
     const struct gm_broker_segmenting *all = &((const struct gm_broker_job *)record)->segments;
     (void)field;
     gm_cbor_put_u64(out, all->claim == GM_BROKER_CLAIM_NONE ? 0 : all->claimed_step + 1);
 }
 
-static enum gm_status claimed_read(const struct gm_schema_field *field, void *record,
-                                   struct gm_cbor_reader *reader)
+static enum gm_status nan_claim_step_read(const struct gm_schema_field *field, void *record,
+                                          struct gm_cbor_reader *reader)
 {
     uint32_t *step = gm_schema_target(field, record);
     GM_TRY(gm_schema_uint.read(field, record, reader));
@@ -93,7 +94,7 @@ static enum gm_status claimed_read(const struct gm_schema_field *field, void *re
     return GM_OK;
 }
 
-static const struct gm_schema_type claimed_type = {claimed_put, claimed_read};
+static const struct gm_schema_type claimed_type = {nan_claim_step_put, nan_claim_step_read};
 
 static const struct gm_schema_field segmenting_fields[] = {
     JOB(0, segments.chosen, BIT),
@@ -271,9 +272,9 @@ const struct gm_schema_field gm_broker_lease_fields[] = {
 
 void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out)
 {
-    gm_cbor_put_map(out,
-                    gm_schema_pairs_count(gm_broker_lease_fields, lease) +
-                        (lease->segment == NULL ? 0 : gm_broker_segment_pairs(lease->segment)));
+    gm_cbor_put_map(
+        out, gm_schema_pairs_count(gm_broker_lease_fields, lease) +
+                 (lease->segment == NULL ? 0 : gm_broker_segment_pair_count(lease->segment)));
     gm_schema_pairs_put(gm_broker_lease_fields, lease, out);
     if (lease->segment != NULL)
         gm_broker_segment_encode(lease->segment, out);
@@ -373,15 +374,16 @@ static bool worker_has_income(const void *record)
     return ((const struct gm_broker_worker *)record)->pay.income.unix_s != 0;
 }
 
-static void held_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
+static void escrow_held_put(const struct gm_schema_field *field, const void *record,
+                            struct gm_buf *out)
 {
     gm_schema_uints.put(field, record, out);
 }
 
 /* Reads the escrow's amounts. Records of the oldest format end with CBOR key 11, and list the work
    of single tasks without their days. */
-static enum gm_status held_read(const struct gm_schema_field *field, void *record,
-                                struct gm_cbor_reader *reader)
+static enum gm_status escrow_held_read(const struct gm_schema_field *field, void *record,
+                                       struct gm_cbor_reader *reader)
 {
     struct gm_broker_worker *worker = record;
     if (gm_cbor_items_left(reader) > (uint64_t)(11 - field->key + 1))
@@ -395,7 +397,7 @@ static enum gm_status held_read(const struct gm_schema_field *field, void *recor
     return gm_cbor_end(reader);
 }
 
-static const struct gm_schema_type held_type = {held_put, held_read};
+static const struct gm_schema_type held_type = {escrow_held_put, escrow_held_read};
 
 const struct gm_schema_field gm_broker_worker_fields[] = {
     WORKER(0, confirmed, UINT),

@@ -19,7 +19,7 @@ static uint64_t steps_before(uint64_t first, uint64_t end)
     return end - first >= STEPS ? UINT64_MAX : ((uint64_t)1 << (end - first)) - 1;
 }
 
-static uint64_t count(uint64_t steps)
+static uint64_t steps_count(uint64_t steps)
 {
     return (uint64_t)__builtin_popcountll(steps);
 }
@@ -62,17 +62,17 @@ static uint64_t rechecks_pending(const struct gm_broker_job *job, uint32_t first
     return steps;
 }
 
-static struct gm_broker_standing_steps block_weigh(const struct gm_broker *broker,
-                                                   const struct gm_broker_job *job,
-                                                   const struct gm_broker_provenance *block)
+static struct gm_broker_standing_steps block_evaluate(const struct gm_broker *broker,
+                                                      const struct gm_broker_job *job,
+                                                      const struct gm_broker_provenance *block)
 {
-    struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, job, block);
+    struct gm_broker_standing_steps steps = gm_broker_provenance_evaluate(broker, job, block);
     results_add(broker, job, block->number * STEPS, &steps);
     steps.doubtful |= rechecks_pending(job, block->number * STEPS);
     return steps;
 }
 
-static uint64_t trusted_of(struct gm_broker_standing_steps steps)
+static uint64_t trusted_steps(struct gm_broker_standing_steps steps)
 {
     return steps.computed & ~(steps.unverified | steps.single | steps.doubtful);
 }
@@ -82,26 +82,27 @@ bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_b
 {
     for (size_t i = 0; step < gm_broker_job_head(job) && i < job->provenance_count; i++) {
         if (job->provenance[i]->number == step / STEPS)
-            return trusted_of(block_weigh(broker, job, job->provenance[i])) >> step % STEPS & 1;
+            return trusted_steps(block_evaluate(broker, job, job->provenance[i])) >> step % STEPS &
+                   1;
     }
     return false;
 }
 
-static struct gm_broker_assured assured_of(const struct gm_broker_job *job, uint32_t first,
-                                           struct gm_broker_standing_steps steps)
+static struct gm_broker_assured verified_steps(const struct gm_broker_job *job, uint32_t first,
+                                               struct gm_broker_standing_steps steps)
 {
     const uint64_t here = steps_before(first, gm_broker_job_head(job)) &
                           ~steps_before(first, job->segments.moved_steps);
     const uint64_t sound = here & ~steps.single & ~steps.doubtful,
-                   trusted = here & trusted_of(steps);
+                   trusted = here & trusted_steps(steps);
     return (struct gm_broker_assured){here, sound, trusted, sound & steps.confirmed & ~trusted};
 }
 
-struct gm_broker_assured gm_broker_block_assured(const struct gm_broker *broker,
-                                                 const struct gm_broker_job *job,
-                                                 const struct gm_broker_provenance *block)
+struct gm_broker_assured gm_broker_block_verified_steps(const struct gm_broker *broker,
+                                                        const struct gm_broker_job *job,
+                                                        const struct gm_broker_provenance *block)
 {
-    return assured_of(job, block->number * STEPS, block_weigh(broker, job, block));
+    return verified_steps(job, block->number * STEPS, block_evaluate(broker, job, block));
 }
 
 struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
@@ -125,14 +126,15 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                                 gm_broker_owed_ppm(broker, job, false)};
     for (size_t i = 0; i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
-        const struct gm_broker_standing_steps steps = block_weigh(broker, job, job->provenance[i]);
-        const struct gm_broker_assured are = assured_of(job, first, steps);
-        known.doubtful += count(steps.doubtful);
-        known.single += count(are.here & steps.single);
-        known.trusted += count(are.trusted);
-        known.confirmed += count(are.confirmed);
-        known.repeated += count(are.sound & steps.repeated);
-        known.unrecorded -= count((are.here & ~are.sound) | are.trusted | are.confirmed);
+        const struct gm_broker_standing_steps steps =
+            block_evaluate(broker, job, job->provenance[i]);
+        const struct gm_broker_assured are = verified_steps(job, first, steps);
+        known.doubtful += steps_count(steps.doubtful);
+        known.single += steps_count(are.here & steps.single);
+        known.trusted += steps_count(are.trusted);
+        known.confirmed += steps_count(are.confirmed);
+        known.repeated += steps_count(are.sound & steps.repeated);
+        known.unrecorded -= steps_count((are.here & ~are.sound) | are.trusted | are.confirmed);
     }
     return known;
 }

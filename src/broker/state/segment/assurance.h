@@ -20,8 +20,8 @@ struct gm_broker_assured {
     uint64_t sound;
     uint64_t trusted, confirmed;
 };
-struct gm_broker_assured gm_broker_block_assured(const struct gm_broker *broker,
-                                                 const struct gm_broker_job *job,
-                                                 const struct gm_broker_provenance *block);
+struct gm_broker_assured gm_broker_block_verified_steps(const struct gm_broker *broker,
+                                                        const struct gm_broker_job *job,
+                                                        const struct gm_broker_provenance *block);
 
 #endif

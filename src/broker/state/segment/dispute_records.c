@@ -98,7 +98,7 @@ enum gm_status gm_broker_dispute_records_snapshot(const struct gm_broker *broker
 
 /* ---- hashes and lookups ---- */
 
-struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_t step)
+struct gm_hash gm_broker_step_input_hash(const struct gm_broker_segment *run, uint32_t step)
 {
     const struct gm_broker_fed_step own = gm_broker_segment_fed(run, step);
     uint8_t bytes[GM_HASH_SIZE + GM_FEED_ENCODED_BYTES];
@@ -116,7 +116,7 @@ static struct gm_hash output_hash(struct gm_hash state, struct gm_hash results,
     return gm_blake3(parts, sizeof parts);
 }
 
-struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32_t step)
+struct gm_hash gm_broker_step_output_hash(const struct gm_broker_segment *run, uint32_t step)
 {
     const size_t at = (size_t)(step - run->plan.first) * GM_BROKER_LOSSES_BYTES;
     return output_hash(*gm_broker_segment_state(run, step + 1),
@@ -124,8 +124,8 @@ struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32
                        run->losses.size_bytes > 0 ? run->losses.data + at : NULL);
 }
 
-struct gm_hash gm_broker_recorded_output(const struct gm_broker_job *job, uint32_t step,
-                                         uint32_t loss)
+struct gm_hash gm_broker_recorded_output_hash(const struct gm_broker_job *job, uint32_t step,
+                                              uint32_t loss)
 {
     const struct gm_bytes curve = gm_buf_view(&job->losses.curve);
     uint8_t losses[GM_BROKER_LOSSES_BYTES];
@@ -158,7 +158,7 @@ struct gm_broker_segment *gm_broker_dispute_record_run(
 {
     struct gm_broker_segment *run =
         gm_broker_segment_find(broker, &record->parties[GM_BROKER_CHALLENGER].lease);
-    return run != NULL && gm_broker_disputes(run) && is_about(record, run) ? run : NULL;
+    return run != NULL && gm_broker_is_challenger(run) && is_about(record, run) ? run : NULL;
 }
 
 /* ---- opening and ending disputes ---- */
@@ -199,8 +199,8 @@ enum gm_status gm_broker_dispute_record_open(struct gm_broker *broker,
     *record = (struct gm_broker_dispute_record){
         .job = job->id,
         .step = step,
-        .input = gm_broker_step_input(defender, step),
-        .output = gm_broker_step_output(defender, step),
+        .input = gm_broker_step_input_hash(defender, step),
+        .output = gm_broker_step_output_hash(defender, step),
         .parties = {party_of(job, defender), party_of(job, challenger)}};
     return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
 }

@@ -31,12 +31,12 @@ struct gm_broker_dispute_record {
 };
 
 /* These return a hash of the input, and of the output, of one of the run's committed steps. */
-struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_t step);
-struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32_t step);
-/* Returns what gm_broker_step_output would give for a step that an ordinary job has recorded, with
-   this training loss. */
-struct gm_hash gm_broker_recorded_output(const struct gm_broker_job *job, uint32_t step,
-                                         uint32_t loss);
+struct gm_hash gm_broker_step_input_hash(const struct gm_broker_segment *run, uint32_t step);
+struct gm_hash gm_broker_step_output_hash(const struct gm_broker_segment *run, uint32_t step);
+/* Returns what gm_broker_step_output_hash would give for a step that an ordinary job has recorded,
+   with this training loss. */
+struct gm_hash gm_broker_recorded_output_hash(const struct gm_broker_job *job, uint32_t step,
+                                              uint32_t loss);
 
 /* These open, end, advance and delete a record. Adding or deleting one invalidates pointers to the
    others. */

@@ -17,7 +17,7 @@ struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
 {
     struct gm_broker_segment *second;
     for (size_t at = 0; (second = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        if (gm_broker_disputes(second))
+        if (gm_broker_is_challenger(second))
             return second;
     }
     return NULL;
@@ -62,7 +62,7 @@ struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *j
 {
     struct gm_broker_segment *rerun;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
-        if (rerun->side == side && rerun->query_count > gm_broker_segment_owed(rerun))
+        if (rerun->side == side && rerun->query_count > gm_broker_segment_open_queries(rerun))
             return rerun;
     }
     return NULL;
@@ -78,8 +78,10 @@ bool gm_broker_dispute_expired(const struct gm_broker *broker,
 
 /* The challenger answers first, or else new workers could make the defender rerun steps at no cost
    to themselves. */
-bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 struct gm_broker_segment *dispute, enum gm_broker_party side)
+bool gm_broker_dispute_side_must_answer(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job,
+                                        struct gm_broker_segment *dispute,
+                                        enum gm_broker_party side)
 {
     return side == GM_BROKER_CHALLENGER || dispute->dispute.phase != GM_BROKER_DISPUTE_TRACE ||
            gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER)->doubted ||
@@ -95,7 +97,7 @@ enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
         return GM_BROKER_NEITHER;
     for (enum gm_broker_party side = GM_BROKER_DEFENDER; side < GM_BROKER_NEITHER; side++) {
         if (gm_key_public_equal(&gm_broker_dispute_run(broker, run, side)->lease->key, key) &&
-            gm_broker_dispute_calls_for(broker, job, run, side) &&
+            gm_broker_dispute_side_must_answer(broker, job, run, side) &&
             gm_broker_dispute_rerun(job, run, side) == NULL &&
             gm_broker_dispute_answer(job, run, side) == NULL)
             return side;
@@ -103,7 +105,8 @@ enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
     return GM_BROKER_NEITHER;
 }
 
-bool gm_broker_claim_queues(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+bool gm_broker_nan_claim_is_queued(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run)
 {
     for (size_t i = 0; run->is_claim && i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
@@ -115,12 +118,13 @@ bool gm_broker_claim_queues(const struct gm_broker_job *job, const struct gm_bro
 
 bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run)
 {
-    return run->plan.purpose == GM_SEGMENT_DISPUTE || gm_broker_claim_queues(job, run) ||
+    return run->plan.purpose == GM_SEGMENT_DISPUTE || gm_broker_nan_claim_is_queued(job, run) ||
            gm_broker_run_phase(job, run) == GM_BROKER_RUN_DISPUTED;
 }
 
 /* A DiLoCo job moves to another step only after the replays of its rounds have ended. */
-bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+bool gm_broker_run_survives_rewind(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run)
 {
     return gm_broker_outlives_job(job, run) ||
            (gm_broker_unit(job)->chained &&
@@ -141,7 +145,7 @@ bool gm_broker_runs_awaited(const struct gm_broker_job *job)
 static uint32_t steps_disputed(const struct gm_broker_job *job,
                                const struct gm_broker_segment *segment)
 {
-    if (!gm_broker_segment_on_record(job, segment))
+    if (!gm_broker_segment_is_in_weights(job, segment))
         return 0;
     return gm_broker_unit(job)->chained
                ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, segment->plan.first,
@@ -163,7 +167,7 @@ struct gm_broker_disputed gm_broker_disputed(const struct gm_broker *broker,
         struct gm_broker_segment *second = job->segments.at[i];
         const struct gm_broker_segment *segment =
             gm_broker_dispute_run(broker, second, GM_BROKER_DEFENDER);
-        if (!gm_broker_disputes(second) || segment == NULL)
+        if (!gm_broker_is_challenger(second) || segment == NULL)
             continue;
         if (found.disputes++ == 0)
             found.first_step = gm_diloco_job_step(gm_broker_segment_recipe(job),

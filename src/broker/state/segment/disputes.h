@@ -33,8 +33,10 @@ bool gm_broker_dispute_expired(const struct gm_broker *broker,
                                const struct gm_broker_segment *dispute);
 /* Returns whether this side has to answer now. The defender has to only after the challenger has,
    unless the job is already recomputing the defender's steps. */
-bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 struct gm_broker_segment *dispute, enum gm_broker_party side);
+bool gm_broker_dispute_side_must_answer(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job,
+                                        struct gm_broker_segment *dispute,
+                                        enum gm_broker_party side);
 /* Returns the side of the dispute for which this worker needs a rerun now, or GM_BROKER_NEITHER, as
    when `run` is in no dispute. */
 enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
@@ -44,11 +46,13 @@ enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
 
 /* Returns whether the run claims NaN for a step of a segment that the job has already used. A
    segment has one dispute at a time, so such claims wait their turn. */
-bool gm_broker_claim_queues(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_nan_claim_is_queued(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run);
 /* These return whether a run is kept when its job ends, and when the job moves to another step for
    a recheck. */
 bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run);
-bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_run_survives_rewind(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run);
 /* Returns whether the job cannot end before one of its runs has. */
 bool gm_broker_runs_awaited(const struct gm_broker_job *job);
 

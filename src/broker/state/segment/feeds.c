@@ -78,7 +78,7 @@ bool gm_broker_feed_awaited(const struct gm_broker_job *job)
 
 /* ---- a segment's copies of the feeds ---- */
 
-static size_t place_of(const struct gm_broker_segment *segment, uint32_t step)
+static size_t step_offset_bytes(const struct gm_broker_segment *segment, uint32_t step)
 {
     return (size_t)(step - segment->plan.first) * GM_BROKER_FED_STEP_BYTES;
 }
@@ -86,8 +86,8 @@ static size_t place_of(const struct gm_broker_segment *segment, uint32_t step)
 struct gm_broker_fed_step gm_broker_segment_fed(const struct gm_broker_segment *segment,
                                                 uint32_t step)
 {
-    return place_of(segment, step) < segment->fed.size_bytes
-               ? gm_broker_fed_load(segment->fed.data + place_of(segment, step))
+    return step_offset_bytes(segment, step) < segment->fed.size_bytes
+               ? gm_broker_fed_load(segment->fed.data + step_offset_bytes(segment, step))
                : (struct gm_broker_fed_step){.flops = 0};
 }
 
@@ -96,7 +96,7 @@ void gm_broker_segment_answers_set(struct gm_broker_segment *segment, uint32_t s
 {
     struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
     own.blob = *blob;
-    gm_broker_fed_store(&own, segment->fed.data + place_of(segment, step));
+    gm_broker_fed_store(&own, segment->fed.data + step_offset_bytes(segment, step));
     segment->stored_count = (uint32_t)gm_u64_min(segment->stored_count, step - segment->plan.first);
     gm_broker_mark_set(&segment->lease->mark);
 }
@@ -108,8 +108,8 @@ bool gm_broker_fed_same_input(const struct gm_broker_fed_step *a,
            gm_hash_equal(&a->fed.answers, &b->fed.answers);
 }
 
-bool gm_broker_fed_on_record(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment, uint32_t step)
+bool gm_broker_feed_matches_job(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment, uint32_t step)
 {
     const struct gm_broker_feed *feed = gm_broker_feed_find(job, step);
     const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);

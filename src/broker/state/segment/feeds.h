@@ -49,8 +49,8 @@ bool gm_broker_fed_same_input(const struct gm_broker_fed_step *a,
                               const struct gm_broker_fed_step *b);
 /* Returns whether the job has the same feed for this step as the segment, and no different answers
    to it. */
-bool gm_broker_fed_on_record(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment, uint32_t step);
+bool gm_broker_feed_matches_job(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment, uint32_t step);
 
 /* ---- one step's feed, in a job or a segment ---- */
 

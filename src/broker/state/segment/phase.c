@@ -15,7 +15,7 @@ enum gm_broker_run_phase gm_broker_run_phase(const struct gm_broker_job *job,
         return GM_BROKER_RUN_UPLOADING;
     if (run->query_count > 0)
         return GM_BROKER_RUN_AUDITING;
-    if (gm_broker_disputes(run) || (run->adopted && gm_broker_dispute_of(job, run) != NULL))
+    if (gm_broker_is_challenger(run) || (run->adopted && gm_broker_dispute_of(job, run) != NULL))
         return GM_BROKER_RUN_DISPUTED;
     return run->adopted ? GM_BROKER_RUN_ADOPTED : GM_BROKER_RUN_DELIVERED;
 }
@@ -53,7 +53,7 @@ void gm_broker_dispute_enter(struct gm_broker_segment *challenger,
     };
     assert(challenger->plan.purpose == GM_SEGMENT_REPLAY && phase != GM_BROKER_DISPUTE_UNSTAGED);
     if (phase == GM_BROKER_DISPUTE_NONE)
-        assert(gm_broker_disputes(challenger));
+        assert(gm_broker_is_challenger(challenger));
     else
         assert(challenger->dispute.phase == before[phase] &&
                gm_broker_segment_delivered(challenger));

@@ -13,7 +13,7 @@ enum gm_broker_run_phase gm_broker_run_phase(const struct gm_broker_job *job,
 void gm_broker_run_phase_store(const struct gm_broker_job *job, struct gm_broker_segment *run);
 
 /* Whether the run is the challenger in a dispute. */
-static inline bool gm_broker_disputes(const struct gm_broker_segment *run)
+static inline bool gm_broker_is_challenger(const struct gm_broker_segment *run)
 {
     return run->dispute.phase != GM_BROKER_DISPUTE_NONE;
 }

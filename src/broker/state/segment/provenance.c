@@ -27,7 +27,7 @@ static int compare_block(const void *key, const void *element)
     return *number < block->number ? -1 : *number > block->number;
 }
 
-static size_t block_place(const struct gm_broker_job *job, uint32_t step, int *found)
+static size_t block_index(const struct gm_broker_job *job, uint32_t step, int *found)
 {
     const uint32_t number = step / STEPS;
     return gm_list_find((void *const *)job->provenance, job->provenance_count, &number,
@@ -39,7 +39,7 @@ static enum gm_status block_get(struct gm_broker_job *job, uint32_t step,
                                 struct gm_broker_provenance **out)
 {
     int found;
-    const size_t at = block_place(job, step, &found);
+    const size_t at = block_index(job, step, &found);
     if (found) {
         *out = job->provenance[at];
         gm_broker_mark_set(&(*out)->mark);
@@ -98,9 +98,9 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
 }
 
 /* Records that the key has computed part of the step, and returns its entry in the step's block. */
-static enum gm_status credit(const struct gm_broker *broker, struct gm_broker_job *job,
-                             uint32_t step, const struct gm_key_public *key, bool verified,
-                             struct gm_broker_author **author)
+static enum gm_status author_step_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                                      uint32_t step, const struct gm_key_public *key, bool verified,
+                                      struct gm_broker_author **author)
 {
     struct gm_broker_provenance *block;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
@@ -161,15 +161,15 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
     struct gm_broker_author *author;
     bool verified = task->replay == GM_BROKER_CONFIRMED;
     if (result_is_single(broker, job, task))
-        GM_TRY(gm_broker_provenance_single(job, task->id.step));
+        GM_TRY(gm_broker_provenance_unconfirmed_mark(job, task->id.step));
     if (!verified && !gm_broker_is_nobody(&task->confirmer)) {
         GM_TRY(gm_broker_provenance_confirm(broker, job, task->id.step, &task->confirmer, false));
         verified = gm_broker_buyer_trusts(broker, job, &task->confirmer);
     }
-    return credit(broker, job, task->id.step, &task->key, verified, &author);
+    return author_step_add(broker, job, task->id.step, &task->key, verified, &author);
 }
 
-enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step)
+enum gm_status gm_broker_provenance_unconfirmed_mark(struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
@@ -177,12 +177,12 @@ enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t s
     return GM_OK;
 }
 
-enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
-                                           struct gm_broker_job *job, uint32_t step,
-                                           const struct gm_key_public *key, bool verified)
+enum gm_status gm_broker_provenance_author_add(const struct gm_broker *broker,
+                                               struct gm_broker_job *job, uint32_t step,
+                                               const struct gm_key_public *key, bool verified)
 {
     struct gm_broker_author *author;
-    GM_TRY(credit(broker, job, step, key, verified, &author));
+    GM_TRY(author_step_add(broker, job, step, key, verified, &author));
     author->unverified &= verified ? ~bit_of(step) : UINT64_MAX;
     return GM_OK;
 }
@@ -196,7 +196,7 @@ enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t st
     return GM_OK;
 }
 
-enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step)
+enum gm_status gm_broker_provenance_suspect_clear(struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
@@ -230,9 +230,9 @@ static bool is_distrusted(const struct gm_broker *broker, const struct gm_broker
     return worker != NULL && (worker->banned || worker->faults > author->faults);
 }
 
-struct gm_broker_standing_steps gm_broker_provenance_weigh(const struct gm_broker *broker,
-                                                           const struct gm_broker_job *job,
-                                                           const struct gm_broker_provenance *block)
+struct gm_broker_standing_steps gm_broker_provenance_evaluate(
+    const struct gm_broker *broker, const struct gm_broker_job *job,
+    const struct gm_broker_provenance *block)
 {
     struct gm_broker_standing_steps steps = {.single = block->single, .doubtful = block->doubtful};
     uint64_t lost = 0, by_strangers = 0;
@@ -254,8 +254,8 @@ struct gm_broker_standing_steps gm_broker_provenance_weigh(const struct gm_broke
     return steps;
 }
 
-/* Stores the suspect steps that gm_broker_provenance_weigh finds, so that the scheduler recomputes
-   them. */
+/* Stores the suspect steps that gm_broker_provenance_evaluate finds, so that the scheduler
+   recomputes them. */
 static void block_distrust(const struct gm_broker *broker, struct gm_broker_job *job,
                            struct gm_broker_provenance *block, struct gm_broker_author *author,
                            struct gm_broker_doubted *doubted)
@@ -264,7 +264,7 @@ static void block_distrust(const struct gm_broker *broker, struct gm_broker_job 
     doubted->computed += (uint32_t)__builtin_popcountll(author->computed | vouched);
     if (vouched == 0)
         return;
-    const struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, job, block);
+    const struct gm_broker_standing_steps steps = gm_broker_provenance_evaluate(broker, job, block);
     doubted->unverified += (uint32_t)__builtin_popcountll(vouched & steps.doubtful);
     /* Assumes that the key repeated all replicas of a round, since the record does not say how
        many. */
@@ -301,7 +301,7 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
 struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step)
 {
     int found;
-    const size_t at = block_place(job, step, &found);
+    const size_t at = block_index(job, step, &found);
     return found ? job->provenance[at]->roots[step % STEPS] : (struct gm_hash){{0}};
 }
 
@@ -311,7 +311,7 @@ bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root)
 {
     int found;
-    const size_t at = block_place(job, step, &found);
+    const size_t at = block_index(job, step, &found);
     const struct gm_broker_kept *kept = gm_broker_kept_find(job, step + 1);
     if (kept == NULL)
         return found && gm_hash_equal(&job->provenance[at]->roots[step % STEPS], root);
@@ -335,7 +335,7 @@ uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_brok
     int found;
     if (which <= GM_BROKER_STEPS_DOUBTFUL && job->doubtful_steps == 0)
         return end;
-    for (size_t i = block_place(job, from, &found); i < job->provenance_count; i++) {
+    for (size_t i = block_index(job, from, &found); i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
         if (first >= end)
             break;
@@ -354,7 +354,7 @@ uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_bro
 {
     int found;
     uint32_t count = 0;
-    for (size_t i = block_place(job, from, &found);
+    for (size_t i = block_index(job, from, &found);
          i < job->provenance_count && job->provenance[i]->number * STEPS < end; i++) {
         const struct gm_broker_provenance *block = job->provenance[i];
         const uint64_t before = block->number == from / STEPS ? bit_of(from) - 1 : 0;
@@ -370,7 +370,7 @@ uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_
     int found;
     if (job->doubtful_steps == 0)
         return from;
-    size_t i = block_place(job, end, &found);
+    size_t i = block_index(job, end, &found);
     for (i += found != 0; i-- > 0 && job->provenance[i]->number >= from / STEPS;) {
         const struct gm_broker_provenance *block = job->provenance[i];
         const uint64_t before = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
@@ -387,15 +387,15 @@ bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_ste
                              uint32_t step)
 {
     int found;
-    const size_t at = block_place(job, step, &found);
+    const size_t at = block_index(job, step, &found);
     return found && (steps_of(job->provenance[at], which) & bit_of(step)) != 0;
 }
 
-bool gm_broker_provenance_by(const struct gm_broker_job *job, uint32_t step,
-                             const struct gm_key_public *key)
+bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
+                                const struct gm_key_public *key)
 {
     int found;
-    const size_t at = block_place(job, step, &found);
+    const size_t at = block_index(job, step, &found);
     for (size_t i = 0; found && i < job->provenance[at]->author_count; i++) {
         const struct gm_broker_author *author = &job->provenance[at]->authors[i];
         if (gm_key_public_equal(&author->key, key))

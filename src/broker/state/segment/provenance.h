@@ -20,12 +20,13 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
                                            const struct gm_broker_task *task) GM_MUST_USE;
 /* Records that one worker has computed the whole step. It may be called again later with `verified`
    set. */
-enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
-                                           struct gm_broker_job *job, uint32_t step,
-                                           const struct gm_key_public *key,
-                                           bool verified) GM_MUST_USE;
+enum gm_status gm_broker_provenance_author_add(const struct gm_broker *broker,
+                                               struct gm_broker_job *job, uint32_t step,
+                                               const struct gm_key_public *key,
+                                               bool verified) GM_MUST_USE;
 /* Records that only one untrusted worker has computed some result of the step. */
-enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
+enum gm_status gm_broker_provenance_unconfirmed_mark(struct gm_broker_job *job,
+                                                     uint32_t step) GM_MUST_USE;
 /* Records that this key has signed the same result as the first worker, for the whole step or for
    one of its tasks. */
 enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
@@ -37,7 +38,8 @@ enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t st
                                           bool stale) GM_MUST_USE;
 /* Clears the suspicion on a step, after the run that contradicted it has lost the dispute. A step
    whose input was replaced stays suspect. */
-enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
+enum gm_status gm_broker_provenance_suspect_clear(struct gm_broker_job *job,
+                                                  uint32_t step) GM_MUST_USE;
 /* Copies the provenance to a new job that continues from another job's weights. */
 enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
                                          const struct gm_broker_job *from) GM_MUST_USE;
@@ -50,7 +52,7 @@ struct gm_broker_standing_steps {
     uint64_t repeated;  /* Steps that an unbanned worker has repeated entirely. */
     uint64_t single, doubtful;
 };
-struct gm_broker_standing_steps gm_broker_provenance_weigh(
+struct gm_broker_standing_steps gm_broker_provenance_evaluate(
     const struct gm_broker *broker, const struct gm_broker_job *job,
     const struct gm_broker_provenance *block);
 
@@ -65,8 +67,8 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
                                                        const struct gm_key_public *key);
 
 /* Returns whether the recorded step used a result of this key. */
-bool gm_broker_provenance_by(const struct gm_broker_job *job, uint32_t step,
-                             const struct gm_key_public *key);
+bool gm_broker_step_computed_by(const struct gm_broker_job *job, uint32_t step,
+                                const struct gm_key_public *key);
 /* Returns the Merkle root of the state after the step, or zeros if it is unknown. */
 struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step);
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,

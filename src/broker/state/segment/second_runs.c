@@ -28,7 +28,7 @@ bool gm_broker_buyer_trusts(const struct gm_broker *broker, const struct gm_brok
     return gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key);
 }
 
-uint32_t gm_broker_run_reach(const struct gm_broker_segment *run)
+uint32_t gm_broker_run_possible_end_step(const struct gm_broker_segment *run)
 {
     return run->lease->state == GM_BROKER_LEASE_LIVE ? run->plan.first + run->plan.count
                                                      : gm_broker_segment_end(run);
@@ -56,8 +56,8 @@ struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segme
     const uint32_t end =
         (uint32_t)gm_u64_min(gm_broker_segment_end(segment), gm_broker_segment_end(second));
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || second->plan.purpose != GM_SEGMENT_REPLAY ||
-        first >= gm_broker_run_reach(segment) ||
-        first >= gm_broker_run_reach(second) + second->diverged ||
+        first >= gm_broker_run_possible_end_step(segment) ||
+        first >= gm_broker_run_possible_end_step(second) + second->diverged ||
         gm_key_public_equal(&segment->lease->key, &second->lease->key) ||
         (first <= end && !gm_hash_equal(gm_broker_segment_state(segment, first),
                                         gm_broker_segment_state(second, first))))
@@ -76,9 +76,10 @@ struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segme
 
 /* A DiLoCo replica that lost a race does not count, since its worker was not drawn at random. Any
    worker may confirm a segment that the job's drawn checker itself has run. */
-bool gm_broker_second_counts(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment,
-                             const struct gm_broker_segment *second)
+bool gm_broker_second_run_is_eligible(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment,
+                                      const struct gm_broker_segment *second)
 {
     const struct gm_key_public *key = &second->lease->key, *drawn = &job->segments.second.key;
     return !second->demoted &&
@@ -92,8 +93,8 @@ bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broke
                            const struct gm_broker_segment *second)
 {
     return second->plan.first <= segment->plan.first + segment->handed_count &&
-           gm_broker_run_reach(second) >= gm_broker_run_reach(segment) &&
-           gm_broker_second_counts(broker, job, segment, second);
+           gm_broker_run_possible_end_step(second) >= gm_broker_run_possible_end_step(segment) &&
+           gm_broker_second_run_is_eligible(broker, job, segment, second);
 }
 
 bool gm_broker_run_contradicted(const struct gm_broker_job *job,
@@ -103,7 +104,7 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = first ? run : job->segments.at[i];
         const struct gm_broker_segment *second = first ? job->segments.at[i] : run;
-        if (!second->is_claim && !gm_broker_disputes(second) &&
+        if (!second->is_claim && !gm_broker_is_challenger(second) &&
             gm_broker_overlap(segment, second).differs &&
             gm_broker_dispute_of(job, segment) == NULL)
             return true;
@@ -113,15 +114,16 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
 
 /* Returns whether the second run will either confirm or dispute the segment. A run that has ended
    early may still do so while the segment is being computed. */
-static bool serves(const struct gm_broker *broker, const struct gm_broker_job *job,
-                   const struct gm_broker_segment *segment, const struct gm_broker_segment *second)
+static bool will_check_segment(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_segment *segment,
+                               const struct gm_broker_segment *second)
 {
     const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
     if (overlap.differs)
-        return !gm_broker_disputes(second) && !second->demoted &&
+        return !gm_broker_is_challenger(second) && !second->demoted &&
                gm_broker_dispute_of(job, segment) == NULL;
     return overlap.exists && (gm_broker_may_confirm(broker, job, segment, second) ||
-                              (!segment->adopted && !gm_broker_disputes(second)));
+                              (!segment->adopted && !gm_broker_is_challenger(second)));
 }
 
 bool gm_broker_second_due(const struct gm_broker_segment *segment)
@@ -135,20 +137,21 @@ bool gm_broker_second_due(const struct gm_broker_segment *segment)
    feeds the job, the second run needs the generated answers, and begins after the segment so that
    it never waits for them. Steps that follow a suspect state wait for its recheck, which may
    replace them. */
-bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment)
+bool gm_broker_second_run_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
 {
     const bool chained = gm_broker_unit(job)->chained;
-    const bool early =
-        chained && !job->recipe.fed && segment->second == GM_BROKER_SECOND_REQUIRED &&
-        segment->plan.first == job->step && gm_broker_run_reach(segment) > segment->plan.first;
+    const bool early = chained && !job->recipe.fed &&
+                       segment->second == GM_BROKER_SECOND_REQUIRED &&
+                       segment->plan.first == job->step &&
+                       gm_broker_run_possible_end_step(segment) > segment->plan.first;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || segment->second == GM_BROKER_SECOND_NONE ||
         segment->second == GM_BROKER_SECOND_ZEROS || !(segment->adopted || early) ||
         (chained && gm_broker_job_rechecking(job) &&
          gm_broker_state_doubtful(job, segment->plan.first)))
         return false;
     for (size_t i = 0; i < job->segments.count; i++) {
-        if (serves(broker, job, segment, job->segments.at[i]))
+        if (will_check_segment(broker, job, segment, job->segments.at[i]))
             return false;
     }
     return true;
@@ -159,7 +162,7 @@ const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *jo
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
         if (gm_broker_is_twin(job, run) && run->plan.first + run->matched <= step &&
-            step < gm_broker_run_reach(run))
+            step < gm_broker_run_possible_end_step(run))
             return run;
     }
     return NULL;
@@ -174,14 +177,14 @@ bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_brok
     return twin != NULL && !request->house && gm_key_public_equal(&twin->lease->key, &request->key);
 }
 
-bool gm_broker_segment_on_record(const struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment)
+bool gm_broker_segment_is_in_weights(const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment)
 {
     const uint32_t end = gm_broker_segment_end(segment);
     if (!gm_broker_unit(job)->chained)
         return !segment->doubted;
     for (uint32_t step = segment->plan.first; job->recipe.fed && step < end; step++) {
-        if (!gm_broker_fed_on_record(job, segment, step))
+        if (!gm_broker_feed_matches_job(job, segment, step))
             return false;
     }
     return end > segment->plan.first &&
@@ -200,12 +203,12 @@ bool gm_broker_recheck_unconfirmed(const struct gm_broker_job *job,
                                   gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)
                             : segment->lease->task.kind == GM_TASK_GRADIENT &&
                                   step == gm_broker_segment_step(segment);
-    return covers && gm_broker_provenance_by(job, step, &segment->lease->key) &&
+    return covers && gm_broker_step_computed_by(job, step, &segment->lease->key) &&
            !gm_broker_is_named_second(job, &segment->lease->key);
 }
 
-static uint64_t handed_flops(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment)
+static uint64_t already_replayed_flops(const struct gm_broker_job *job,
+                                       const struct gm_broker_segment *segment)
 {
     if (segment->handed_count == 0)
         return 0;
@@ -213,26 +216,26 @@ static uint64_t handed_flops(const struct gm_broker_job *job,
     return gm_segment_head_flops(&segment->plan, &job->recipe, job->sizes.cost, &head);
 }
 
-uint64_t gm_broker_second_flops(const struct gm_broker_job *job,
-                                const struct gm_broker_segment *segment)
+uint64_t gm_broker_second_run_flops(const struct gm_broker_job *job,
+                                    const struct gm_broker_segment *segment)
 {
     const uint32_t first = segment->plan.first;
-    const uint64_t flops = job->recipe.fed
-                               ? gm_broker_segment_done_flops(job, segment)
-                               : gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
-                                                  first, gm_broker_run_reach(segment) - first);
-    return flops - handed_flops(job, segment);
+    const uint64_t flops =
+        job->recipe.fed ? gm_broker_segment_done_flops(job, segment)
+                        : gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first,
+                                           gm_broker_run_possible_end_step(segment) - first);
+    return flops - already_replayed_flops(job, segment);
 }
 
-bool gm_broker_second_reserved(const struct gm_broker_job *job,
-                               const struct gm_broker_segment *segment)
+bool gm_broker_second_run_needs_reserve(const struct gm_broker_job *job,
+                                        const struct gm_broker_segment *segment)
 {
     bool reserved = segment->second == GM_BROKER_SECOND_REQUIRED;
     for (size_t i = 0; reserved && i < job->segments.count; i++) {
         const struct gm_broker_segment *second = job->segments.at[i];
         const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
-        reserved =
-            !overlap.exists || second->demoted || (overlap.differs && gm_broker_disputes(second));
+        reserved = !overlap.exists || second->demoted ||
+                   (overlap.differs && gm_broker_is_challenger(second));
     }
     return reserved;
 }
@@ -246,7 +249,7 @@ uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
         return 0;
     const uint64_t flops = gm_broker_segment_flops(job, segment);
     const uint64_t own = segment->lease->verdict == GM_VERDICT_ACCEPTED ? 0 : flops;
-    return gm_broker_second_reserved(job, segment) && flops <= UINT64_MAX / 2
-               ? own + flops - handed_flops(job, segment)
+    return gm_broker_second_run_needs_reserve(job, segment) && flops <= UINT64_MAX / 2
+               ? own + flops - already_replayed_flops(job, segment)
                : own;
 }

@@ -15,7 +15,7 @@ bool gm_broker_is_named_second(const struct gm_broker_job *job, const struct gm_
 bool gm_broker_buyer_trusts(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_key_public *key);
 /* Returns the step after the last one that the run has computed, or may still compute. */
-uint32_t gm_broker_run_reach(const struct gm_broker_segment *run);
+uint32_t gm_broker_run_possible_end_step(const struct gm_broker_segment *run);
 
 struct gm_broker_overlap {
     bool exists;  /* Two different workers run, or may yet run, some step from the same state. */
@@ -27,9 +27,10 @@ struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segme
                                            const struct gm_broker_segment *second);
 /* Returns whether the second run's worker is one whose agreement counts as confirming the
    segment. */
-bool gm_broker_second_counts(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment,
-                             const struct gm_broker_segment *second);
+bool gm_broker_second_run_is_eligible(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment,
+                                      const struct gm_broker_segment *second);
 /* Returns whether the second run covers the whole segment, and its worker was chosen to check
    it. */
 bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -42,8 +43,8 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
 /* The segment waits for its second run however long that takes. */
 bool gm_broker_second_due(const struct gm_broker_segment *segment);
 /* Returns whether another worker should now be given a lease to repeat the segment's steps. */
-bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment);
+bool gm_broker_second_run_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment);
 /* Returns a simultaneous second run (twin) that has yet to be compared at this step, or NULL. */
 const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *job, uint32_t step);
 /* Returns whether the requesting worker runs the twin, or simultaneous second run, of this step,
@@ -52,8 +53,8 @@ bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_brok
                            uint32_t step);
 
 /* Returns whether the job's newest weights still derive from the result of this adopted segment. */
-bool gm_broker_segment_on_record(const struct gm_broker_job *job,
-                                 const struct gm_broker_segment *segment);
+bool gm_broker_segment_is_in_weights(const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment);
 
 /* Returns whether the step counts as clean only because this segment has recomputed it, and the
    second worker that the buyer requires has not confirmed that. The original cheater may have run
@@ -62,11 +63,11 @@ bool gm_broker_recheck_unconfirmed(const struct gm_broker_job *job,
                                    const struct gm_broker_segment *segment, uint32_t step);
 /* Returns whether the budget must reserve pay for a required second run of the segment that has not
    begun. */
-bool gm_broker_second_reserved(const struct gm_broker_job *job,
-                               const struct gm_broker_segment *segment);
+bool gm_broker_second_run_needs_reserve(const struct gm_broker_job *job,
+                                        const struct gm_broker_segment *segment);
 /* Returns the most flops that the segment's second run can be paid for. */
-uint64_t gm_broker_second_flops(const struct gm_broker_job *job,
-                                const struct gm_broker_segment *segment);
+uint64_t gm_broker_second_run_flops(const struct gm_broker_job *job,
+                                    const struct gm_broker_segment *segment);
 /* Returns the flops that the job may still have to pay for the segment, including a required second
    run. */
 uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,

@@ -73,12 +73,12 @@ static const struct gm_schema_field comparison_items[] = {
     GM_SCHEMA_END,
 };
 
-static bool was_handed_over(const void *record)
+static bool has_handed_over_state(const void *record)
 {
     return ((const struct gm_broker_segment *)record)->handed_count != 0;
 }
 
-static bool has_next(const void *record)
+static bool has_next_feed(const void *record)
 {
     return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
 }
@@ -88,13 +88,13 @@ static const struct gm_schema_field comparison_fields[] = {
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contradicted, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
-            .kept = has_next),
+            .kept = has_next_feed),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 5, is_claim, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 6, hands_over, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 7, handed_count, &gm_schema_uint, .optional = true,
             .max = GM_SEGMENT_STEPS_MAX),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 8, handed_roots, &gm_broker_blob_type,
-            .exists = was_handed_over, .element_bytes = GM_HASH_SIZE),
+            .exists = has_handed_over_state, .element_bytes = GM_HASH_SIZE),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 9, rechecks, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 10, decode_flops, &gm_schema_uint, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 11, bounded, &gm_schema_bit, .optional = true),
@@ -102,14 +102,14 @@ static const struct gm_schema_field comparison_fields[] = {
     GM_SCHEMA_END,
 };
 
-size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment)
+size_t gm_broker_segment_pair_count(const struct gm_broker_segment *segment)
 {
     return 1 + gm_schema_pairs_count(comparison_fields, segment);
 }
 
 void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
 {
-    const struct shared shared = {.disputes = gm_broker_disputes(segment),
+    const struct shared shared = {.disputes = gm_broker_is_challenger(segment),
                                   .side_or_demoted =
                                       segment->demoted || segment->side == GM_BROKER_CHALLENGER,
                                   .parent = *gm_broker_run_parent(segment)};
@@ -146,7 +146,7 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
     }
     GM_TRY(gm_cbor_end(r));
     GM_TRY(gm_schema_pairs_read(comparison_fields, segment, r));
-    if (shared.disputes != 0 && !gm_broker_disputes(segment))
+    if (shared.disputes != 0 && !gm_broker_is_challenger(segment))
         segment->dispute.phase = GM_BROKER_DISPUTE_UNSTAGED;
     segment->demoted = shared.side_or_demoted;
     segment->checks = shared.parent;
@@ -155,7 +155,7 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
 
 /* Moves the shared fields to the members that the run's purpose uses. Every run is first read as a
    second run, because its purpose is only known once its first block is loaded. */
-static void shared_assign(struct gm_broker_segment *run)
+static void purpose_fields_assign(struct gm_broker_segment *run)
 {
     if (run->plan.purpose == GM_SEGMENT_DISPUTE) {
         run->side = run->demoted ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
@@ -260,7 +260,7 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
     if (block == 0) {
         segment->stored = true;
         GM_TRY(gm_broker_segment_plan_set(segment, bytes, r->err));
-        shared_assign(segment);
+        purpose_fields_assign(segment);
         return GM_OK;
     }
     if ((block - 1) * BLOCK_BYTES != segment->links.size_bytes ||

@@ -127,7 +127,7 @@ struct gm_query gm_broker_query_read(const struct gm_broker_query *query)
 {
     struct gm_bytes bytes = gm_broker_text_view(&query->query);
     struct gm_query decoded;
-    return gm_query_take(&bytes, &decoded, NULL) == GM_OK
+    return gm_query_decode_next(&bytes, &decoded, NULL) == GM_OK
                ? decoded
                : (struct gm_query){.kind = GM_QUERY_AUDIT};
 }
@@ -170,8 +170,8 @@ const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *j
                                                    const struct gm_broker_segment *segment)
 {
     if (!(gm_broker_segment_was_train(segment) || segment->hands_over) ||
-        !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
-                            gm_broker_segment_done(segment)))
+        !gm_segment_result_is_uploaded(&segment->plan, gm_broker_segment_recipe(job),
+                                       gm_broker_segment_done(segment)))
         return NULL;
     return gm_broker_unit(job)->segment_result(job);
 }
@@ -188,7 +188,8 @@ bool gm_broker_divergence_claimed(const struct gm_broker_job *job)
     return task != NULL && task->state == GM_BROKER_READY;
 }
 
-bool gm_broker_backs_claim(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+bool gm_broker_run_backs_nan_claim(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run)
 {
     return run->is_claim && run->plan.first == job->segments.claimed_step &&
            gm_broker_divergence_claimed(job);
@@ -280,7 +281,8 @@ static enum gm_status fed_append(struct gm_broker_segment *segment, const struct
 {
     uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
     gm_broker_fed_store(
-        &(struct gm_broker_fed_step){gm_step_fed_kept(fed), segment->next.blob, flops}, bytes);
+        &(struct gm_broker_fed_step){gm_step_fed_stored_form(fed), segment->next.blob, flops},
+        bytes);
     gm_buf_append(&segment->fed, bytes, sizeof bytes);
     segment->next = (struct gm_broker_fed_step){.flops = 0};
     return segment->fed.status;
@@ -344,7 +346,7 @@ bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_br
             memcmp(losses_of(a, step), losses_of(b, step), GM_BROKER_LOSSES_BYTES) == 0);
 }
 
-uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment)
+uint32_t gm_broker_segment_open_queries(const struct gm_broker_segment *segment)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < segment->query_count; i++)

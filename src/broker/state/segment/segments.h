@@ -346,7 +346,8 @@ const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *j
    its current DiLoCo round. */
 bool gm_broker_divergence_claimed(const struct gm_broker_job *job);
 /* Returns whether the run represents a worker's support for the job's current claim of NaN. */
-bool gm_broker_backs_claim(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_run_backs_nan_claim(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *run);
 /* Returns whether a claim of NaN has ended the job, which the buyer can still have rechecked. */
 bool gm_broker_ended_by_claim(const struct gm_broker_job *job);
 void gm_broker_claim_forget(struct gm_broker_job *job);
@@ -380,7 +381,7 @@ bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_br
                            uint32_t step);
 /* These return the number of queries whose evidence has not arrived, and whether any of those asks
    for more than a step's generated answers. */
-uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment);
+uint32_t gm_broker_segment_open_queries(const struct gm_broker_segment *segment);
 bool gm_broker_segment_owes_proof(const struct gm_broker_segment *segment);
 /* Returns the number of queries so far, without those that only asked for generated answers. */
 uint64_t gm_broker_segment_audits_asked(const struct gm_broker_segment *segment);
@@ -405,7 +406,7 @@ const char *gm_broker_setback_why(const struct gm_broker_job *job);
 /* These count, write and read the segment's CBOR pairs, which come last in its lease's store entry.
    The plan and the steps' hashes have entries of their own, so that a commit does not rewrite them
    all. */
-size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment);
+size_t gm_broker_segment_pair_count(const struct gm_broker_segment *segment);
 void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out);
 enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
                                       struct gm_cbor_reader *r) GM_MUST_USE;

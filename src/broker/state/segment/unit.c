@@ -11,12 +11,12 @@ static const struct gm_recipe *steps_recipe(const struct gm_broker_job *job)
     return &job->recipe;
 }
 
-static uint32_t steps_roots(const struct gm_broker_job *job)
+static uint32_t steps_root_count(const struct gm_broker_job *job)
 {
     return job->recipe.state_count;
 }
 
-static const struct gm_program *steps_result(const struct gm_broker_job *job)
+static const struct gm_program *steps_result_program(const struct gm_broker_job *job)
 {
     return job->programs.update;
 }
@@ -27,7 +27,7 @@ static struct gm_task_id steps_task(const struct gm_broker_job *job, uint32_t fi
     return (struct gm_task_id){GM_TASK_GRADIENT, first, 0, 0};
 }
 
-static uint32_t steps_steps(const struct gm_broker_job *job, uint32_t count)
+static uint32_t steps_segment_step_count(const struct gm_broker_job *job, uint32_t count)
 {
     (void)job;
     return count;
@@ -47,10 +47,10 @@ static const struct gm_broker_unit steps = {
     .divisible = true,
     .early_weights = true,
     .segment_recipe = steps_recipe,
-    .segment_roots = steps_roots,
-    .segment_result = steps_result,
+    .segment_roots = steps_root_count,
+    .segment_result = steps_result_program,
     .segment_task = steps_task,
-    .segment_steps = steps_steps,
+    .segment_steps = steps_segment_step_count,
     .segment_name = steps_name,
 };
 
@@ -63,10 +63,10 @@ static const struct gm_broker_unit fed_steps = {
     .segment_kinds = 1u << GM_TASK_GRADIENT,
     .divisible = true,
     .segment_recipe = steps_recipe,
-    .segment_roots = steps_roots,
-    .segment_result = steps_result,
+    .segment_roots = steps_root_count,
+    .segment_result = steps_result_program,
     .segment_task = steps_task,
-    .segment_steps = steps_steps,
+    .segment_steps = steps_segment_step_count,
     .segment_name = steps_name,
 };
 
@@ -77,13 +77,13 @@ static const struct gm_recipe *rounds_recipe(const struct gm_broker_job *job)
     return &job->segments.inner;
 }
 
-static uint32_t rounds_roots(const struct gm_broker_job *job)
+static uint32_t rounds_root_count(const struct gm_broker_job *job)
 {
     (void)job;
     return GM_REPLICA_OUTPUTS;
 }
 
-static const struct gm_program *rounds_result(const struct gm_broker_job *job)
+static const struct gm_program *rounds_result_program(const struct gm_broker_job *job)
 {
     return job->programs.diloco[GM_DILOCO_PACK];
 }
@@ -93,7 +93,7 @@ static struct gm_task_id rounds_task(const struct gm_broker_job *job, uint32_t f
     return gm_diloco_run_at(&job->recipe.diloco, first).task;
 }
 
-static uint32_t rounds_steps(const struct gm_broker_job *job, uint32_t count)
+static uint32_t rounds_inner_step_count(const struct gm_broker_job *job, uint32_t count)
 {
     return job->recipe.diloco.replicas * gm_diloco_steps_after(&job->recipe.diloco, count);
 }
@@ -117,10 +117,10 @@ static const struct gm_broker_unit rounds = {
     .segment_kinds = 1u << GM_TASK_GRADIENT | 1u << GM_TASK_EVALUATE,
     .awaits_evaluations = true,
     .segment_recipe = rounds_recipe,
-    .segment_roots = rounds_roots,
-    .segment_result = rounds_result,
+    .segment_roots = rounds_root_count,
+    .segment_result = rounds_result_program,
     .segment_task = rounds_task,
-    .segment_steps = rounds_steps,
+    .segment_steps = rounds_inner_step_count,
     .segment_name = rounds_name,
 };
 

@@ -74,12 +74,12 @@ static inline gm_u64 fake_operands_read(gm_u64 a, gm_u64 b, fake_operands &x)
     return hash;
 }
 
-static inline void gm_copies_show()
+static inline void gm_async_proxy_fence()
 {
     fake_under_way[threadIdx.x].unshown = false;
 }
 
-static inline void gm_wgmma_open(float[24][4])
+static inline void gm_wgmma_begin(float[24][4])
 {
     fake_multiplying[threadIdx.x].open = true;
 }
@@ -99,7 +99,7 @@ static inline void gm_wgmma(float c[24][4], gm_u64 a, gm_u64 b)
     mine.products[mine.count++] = {c, a, b, fake_operands_read(a, b, x), mine.closed};
 }
 
-static inline void gm_wgmma_close()
+static inline void gm_wgmma_commit()
 {
     fake_multiplying[threadIdx.x].closed++;
     fake_multiplying[threadIdx.x].open = false;
