@@ -45,3 +45,23 @@ broker_start --segments always --price 1
 worker_start house --no-segments
 states explain "$job"
 replay_finishes "the stored job"
+
+# With DiLoCo, each of two providers has to replay the other's replicas, whoever computes them.
+rm -r "$dir/broker" "$dir/fetched"
+sed 's/"steps": 1, "batch": 1, "shards": 1/"steps": 2, "batch": 2, "shards": 2, "diloco": { "replicas": 2, "inner_steps": 1 }/' \
+    "$dir/wide.json" >"$dir/rounds.json"
+train_alone rounds
+broker_start --segments always --price 1
+worker_start house --no-segments
+worker_start a
+worker_start b
+operate credit "$dir/requester.key.pub" 1 >/dev/null || fail "no credits"
+quote=$(ask submit "$dir/rounds.json" --dry-run --json | text_field cost)
+job=$(ask submit "$dir/rounds.json" --budget 1 --json | text_field job)
+job_wait
+same_params "DiLoCo"
+ask verify "$job" --json | grep -q '"segment_unreplayed":0' || fail "a replica was not replayed"
+# A late replica may be run twice, and both runs are paid.
+awk -v quote="$quote" -v cost="$(job_text cost)" -v pay="$(add "$(account_of a earned)" "$(account_of b earned)")" \
+    'BEGIN { exit !(quote > 0 && cost > 0.99 * quote && cost < 1.51 * quote && pay > 0.99 * cost && pay <= cost) }' ||
+    fail "the quote of $quote, the cost of $(job_text cost) and the pay disagree"

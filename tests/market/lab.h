@@ -59,6 +59,7 @@ struct gm_lab_rounds {
     uint32_t replicas, inner_steps, steps;
     bool ordinary, evaluates;
     bool version_3;             /* an evaluation has several tasks */
+    bool wide;                  /* a graph that audits reach only in part takes the GPT's place */
     const char *train, *verify; /* further fields of these sections, those of `train` with commas */
 };
 void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds);

@@ -24,6 +24,56 @@ static void file_write(char path[static PATH_SIZE], const char *folder, const ch
     cr_assert_eq(fclose(file), 0);
 }
 
+/* A header with its length before it, and then so many zeros. */
+static void zeros_write(const char *folder, const char *name, struct gm_bytes prefix,
+                        const char *header, long size_bytes)
+{
+    char path[PATH_SIZE];
+    FILE *file;
+    (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
+    cr_assert_not_null(file = fopen(path, "wb"));
+    cr_assert_eq(fwrite(prefix.data, 1, prefix.size_bytes, file), prefix.size_bytes);
+    cr_assert_geq(fputs(header, file), 0);
+    cr_assert(fseek(file, size_bytes - 1, SEEK_CUR) == 0 && fputc(0, file) == 0);
+    cr_assert_eq(fclose(file), 0);
+}
+
+static void array_write(const char *folder, const char *name, int rows, int width)
+{
+    static const uint8_t prefix[] = {0x93, 'N', 'U', 'M', 'P', 'Y', 1, 0, 118, 0};
+    char shape[118], header[119];
+    (void)snprintf(shape, sizeof shape,
+                   "{'descr': '|u1', 'fortran_order': False, 'shape': (%d, %d)}", rows, width);
+    (void)snprintf(header, sizeof header, "%-117s\n", shape);
+    zeros_write(folder, name, (struct gm_bytes){prefix, sizeof prefix}, header, (long)rows * width);
+}
+
+/* A tile of a softmax needs a whole row, and these rows have over 16 MiB. The matmul before it is
+   within reach. Returns the job's model and data. */
+static const char *wide_write(const char *folder, int rows)
+{
+    enum { ROW = 4400000 };
+    static const char weights[] =
+        "{\"w\": {\"dtype\": \"F32\", \"shape\": [1], \"data_offsets\": [0, 4]},"
+        " \"m\": {\"dtype\": \"F32\", \"shape\": [4, 4], \"data_offsets\": [4, 68]}}";
+    static const uint8_t prefix[8] = {sizeof weights - 1};
+    char path[PATH_SIZE], graph[1024];
+    array_write(folder, "x.npy", rows, ROW);
+    array_write(folder, "y.npy", rows, 1);
+    zeros_write(folder, "w.safetensors", (struct gm_bytes){prefix, sizeof prefix}, weights, 68);
+    (void)snprintf(graph, sizeof graph,
+                   "{\"model_type\": \"gradmill-graph\", \"version\": 1, \"x\": \"u8\","
+                   " \"y\": \"u32\", \"parameters\": [[\"w\", [1]]], \"frozen\": [[\"m\", [4, 4]]],"
+                   " \"fields\": [[\"image\", \"x\", [%d]], [\"label\", \"y\", []]], \"loss\": 9,"
+                   " \"nodes\": [[\"scale_by\", [2, 0]], [\"reshape\", [4], [], [[0, %d], 4]],"
+                   " [\"matmul\", [5, 1], [0, 1, 0]], [\"reshape\", [6], [], [[0, 1], %d]],"
+                   " [\"softmax\", [7], [1]], [\"sum\", [8]]]}",
+                   ROW, ROW / 4, ROW);
+    file_write(path, folder, "graph.json", graph);
+    return "\"model\": {\"config\": \"graph.json\", \"weights\": \"w.safetensors\"},"
+           " \"data\": {\"kind\": \"arrays\", \"x\": \"x.npy\", \"y\": \"y.npy\"";
+}
+
 static void diloco_job_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
 {
     static char data[4000];
@@ -38,17 +88,19 @@ static void diloco_job_write(const void *ctx, const char *folder, char path[stat
         (void)snprintf(rounds, sizeof rounds,
                        "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u},", given->replicas,
                        given->inner_steps);
+    const char *model = given->wide ? wide_write(folder, 2 * (int)given->replicas)
+                                    : "\"model\": {\"config\": \"config.json\"},"
+                                      " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\"";
     (void)snprintf(job, sizeof job,
-                   "{\"version\": %d, \"name\": \"rounds\","
-                   " \"model\": {\"config\": \"config.json\"},"
-                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
-                   " \"verify\": {%s}, \"train\": {%s %s \"steps\": %u, \"batch\": %u, \"seq\": 8,"
-                   " \"shards\": %u, \"dropout\": 0, \"eval_every\": %u, \"eval_batches\": 1,"
+                   "{\"version\": %d, \"name\": \"rounds\", %s, \"validation\": %s},"
+                   " \"verify\": {%s}, \"train\": {%s %s %s \"steps\": %u, \"batch\": %u,"
+                   " \"shards\": %u, \"eval_every\": %u, \"eval_batches\": 1,"
                    " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-                   given->version_3 ? 3 : 1, given->evaluates ? "0.2" : "0",
+                   given->version_3 || given->wide ? 3 : 1, model, given->evaluates ? "0.2" : "0",
                    given->verify == NULL ? "" : given->verify, rounds,
-                   given->train == NULL ? "" : given->train, given->steps, 2 * given->replicas,
-                   2 * given->replicas, given->inner_steps);
+                   given->train == NULL ? "" : given->train,
+                   given->wide ? "" : "\"seq\": 8, \"dropout\": 0,", given->steps,
+                   2 * given->replicas, 2 * given->replicas, given->inner_steps);
     file_write(path, folder, "job.json", job);
 }
 
@@ -87,7 +139,7 @@ static void blob_copy(struct gm_lab *lab, struct gm_blob_store *store, const str
     free(bytes);
 }
 
-static void lab_compose(struct gm_lab *lab, uint64_t seed, const void *ctx,
+static void lab_compose(struct gm_lab *lab, uint64_t seed, enum gm_compose_aim aim, const void *ctx,
                         void (*write)(const void *ctx, const char *folder,
                                       char path[static PATH_SIZE]))
 {
@@ -101,10 +153,11 @@ static void lab_compose(struct gm_lab *lab, uint64_t seed, const void *ctx,
     MUST(gm_scratch_make(&folder, &err));
     MUST(gm_blob_store_open(folder, 0, &store, &err));
     write(ctx, folder, path);
-    MUST(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, &err));
+    MUST(gm_compose_source(&source, aim, store, &composed, &err));
     for (size_t i = 0; i < composed.blob_count; i++)
         blob_copy(lab, store, &composed.blobs[i]);
-    lab->recipe = composed.recipe; /* it has no arrays of its own */
+    lab->recipe = composed.recipe;
+    composed.recipe = (struct gm_recipe){0};
     lab->recipe.seed += seed;
     gm_lab_recipe_add(lab);
     gm_composed_fini(&composed);
@@ -114,10 +167,12 @@ static void lab_compose(struct gm_lab *lab, uint64_t seed, const void *ctx,
 
 void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
 {
-    lab_compose(lab, rounds->seed, rounds, diloco_job_write);
+    /* An outline would only have placeholders for the given weight. */
+    lab_compose(lab, rounds->seed, rounds->wide ? GM_COMPOSE_TRAINING : GM_COMPOSE_OUTLINE, rounds,
+                diloco_job_write);
 }
 
 void gm_lab_fed_init(struct gm_lab *lab, const struct gm_lab_fed *fed)
 {
-    lab_compose(lab, fed->seed, fed, fed_job_write);
+    lab_compose(lab, fed->seed, GM_COMPOSE_OUTLINE, fed, fed_job_write);
 }

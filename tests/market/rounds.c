@@ -7,11 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/defaults.h"
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "job/best.h"
 #include "job/cost.h"
 #include "sim_state.h"
@@ -186,6 +188,9 @@ static void outcome_record(struct telling *telling, const struct gm_market_sim *
     losses_note(telling, job);
     end->given_nano = job->budget.given_nano;
     end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
+    end->owed_ppm = gm_broker_owed_ppm(sim->brokers->broker, job, false);
+    end->replayed = job->segments.replayed;
+    end->unreplayed = job->segments.unreplayed;
     end->update_bytes = own->update_bytes;
     end->weights_bytes = own->weights_bytes;
     end->stall_alarms = sim->brokers->broker->alarms.count[GM_ALARM_STALL];
@@ -314,6 +319,22 @@ static struct gm_rounds_story defaults_fill(struct gm_rounds_story story)
     return story;
 }
 
+static struct gm_estimate quote_make(const struct gm_simulate_options *options,
+                                     const struct gm_lab *lab, bool able_house)
+{
+    static struct gm_estimate_market market;
+    struct gm_estimate_job job;
+    cr_assert_eq(gm_simulate_market(options, &market, NULL), GM_OK);
+    cr_assert_eq(
+        gm_estimate_job_make(&lab->recipe, &lab->programs, 0, GM_AUDIT_SAMPLES_DEFAULT, &job, NULL),
+        GM_OK);
+    for (size_t i = 0; i < market.device_count; i++) {
+        if (market.devices[i].trusted && !able_house)
+            market.devices[i].segment_bytes = 0;
+    }
+    return gm_estimate_make(&job, &market, 0);
+}
+
 struct gm_rounds_end gm_rounds_story_run(const struct gm_rounds_story *story)
 {
     struct telling telling = {.story = defaults_fill(*story)};
@@ -331,6 +352,7 @@ struct gm_rounds_end gm_rounds_story_run(const struct gm_rounds_story *story)
                                              .ordinary = i > 0 && story->neighbour != 2,
                                              .evaluates = story->evaluates,
                                              .version_3 = story->version_3,
+                                             .wide = story->wide,
                                              .train = story->train,
                                              .verify = story->verify};
         gm_lab_rounds_init(&labs[i], &rounds);
@@ -342,6 +364,8 @@ struct gm_rounds_end gm_rounds_story_run(const struct gm_rounds_story *story)
     const struct gm_simulate_options options = options_make(&telling, labs);
     const enum gm_status status = gm_simulate(&options, jobs, count, &out, &err);
     struct gm_rounds_end end = telling.end;
+    if (story->wide)
+        end.quote = quote_make(&options, labs, story->able_house);
     end.state = (enum gm_job_state)out.jobs->state;
     end.round = out.jobs->step;
     end.doubtful_rounds = out.jobs->doubtful_steps;

@@ -4,6 +4,7 @@
 #ifndef GM_MARKET_ROUNDS_H
 #define GM_MARKET_ROUNDS_H
 
+#include "client/estimate.h"
 #include "simulate/state.h"
 
 enum { GM_ROUNDS_WORKERS_MAX = 12, GM_ROUNDS_STEP_MS = 2000 };
@@ -43,6 +44,7 @@ struct gm_rounds_story {
     const char *train, *verify; /* further fields of these sections, those of `train` with commas */
     bool evaluates;
     bool version_3;  /* an evaluation has a task for each shard */
+    bool wide;       /* as in struct gm_lab_rounds */
     bool able_house; /* the trusted worker is as fast as the others; else it only takes outer steps
                       */
     struct gm_rounds_worker workers[GM_ROUNDS_WORKERS_MAX];
@@ -70,6 +72,9 @@ struct gm_rounds_end {
     uint64_t ms, events, spent_nano, given_nano, rewinds;
     uint64_t replica_flops;
     uint64_t stall_alarms;
+    uint32_t owed_ppm;
+    struct gm_estimate quote;      /* only of a wide job */
+    uint64_t replayed, unreplayed; /* inner steps */
     uint64_t update_bytes, weights_bytes, up_bytes, down_bytes;
     double progress[2]; /* of the job and its neighbour, in operations */
     struct gm_rounds_pay {

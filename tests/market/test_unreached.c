@@ -4,11 +4,13 @@
 #include <math.h>
 #include <string.h>
 
+#include "broker/devices/second_key.h"
 #include "broker/report/standing.h"
 #include "broker/state/segment/assurance.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "job/cost.h"
+#include "rounds.h"
 #include "rules/audit.h"
 #include "sim_state.h"
 
@@ -272,6 +274,103 @@ Test(unreached, claiming_to_be_old_brings_the_replays_for_the_smaller_reach)
     sim = lone_market_open(GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED, GM_COST_UNIT);
     unreached_set(sim, 0, GM_PPM);
     expect_waiting(sim);
+}
+
+/* ---- a drawn key that never begins ---- */
+
+/* The broker keeps hearing from the key's device, which never asks for work. */
+static void idle_for(struct gm_sim *sim, const struct gm_key_public *key, uint64_t ms)
+{
+    struct gm_broker_peer *peer = gm_broker_peer_find(sim->at->broker, key);
+    peer->machine_count = 0;
+    for (const uint64_t end_ms = gm_sim_now_ms(sim) + ms;
+         gm_sim_now_ms(sim) < end_ms && gm_sim_job(sim, 0)->state == GM_JOB_RUNNING;) {
+        peer->heard_mono_ms = peer->slots[0].heard_mono_ms =
+            gm_simulate_broker_now(sim->at).mono_ms;
+        run_for(sim, 1000);
+    }
+}
+
+/* The idler is the only established key, so it wins every draw until it is struck. */
+Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
+{
+    enum { IDLER = 3 };
+    lab_make(2, 1);
+    struct gm_sim_options options = market_of(1, true, 3, 0);
+    options.price = GM_COST_UNIT;
+    struct gm_sim *sim = gm_sim_new(&options);
+    const struct gm_key_public *key = &sim->market.machines[IDLER].key.public_key;
+    const uint64_t wait_ms = gm_broker_second_wait_ms(sim->at->broker);
+    struct gm_broker_worker *worker;
+    cr_assert_eq(gm_broker_worker_get(sim->at->broker, key, &worker), GM_OK);
+    gm_broker_trust_add(worker, 1000 * sim->market.jobs->cost.step_flops);
+    room_set(sim, 0, 0);
+    for (enum gm_simulate_event_kind kind; sim->market.now_ms < 60000;) {
+        GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
+        if (sim->market.now_ms > 2000) /* its last request for work then runs out */
+            sim->market.machines[IDLER].wakes_ms = HOUR_MS;
+    }
+    gm_sim_submit(sim, 0);
+    unreached_set(sim, GM_PPM, GM_PPM);
+
+    idle_for(sim, key, wait_ms * 9 / 10);
+    cr_assert_eq(owed_count(sim), 1, "%s", text_of(sim));
+    cr_assert(gm_key_public_equal(&gm_sim_job(sim, 0)->segments.at[0]->checker, key));
+    idle_for(sim, key, wait_ms / 2);
+    const struct gm_broker_strike *strike = gm_sim_job(sim, 0)->segments.second.strikes;
+    cr_assert(gm_key_public_equal(&strike->key, key) && strike->count == GM_BROKER_STRIKES_MAX);
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE, "%s", text_of(sim));
+    cr_assert_eq(gm_sim_job(sim, 0)->segments.replayed, 1);
+    for (size_t i = 1; i <= IDLER; i++)
+        cr_assert(!gm_sim_banned(sim, i) && (gm_sim_earned(sim, i) == 0) == (i == IDLER));
+    gm_sim_free(sim);
+    gm_lab_fini(&lab);
+}
+
+/* ---- DiLoCo ---- */
+
+static const struct gm_rounds_story wide_rounds = {.seed = 1,
+                                                   .replicas = 2,
+                                                   .inner_steps = 2,
+                                                   .steps = 8,
+                                                   .worker_count = 3,
+                                                   .wide = true,
+                                                   .verify = "\"replay\": 0"};
+
+Test(unreached, diloco_pays_for_its_replays_as_quoted)
+{
+    struct gm_rounds_story story = wide_rounds;
+    story.steps = 80;
+    const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+    const double runs = 80, chance = (double)end.owed_ppm / GM_PPM,
+                 replays = (double)end.replayed / story.inner_steps,
+                 deviation = sqrt(runs * chance * (1 - chance));
+    cr_assert(chance > 0.25 && chance < 0.75, "%.3f", chance);
+    cr_assert_lt(fabs(replays - runs * chance), 4 * deviation);
+    cr_assert_eq(end.unreplayed, 0);
+    uint64_t earned_flops = 0;
+    for (size_t i = 0; i < story.worker_count; i++)
+        earned_flops += end.workers[i].earned_flops;
+    cr_assert_eq(earned_flops, (uint64_t)(runs + replays) * end.replica_flops);
+    /* Apart from the luck of the draws, the quote is right to within a replica. */
+    const double luck_nano = (replays - runs * chance) * (double)end.replica_flops;
+    cr_assert_lt(fabs((double)end.spent_nano - luck_nano - end.quote.cost_nano),
+                 (double)end.replica_flops);
+    cr_assert_leq(end.spent_nano, end.quote.budget_nano);
+}
+
+Test(unreached, diloco_ends_after_any_blow_on_a_budget_that_keeps_running_out)
+{
+    struct gm_rounds_story story = wide_rounds;
+    const struct gm_rounds_end calm = gm_rounds_tell_done(&story);
+    story.blow_event = calm.events / 2;
+    story.budget_nano = story.refill_nano = calm.spent_nano / 5;
+    for (story.blow = GM_ROUNDS_KILL; story.blow <= GM_ROUNDS_RESTORE; story.blow++) {
+        story.seed++;
+        const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+        cr_assert(end.refills > 0 && end.spent_nano <= end.given_nano);
+        cr_assert_eq(end.unreplayed, 0, "blow %d", (int)story.blow);
+    }
 }
 
 /* ---- beyond the bound ---- */
