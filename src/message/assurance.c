@@ -93,11 +93,10 @@ void gm_unreached_append(const struct gm_unreached *unreached, char out[static G
                        percent(unreached->older_ppm));
     gm_text_append(out, GM_ASSURANCE_CHARS, ".\n");
     if (unreached->replay_ppm > 0)
-        gm_text_append(
-            out, GM_ASSURANCE_CHARS,
-            "To make up for that, %.1f %% of the results are drawn for a replay, and their "
-            "pay waits for it.\n",
-            percent(unreached->replay_ppm));
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "To make up for that, %.1f %% of the results are drawn for a replay.\n"
+                       "If the job has a price, their pay waits for it.\n",
+                       percent(unreached->replay_ppm));
 }
 
 /* The least verified steps are reported first. */

@@ -12,7 +12,7 @@ wide_strand
 
 states() { # VERB...
     ask "$@" >"$dir/said.txt" 2>&1
-    tr -s '\n ' ' ' <"$dir/said.txt" | grep -q "About $percent % of the work is beyond the reach of audits.* their pay waits for it" ||
+    tr -s '\n ' ' ' <"$dir/said.txt" | grep -q "About $percent % of the work is beyond the reach of audits.* has a price, their pay waits for it" ||
         fail "$1 says: $(cat "$dir/said.txt")"
 }
 percent_of() { sed -n 's/.*"unaudited":\([0-9.]*\),.*/\1/p' | awk '{ printf "%.1f", 100 * $1 }'; }
