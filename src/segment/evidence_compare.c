@@ -75,7 +75,7 @@ static enum gm_status unsupported_blob_read(void *ctx, const struct gm_hash *roo
 static enum gm_status outputs_check(const struct gm_answer_shape *shape, struct side *side,
                                     uint32_t task)
 {
-    const struct gm_audit_known known = {NULL, nothing_read};
+    const struct gm_audit_known known = {NULL, unsupported_blob_read};
     struct gm_hash traced, listed;
     struct gm_task made;
     GM_TRY(gm_manifest_outputs_root(&side->manifest, task, &listed, &side->story));

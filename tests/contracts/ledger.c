@@ -37,8 +37,8 @@ static void tree_print(const struct gm_payout_tree *tree)
 
 static void settle(struct payday *payday)
 {
-    (void)fprintf(told, "earned %" PRIu64 "\n", payday_free(payday, GM_DESK_WORKER));
-    (void)fprintf(told, "earned %" PRIu64 "\n", payday_free(payday, GM_DESK_OTHER));
+    (void)fprintf(told, "earned %" PRIu64 "\n", payday_free_balance_nano(payday, GM_DESK_WORKER));
+    (void)fprintf(told, "earned %" PRIu64 "\n", payday_free_balance_nano(payday, GM_DESK_OTHER));
     payday_settle(payday);
     (void)fprintf(told, "settled %" PRIu64 "\n", payday->day);
     for (size_t at = 0, one; at < payday->count; at += one) {
@@ -53,7 +53,8 @@ static void settle(struct payday *payday)
 static void payout_address_register(struct payday *payday, int who, const char *purse,
                                     const char *address)
 {
-    cr_assert_eq(payday_name(payday, who, strtoull(purse, NULL, 10), address)->type, GM_MESSAGE_OK);
+    cr_assert_eq(payday_address_register(payday, who, strtoull(purse, NULL, 10), address)->type,
+                 GM_MESSAGE_OK);
 }
 
 static enum gm_status leaf_add(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -90,8 +91,8 @@ Test(ledger, tells_what_it_settles)
     told = fopen(path, "w");
     cr_assert_not_null(told);
     struct gm_broker_config terms = {.fee_ppm = 30000};
-    payday_purse(&terms, words[PURSE]);
-    payday_purse(&terms, words[OTHER_PURSE]);
+    payday_contract_add(&terms, words[PURSE]);
+    payday_contract_add(&terms, words[OTHER_PURSE]);
     payday_open(&payday, &terms, 64);
     payday_work(&payday, GM_DESK_WORKER, 5);
     payday_work(&payday, GM_DESK_OTHER, 3);

@@ -51,7 +51,8 @@ Test(blob_mirror, a_blob_is_elsewhere_once_that_place_has_taken_it)
 {
     struct gm_folder folder = gm_folder_new();
     struct elsewhere elsewhere = {.full = true};
-    const struct gm_blob_mirror mirror = {&elsewhere, elsewhere_has, elsewhere_put, elsewhere_gone};
+    const struct gm_blob_mirror mirror = {&elsewhere, fake_mirror_has, fake_mirror_put,
+                                          fake_mirror_gone};
     const struct gm_bytes small = {(const uint8_t *)"small", 5};
     const struct gm_hash packed = gm_blake3(small.data, small.size_bytes);
     struct gm_blob_store *store = store_open(&folder);

@@ -300,7 +300,7 @@ Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
     options.price = GM_COST_UNIT;
     struct gm_sim *sim = gm_sim_new(&options);
     const struct gm_key_public *key = &sim->market.machines[IDLER].key.public_key;
-    const uint64_t wait_ms = gm_broker_second_wait_ms(sim->at->broker);
+    const uint64_t wait_ms = gm_broker_checker_start_wait_ms(sim->at->broker);
     struct gm_broker_worker *worker;
     cr_assert_eq(gm_broker_worker_get(sim->at->broker, key, &worker), GM_OK);
     gm_broker_trust_add(worker, 1000 * sim->market.jobs->cost.step_flops);
@@ -341,7 +341,7 @@ Test(unreached, diloco_pays_for_its_replays_as_quoted)
 {
     struct gm_rounds_story story = wide_rounds;
     story.steps = 80;
-    const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+    const struct gm_rounds_end end = gm_rounds_run_to_done(&story);
     const double runs = 80, chance = (double)end.owed_ppm / GM_PPM,
                  replays = (double)end.replayed / story.inner_steps,
                  deviation = sqrt(runs * chance * (1 - chance));
@@ -362,12 +362,12 @@ Test(unreached, diloco_pays_for_its_replays_as_quoted)
 Test(unreached, diloco_ends_after_any_blow_on_a_budget_that_keeps_running_out)
 {
     struct gm_rounds_story story = wide_rounds;
-    const struct gm_rounds_end calm = gm_rounds_tell_done(&story);
+    const struct gm_rounds_end calm = gm_rounds_run_to_done(&story);
     story.blow_event = calm.events / 2;
     story.budget_nano = story.refill_nano = calm.spent_nano / 5;
     for (story.blow = GM_ROUNDS_KILL; story.blow <= GM_ROUNDS_RESTORE; story.blow++) {
         story.seed++;
-        const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+        const struct gm_rounds_end end = gm_rounds_run_to_done(&story);
         cr_assert(end.refills > 0 && end.spent_nano <= end.given_nano);
         cr_assert_eq(end.unreplayed, 0, "blow %d", (int)story.blow);
     }

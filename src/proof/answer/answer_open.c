@@ -197,7 +197,7 @@ static bool opener_init(struct opener *o, struct gm_audit_need *need)
 static enum gm_status opening_run(struct opening *opening, const struct gm_audit_values *values,
                                   struct gm_error *err)
 {
-    const struct gm_tap tap = {opening, wants, take};
+    const struct gm_tap tap = {opening, is_value_needed, piece_consume};
     GM_TRY(values->tap(values->ctx, &tap, err));
     for (uint32_t i = 0; i < opening->needs->count; i++) {
         const struct gm_audit_need *need = &opening->needs->needs[i];

@@ -58,7 +58,7 @@ struct reply {
 static enum gm_status self_check(struct rerun *r, struct reply *reply, struct gm_error *err)
 {
     const struct gm_audit_case *audit = &reply->audit;
-    const struct gm_audit_known all = {r->engine, known_read};
+    const struct gm_audit_known all = {r->engine, blob_read};
     struct gm_fraud_notes notes = {
         .known = &all, .task = audit->task, .program = audit->program, .list = &reply->inputs};
     struct gm_reply_sources sources = {
@@ -96,7 +96,7 @@ static enum gm_status reply_fill(struct rerun *r, uint32_t index,
                                  struct gm_error *err)
 {
     const struct gm_audit_values values = {r, values_tap};
-    const struct gm_audit_known known = {r->engine, known_read};
+    const struct gm_audit_known known = {r->engine, blob_read};
     const struct gm_task_id id = gm_segment_task(r->manifest.recipe, r->manifest.step, index);
     GM_TRY(gm_audit_case_check(&reply->audit, err));
     const enum gm_status status = gm_reply_limit_check(&reply->audit, id.kind, err);

@@ -221,7 +221,7 @@ static enum gm_status files_put(void *ctx, const char *const *names, size_t coun
 
 void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store)
 {
-    const struct gm_blob_mirror follower = {mirror, there_has, files_put, gone_note};
+    const struct gm_blob_mirror follower = {mirror, bucket_has, files_put, deletion_queue};
     gm_blob_store_mirror(store, &follower);
 }
 
