@@ -1,10 +1,11 @@
-/* Which samples share a row. tests/cli/packing.sh trains on them. */
+/* Tests how samples are packed into rows. tests/cli/packing.sh tests training on packed rows. */
 #include "data/packing.h"
 #include "gm_test.h"
 
 enum { COUNT_MAX = 400 };
 
-/* Best fit decreasing as its definition has it. Counts the rows by their free places. */
+/* A naive best-fit-decreasing packer, as a reference. rows_with_room[n] counts the rows that have n
+   free places. */
 static void reference_pack(const uint32_t *lengths, uint32_t count, uint32_t seq,
                            uint32_t *rows_with_room)
 {

@@ -1,4 +1,5 @@
-/* Which prefixes are found. tests/cli/sharing.py trains on them. */
+/* Tests the search for token prefixes that many records share. tests/cli/sharing.py tests training
+   with them. */
 #include "data/prefixes.h"
 #include "gm_test.h"
 
@@ -16,7 +17,8 @@ static uint32_t random_below(uint32_t limit)
     return (uint32_t)(state >> 33) % limit;
 }
 
-/* A template's 4 tokens, the rest of `length` from the prompt of this kind, and random words. */
+/* Adds a record that begins with 4 template tokens, continues with prompt number `kind` up to
+   position `length`, and ends in random tokens below `words`. */
 static void record_add(uint32_t kind, uint32_t length, uint32_t words)
 {
     uint32_t number;
@@ -32,7 +34,8 @@ static const struct gm_prefix *prefix_of(uint32_t record, uint32_t length)
     return gm_prefixes_at(&prefixes, record, length);
 }
 
-/* All records with a prefix must really have the same tokens there. */
+/* Finishes the search, and checks that all records assigned to a prefix really begin with the same
+   tokens. */
 static void prefixes_finish_and_check(void)
 {
     const uint32_t *first[GM_PREFIXES_MAX] = {NULL};
@@ -64,7 +67,8 @@ Test(prefixes, a_few_prompts_are_found_among_other_records)
     gm_prefixes_fini(&prefixes);
 }
 
-/* With few words, most remembered records match again and again, and compete with new prompts. */
+/* With a small vocabulary, most of the records that the search remembers keep matching by chance,
+   and so compete with new prompts for its memory. */
 Test(prefixes, prompts_are_found_that_come_late_in_a_file)
 {
     for (uint32_t i = 0; i < COUNT; i++)

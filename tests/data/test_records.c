@@ -1,4 +1,5 @@
-/* Records as a job sees them: built by the templates in its "columns", and drawn at random. */
+/* Tests how a job builds records with the templates in its "columns", and how it draws a random
+   subset of them. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -6,7 +7,8 @@
 #include "data/records.h"
 #include "gm_folder.h"
 
-/* The tests write JSON with ` for ", since templates need the other quote. */
+/* Replaces each backtick with a double quote. The tests write JSON with backticks, since the
+   templates in it need single quotes. */
 static char *backticks_to_quotes(const char *text, char out[static 1024])
 {
     cr_assert_lt(strlen(text), 1024);
@@ -23,7 +25,7 @@ static json_t *backtick_json_parse(const char *text)
     return value;
 }
 
-/* The first record of a file with this text, or NULL with the reason. */
+/* Writes `text` to a file and returns the file's first record, or NULL with the reason in `err`. */
 static json_t *first_record_read(const char *text, const char *columns_text, bool rewarded,
                                  struct gm_error *err)
 {
@@ -67,7 +69,7 @@ Test(records, templates_build_fields_and_take_their_columns_away)
         {"{`context`: `C`, `q`: `Q`, `a`: {`text`: [`A`, `B`]}, `id`: 1}",
          "{`instruction`: `{{ context }}\\n{{ q }}`, `output`: `{{ a.text[0] }}`}",
          "{`instruction`: `C\\nQ`, `output`: `A`, `id`: 1}"},
-        /* A column stays out of the sample also where the template has not needed it. */
+        /* A column that a template names stays out of the sample even if it is never rendered. */
         {"{`long`: false, `input`: `I`, `q`: `Q`}", "{`instruction`: `{{ input if long }}{{ q }}`}",
          "{`instruction`: `Q`}"},
         {"{`text`: `T`, `title`: `{{ 1 }}`}", "{`text`: `{{ title }}: {{ text }}`}",
@@ -125,7 +127,7 @@ Test(records, a_template_never_makes_text_of_what_is_missing)
     }
 }
 
-/* A bit for each of ten records that the subset has. */
+/* Draws `count` of ten records, and returns them as a bit mask. */
 static unsigned subset_mask_draw(uint64_t count, uint64_t seed)
 {
     struct gm_subset_draw draw = {10, count, seed};
@@ -137,7 +139,9 @@ static unsigned subset_mask_draw(uint64_t count, uint64_t seed)
 
 Test(records, every_subset_is_equally_likely)
 {
-    enum { SUBSETS = 120, EACH = 1000, SPREAD = 6 * 32 }; /* of 3 in 10; six deviations */
+    /* There are 120 ways to choose 3 of 10 records. A count may be off by six standard
+       deviations. */
+    enum { SUBSETS = 120, EACH = 1000, SPREAD = 6 * 32 };
     static unsigned counts[1 << 10];
     for (uint64_t seed = 0; seed < (uint64_t)SUBSETS * EACH; seed++)
         counts[subset_mask_draw(3, seed)]++;

@@ -1,4 +1,5 @@
-/* Equal samples: counting them, and keeping them on one side of the split. */
+/* Tests that duplicate samples are counted, and stay on one side of the split between training and
+   validation. */
 #include <string.h>
 
 #include "data/held_out.h"
@@ -10,7 +11,8 @@ enum { COUNT = 1000 };
 static uint64_t digests[COUNT];
 static bool held[COUNT];
 
-/* Returns how many samples are held out, none of which may also be trained on. */
+/* Returns how many samples are held out for validation, and checks that none of them has a
+   duplicate in the training set. */
 static uint64_t hold_out(uint64_t wanted, uint64_t spared, uint64_t seed)
 {
     const struct gm_repeats_draw draw = {digests, COUNT, wanted, spared, seed};
@@ -57,7 +59,8 @@ Test(repeats, whole_groups_are_held_out_as_far_as_they_fit)
     for (uint64_t seed = 0; seed < 5; seed++) {
         records_repeat(100);
         cr_assert_eq(hold_out(59, COUNT, seed), 50);
-        records_repeat(700); /* single samples fill what pairs leave */
+        /* With 700 distinct samples, unique ones fill the gap that pairs of duplicates leave. */
+        records_repeat(700);
         cr_assert_eq(hold_out(51, COUNT, seed), 51);
     }
 }

@@ -1,5 +1,5 @@
-/* Folders as datasets are published: each file is found to be of its split, and the patterns that
-   stand for a split match nothing else. */
+/* Tests folders that are laid out like published datasets. Each file must be assigned to the right
+   split, and a split's glob patterns must match no other file. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ enum { LIST_CHARS = 2048 };
 
 static const struct gm_split_choice training = {GM_USE_TRAINING, NULL, NULL};
 
-/* `names` has spaces between the files. */
+/* Creates the files in `names`, a list separated by spaces. */
 static void files_put(const struct gm_folder *folder, const char *names)
 {
     char name[128];
@@ -29,7 +29,7 @@ static void files_put(const struct gm_folder *folder, const char *names)
     }
 }
 
-/* Writes the files that a job finds by the patterns, and returns their number. */
+/* Lists in `out` the files that match the survey's patterns for `use`, and returns their number. */
 static size_t files_match(const struct gm_split_survey *survey, enum gm_file_use use,
                           char out[static LIST_CHARS])
 {
@@ -143,7 +143,9 @@ Test(split_survey, never_joins_splits_that_exclude_each_other)
     static const struct {
         const char *data, *files;
         struct gm_split_choice choice;
-        const char *used, *validation; /* or NULL, and a part of the refusal */
+        /* The files expected for each use. If `used` is NULL, `validation` is part of the expected
+           error. */
+        const char *used, *validation;
     } cases[] = {
         {"", stages, {GM_USE_TRAINING, NULL, NULL}, NULL, "train_gen, train_sft; choose one"},
         {"/*/*", stages, {GM_USE_TRAINING, NULL, NULL}, NULL, "--split"},

@@ -1,5 +1,5 @@
-/* Texts as people have them become the same rows however they were saved, or a message that names
-   file, line and cause. */
+/* Tests importing text files. A text must give the same rows of tokens however it was saved, or an
+   error that names the file, line and cause. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -16,7 +16,7 @@ struct place {
     struct gm_blob_store *store;
     struct gm_tokenizer *tokenizer;
     struct gm_text_facts facts;
-    const char *columns; /* as JSON, or NULL */
+    const char *columns; /* The job's "columns" setting as JSON, or NULL. */
     uint32_t x[ROWS_MAX][SEQ], y[ROWS_MAX][SEQ];
     uint64_t rows;
 };
@@ -69,7 +69,7 @@ static void file_put(const struct place *place, const char *name, const char *te
     gm_folder_write(&place->folder, name, text, strlen(text));
 }
 
-/* The file's rows are those of the first one. */
+/* Checks that a file with this data gives the same rows as the file imported before it. */
 static void same_rows_check(struct place *place, const char *name, const void *data, size_t size)
 {
     struct gm_error err = {0};
@@ -106,8 +106,8 @@ Test(text, is_the_same_however_it_was_saved)
     fixture_close(&place);
 }
 
-/* What comes next is learned where the assistant, or the completion, says it; what is left of a row
-   teaches nothing. */
+/* Only the tokens of the assistant or the completion are training targets. The prompt and a row's
+   padding are masked. */
 Test(text, teaches_answers_and_not_questions)
 {
     struct place place = fixture_open();
@@ -126,7 +126,8 @@ Test(text, teaches_answers_and_not_questions)
     cr_assert_eq(place.facts.targets, 4);
     cr_assert_eq(place.facts.longest, 5);
 
-    /* Joined, they are one row, and every token but the first follows another. */
+    /* When joined, both records share one row, where every token but the first has a
+       predecessor. */
     const uint32_t w = place.x[1][0];
     const uint32_t all_x[SEQ] = {q, z, x, j, end, w, 0, 0};
     const uint32_t all_y[SEQ] = {NONE, x, j, end, w, end, NONE, NONE};
@@ -230,7 +231,7 @@ Test(text, with_a_header_that_does_not_end_is_refused_early)
     fixture_close(&place);
 }
 
-/* Names say little, so what is in the file decides. */
+/* File extensions are unreliable, so the content decides whether a file holds JSON records. */
 Test(text, of_records_is_known_by_what_it_holds)
 {
     struct place place = fixture_open();
@@ -289,7 +290,7 @@ Test(text, that_does_not_fit_is_counted)
 {
     struct place place = fixture_open();
     struct gm_error err = {0};
-    /* A sample has room for 9 tokens, and a letter is one here. */
+    /* A sample has room for 9 tokens, and each letter is one token here. */
     file_put(&place, "a.csv", "prompt,completion\nzqxjkvz,w\nzqxjkvzq,w\nzqxjkvzqx,w\nz,w\n");
     cr_assert_eq(text_import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     const struct gm_text_facts *facts = &place.facts;
@@ -300,7 +301,8 @@ Test(text, that_does_not_fit_is_counted)
     fixture_close(&place);
 }
 
-/* As TRL with max_length 8: each side keeps 8 tokens, and a prompt of 8 leaves nothing. */
+/* As in TRL with max_length 8, the chosen and the rejected text each keep 8 tokens, and a prompt of
+   8 tokens leaves no room for an answer. */
 Test(text, of_preferences_has_a_pair_in_each_row)
 {
     struct place place = fixture_open();

@@ -1,5 +1,5 @@
-/* From records to tokens and loss masks. What is learned stands between "{{" and "}}" in what is
-   expected; records are written with single quotes. */
+/* Tests how records become tokens and loss masks. In the expected strings, the tokens that count in
+   the loss stand between "{{" and "}}". Records are JSON with single quotes. */
 #include "gm_test.h"
 
 #include "data/text/text_record.h"
@@ -14,7 +14,7 @@ enum { TEXT_SIZE = 1 << 16 };
 #define TOOLS                                                                                      \
     "{{ tools | tojson if tools else '' }}" EACH(TURN(                                             \
         "{{ m.content }}{% for c in m.tool_calls %}{{ c.function | tojson }}{% endfor %}")) ASKS
-/* As Qwen3's: only the last turn has its reasoning. */
+/* Like Qwen3's chat template, this one renders the reasoning only in the last turn. */
 #define THINKS                                                                                     \
     EACH(TURN("{% if loop.last and m.role == 'assistant' %}<think>{{ m.reasoning_content }}"       \
               "</think>{% endif %}{{ m.content }}"))                                               \
@@ -37,7 +37,7 @@ struct place {
     struct gm_record_reader *reader;
 };
 
-/* A token is a byte or a mark; BOS goes before texts. */
+/* Writes a tokenizer whose tokens are single bytes and special tokens, and which prepends BOS. */
 static void tokenizer_write(const struct gm_folder *folder)
 {
     static const char *const marks[] = {"<|bos|>", "<|eos|>", "<|start|>", "<|end|>"};
@@ -80,7 +80,7 @@ static void fixture_open(struct place *place, const char *template,
     *place = (struct place){.folder = gm_folder_new()};
     if (template != NULL)
         gm_folder_write(&place->folder, "chat_template.jinja", template, strlen(template));
-    /* The number is beyond 64 bits, as in many published files. */
+    /* This model_max_length overflows 64 bits, as it does in many published files. */
     fixture_reader_open(
         place,
         "{\"eos_token\": \"<|eos|>\", \"model_max_length\": 1000000000000000019884624838656}",
@@ -122,7 +122,8 @@ static char *tokens_show(const struct place *place, const struct gm_sample_token
     return at + snprintf(at, 3, "%s", learned ? "}}" : "");
 }
 
-/* The sample, the two of a pair with "|" between them, or the message. */
+/* Encodes the record, and returns its tokens as text, or the error message. The two samples of a
+   preference pair are separated by "|". */
 static const char *record_encode_show(const struct place *place, const char *text)
 {
     static char out[TEXT_SIZE];
@@ -143,7 +144,7 @@ static const char *record_encode_show(const struct place *place, const char *tex
     return out;
 }
 
-/* An expectation that begins with "!" is a part of the message. */
+/* A test case. If `expected` begins with "!", the rest is part of the expected error message. */
 struct example {
     const char *record, *expected;
 };
@@ -169,7 +170,7 @@ static void examples_check(const char *template, struct gm_record_options option
 
 Test(text_record, texts_get_bos_and_eos_once)
 {
-    /* No conversation needs the template, so it does not matter that it is broken. */
+    /* The chat template is broken, which must not matter, since no record is a conversation. */
     CHECK("{% if %}", {"{'text': 'a'}", "<|bos|>{{a<|eos|>}}"}, {"{'text': ''}", ""},
           {"{'text': '<|bos|>a<|eos|>', 'messages': null}", "<|bos|>{{a<|eos|>}}"},
           {"{'prompt': '<|bos|>q', 'completion': 'a<|eos|>\\n'}", "<|bos|>q{{a<|eos|>\n}}"},
@@ -248,7 +249,7 @@ Test(text_record, tool_calls_are_learned_and_their_results_are_not)
          same},
         {CHAT(ANSWER_WITH("", "'function_call': {'name': 'f', 'arguments': '{'}")),
          "!the string \"arguments\": not valid JSON"});
-    /* As DeepSeek's, which adds strings. */
+    /* Like DeepSeek's, this template concatenates a tool call's name and arguments as strings. */
     CHECK(EACH(TURN("{% if m.content is none %}{{ m.tool_calls[0].function.name + "
                     "m.tool_calls[0].function.arguments }}{% else %}{{ m.content }}{% endif %}"))
               ASKS,
@@ -277,7 +278,7 @@ Test(text_record, masks_hold_where_prefixes_are_not_stable)
     CHECK(EACH("<|start|>{{ m.role }}\n{{ m.content }}{{ eos_token if loop.last and m.role == "
                "'assistant' else '<|end|>' }}") ASKS,
           {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") "<|start|>assistant\n{{a<|eos|>}}"});
-    /* Without a mark at the end of each turn nothing says where an earlier one ends. */
+    /* If the template has no end-of-turn token, the end of an earlier turn cannot be found. */
     CHECK(EACH("{{ m.role }}:{{ '!' if loop.last else '' }}{{ m.content }} ") "{{ 'assistant:' if "
                                                                               "add_generation_"
                                                                               "prompt else '' }}",
@@ -294,8 +295,8 @@ Test(text_record, masks_follow_generation_blocks_and_weights)
     CHECK(MARKED("false"), {TWO_TURNS("'weight': 1"), "!mark nothing in this conversation"});
 }
 
-/* Beyond the length at which prefixes are shortened, which a template that counts does not allow.
- */
+/* These conversations are long enough that the search for turns renders only a window of them. That
+   shortcut does not work with a template that numbers the turns. */
 Test(text_record, long_conversations_have_the_same_masks)
 {
     static char record[TEXT_SIZE], expected[TEXT_SIZE];
@@ -348,7 +349,7 @@ Test(text_record, pairs_share_their_prompt)
                             {CHAT(USER("q")), "!since the job's objective is \"dpo\""}));
 }
 
-/* Whether the record, alone in a dataset, gets a note with this text. */
+/* Returns whether a dataset with only this record gets a note that contains `text`. */
 static bool is_noted(const char *template, const char *record, const char *text)
 {
     struct place place;

@@ -56,8 +56,8 @@ static void fixture_close(struct place *place)
     gm_folder_free(&place->folder);
 }
 
-/* Lengths vary widely, so that threads overtake each other. From the line `broken` on, every third
-   record is refused. */
+/* Writes records of widely varying lengths, so that threads overtake each other. From line number
+   `broken` on, every third record is invalid. */
 static void records_write(const struct place *place, const char *name, unsigned broken)
 {
     static const char words[] = "the tide turns at the end of the long night and the lamp is lit ";
@@ -134,7 +134,8 @@ Test(text_threads, name_the_first_record_that_is_refused)
         cr_assert_not_null(strstr(reading.err.text, "data-1.jsonl:101: "), "%s", reading.err.text);
         gm_documents_fini(&reading.documents);
     }
-    /* The broken line is met while the record before it still waits for its turn. */
+    /* The parser reaches broken line 3 while invalid record 2 is still queued. The error must name
+       line 2. */
     file_put(&place, "data-1.jsonl", "{\"text\": \"a\"}\n{\"other\": 1}\n{\"text\": \n");
     read_with_threads(&place, 4, UINT64_MAX, &reading);
     cr_assert_not_null(strstr(reading.err.text, "data-1.jsonl:2: "), "%s", reading.err.text);

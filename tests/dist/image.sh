@@ -1,6 +1,7 @@
 #!/bin/sh
-# The last stage of docker/Dockerfile, around the release archive and on a base from debootstrap. The worker in it
-# finishes a job. Chroot isolation needs no container engine, and no image is pulled.
+# Builds the last stage of docker/Dockerfile from the release archive, on a base image made by
+# debootstrap, and checks that the worker in it finishes a job. With chroot isolation no container
+# engine is needed, and no image is pulled.
 #
 #   image.sh FOLDER-OF-THE-ARCHIVE GRADMILL
 [ "$(id -u)" -eq 0 ] || { echo "only root can make a root folder of its own"; exit 77; }
@@ -19,7 +20,8 @@ mkdir "$dir/images"
 mount -t tmpfs tmpfs "$dir/images" || fail "there is no file system for the images"
 mounted=$dir/images
 
-# The stage that compiles is not built here, but it must find the commit in what it is given.
+# The Dockerfile's compile stage is not built here, but its build context must reveal the Git
+# commit.
 if [ -d .git ]; then
     printf 'FROM scratch\nCOPY . /\n' >"$dir/context"
     build -f "$dir/context" --output "$mounted/context" . || fail "the context cannot be copied"
@@ -46,7 +48,7 @@ for library in libOpenCL.so.1 libclblast.so.1 libcurl.so.4 libmicrohttpd.so.12 l
     within /sbin/ldconfig -p | grep -F "$library " >/dev/null || fail "the image lacks $library"
 done
 
-# The broker has no other worker.
+# The container will be the broker's only worker, so the job ends only if that worker works.
 job_write job 20 2 0
 train_alone job
 # shellcheck disable=SC2119 # none of the arguments

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The Debian package on a bare Debian: installed, the demonstration, manual page, completion and service
-# as a stranger gets them; removed, only its folder is left, and purged, nothing.
+# Installs the Debian package on a bare Debian, and checks the demo, manual page, shell completion
+# and service as a new user gets them. Removing the package must leave only its folder, and purging
+# it must leave nothing.
 #
 #   package.sh FOLDER-OF-THE-ARCHIVE SUITE
 set -eu

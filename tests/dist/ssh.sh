@@ -1,5 +1,6 @@
 #!/bin/sh
-# ssh.sh DIST: the archive's program uploads itself to a host that has none of our packages, and no Python or compiler.
+# ssh.sh DIST: checks that the gradmill from the release archive uploads itself over SSH to a host
+# that has none of its dependencies, and no Python or compiler.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/../ssh/hosts.sh"
 if [ -z "${GM_SSH_INSIDE:-}" ]; then

@@ -32,7 +32,7 @@ class Browser:
 
     def close(self) -> None:
         assert self.process.stdin is not None
-        self.process.stdin.close()  # Chromium ends with its pipe
+        self.process.stdin.close()  # Chromium exits when its pipe is closed.
         self.process.wait()
 
     def call(self, method: str, **params: Any) -> Any:
@@ -87,7 +87,7 @@ class Browser:
                   y=box["y"] + box["height"] / 2, button="none" if kind == "mouseMoved" else "left")
 
     def requests(self) -> list[str]:
-        self.value("0")  # collects the events so far
+        self.value("0")  # This round trip reads the events that have arrived so far.
         return [event["params"]["request"]["url"] for event in self.events
                 if event.get("method") == "Network.requestWillBeSent"]
 

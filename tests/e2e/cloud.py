@@ -1,7 +1,7 @@
-"""The templates of examples/cloud/.
+"""Tests the templates for cloud services in examples/cloud/.
 
-cloud.py check NAME      reads one with its service's own parser, which must be installed
-cloud.py command NAME    prints the shell commands that a rented machine with the id NAME-7 would run
+cloud.py check NAME      reads a template with its service's own parser, which must be installed
+cloud.py command NAME    prints the shell commands that a rented machine with the id NAME-7 runs
 """
 
 import http.server
@@ -16,7 +16,8 @@ import threading
 import types
 
 EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "examples" / "cloud"
-# Each service sets its variable to the id by which its own tool ends the machine.
+# Each cloud service puts the rented machine's id in this environment variable. The service's own
+# tool takes that id to shut the machine down.
 ID_VARIABLES = {
     "skypilot": "SKYPILOT_MANAGED_JOB_ID",
     "dstack": "DSTACK_RUN_NAME",
@@ -32,14 +33,14 @@ def yaml_read(name):
 
 
 def vast_run(folder, **environment):
-    """What vast.sh prints, with the `vastai` of this folder."""
+    """Runs vast.sh with the `vastai` program in `folder`, and returns its output."""
     environment = {**os.environ, **environment, "PATH": f"{folder}:{os.environ['PATH']}"}
     command = [EXAMPLES / "vast.sh", "0.2", "17"]
     return subprocess.check_output(command, env={**environment, "IMAGE": "image"}, text=True)
 
 
 def vast_command():
-    """The container's variable, its entry point and its arguments."""
+    """Returns the environment variable, entry point and arguments of vast.sh's container."""
     with tempfile.TemporaryDirectory() as folder:
         stand_in = pathlib.Path(folder, "vastai")
         stand_in.write_text("#!/bin/sh\nprintf '%s\\n' \"$@\"\n")
@@ -63,7 +64,7 @@ def command_get(name):
 
 
 def request_record(send):
-    """The path and the JSON of the request that `send` makes of the URL that it is given."""
+    """Calls `send` with a local server's URL, and returns the path and JSON body of its request."""
     requests = []
 
     class Service(http.server.BaseHTTPRequestHandler):
@@ -106,7 +107,8 @@ def dstack_check():
     task = parse_run_configuration(yaml_read("dstack.yml"))
     assert task.type == "task" and task.idle_duration == 0 and task.resources.gpu.memory.min == 24
     assert task.resources.gpu.vendor.value == "nvidia"
-    # With these, dstack runs the command as command_get does, and kills it 10 s after SIGINT.
+    # Without an entry point or a shell, dstack runs the command as command_get() assumes. It kills
+    # the command 10 s after SIGINT.
     assert task.image and task.entrypoint is None and task.shell is None
     words = shlex.split(*task.commands)
     assert int(words[words.index("--grace") + 1].removesuffix("s")) < 10

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Each template of examples/cloud/ is read by its service's own tool. Nothing leaves the loopback.
+# Checks that each cloud service's own tool accepts its template in examples/cloud/. All traffic
+# stays on the loopback interface.
 set -eu
 sources=$PWD
 [ -x build-skypilot/bin/python ] || { echo "the services' tools are not here: scripts/install-deps --all-tests"; exit 77; }

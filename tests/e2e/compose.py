@@ -1,9 +1,9 @@
-"""Becomes a container of the Compose files in docker/, as the engine would start it.
+"""Runs one service of the Compose files in docker/ without a container, but as Docker would.
 
 compose.py ROOT DRIVER FILE,... SERVICE [health]
 
-ROOT holds the volumes. DRIVER is the folder of the stand-in for CUDA's driver, which only a service
-that reserves GPUs gets. With `health`, this runs the service's health check instead.
+ROOT holds the volumes. DRIVER is the folder of the fake CUDA driver, which only a service that
+reserves GPUs gets. With `health`, this runs the service's health check instead.
 """
 
 import os
@@ -19,7 +19,9 @@ HOME = "/home/gradmill"  # the Dockerfile's WORKDIR
 
 
 def merge(base, override):
-    """An override replaces values and merges mappings. No list occurs in two of these files."""
+    """Merges Compose files: an override replaces values and merges mappings. Lists are not merged,
+    since none occurs in two of these files.
+    """
     if not isinstance(base, dict):
         assert not isinstance(base, list)
         return override

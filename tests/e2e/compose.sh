@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# Runs the services of docker/compose*.yaml (compose.py). The test begins anew in namespaces of its own, where the
-# services' names and ports are free, and nothing leads outside.
+# Helpers that run the services of docker/compose*.yaml through compose.py. The test re-executes
+# itself in new network and mount namespaces, where the services' names and ports are free and
+# nothing can reach the outside.
 if [ "${3:-}" != inside ]; then
     unshare --net --mount true 2>/dev/null || exit 77
     exec unshare --net --mount sh "$0" "$1" "$2" inside
@@ -16,7 +17,7 @@ mount --bind "$dir/hosts" /etc/hosts || fail "the services have no names"
 mkdir "$dir/volumes"
 address=tcp://broker:7700
 
-# compose_up FILE...: creates the keys. From then on, the services are those of these files.
+# compose_up FILE...: creates the keys, and selects these Compose files for later service commands.
 compose_up() {
     files=$(echo "$@" | tr ' ' ,)
     service_run keys >"$dir/keys.log" 2>&1 || fail "the keys were not made"

@@ -1,10 +1,11 @@
-/* A long and bad line between hosts, which are network namespaces:
+/* Emulates a slow and lossy network link between hosts, which are network namespaces:
 
        far DELAY_MS LOSS_PERCENT HOST...
 
-   Each host gets a device "line", still without an address; then "ready" is printed. What one sends
-   comes to all others, late, and some of it never; who is not meant drops it. SIGUSR1 cuts the
-   line, SIGUSR2 mends it. The kernel's own tool for this, netem, is left out of many kernels. */
+   Each host gets a TUN device named "line", without an address, and then "ready" is printed. Every
+   packet is delayed and, unless it is lost, goes to all other hosts, which drop what is not
+   addressed to them. SIGUSR1 cuts the link and SIGUSR2 restores it. The kernel's own emulator,
+   netem, is left out of many kernels. */
 #include <fcntl.h>
 #include <linux/if_tun.h>
 #include <net/if.h>
@@ -29,7 +30,8 @@ struct packet {
     uint8_t bytes[PACKET_BYTES];
 };
 
-/* On their way, oldest first; who comes when it is full is lost. */
+/* A ring buffer of the packets in flight, oldest first. New packets are dropped while it is
+   full. */
 static struct packet packets[PACKETS_MAX];
 static size_t first, count;
 
@@ -47,7 +49,8 @@ static uint64_t now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* -1: not permitted, or there is no such host. */
+/* Creates the TUN device in the host's network namespace, and returns its descriptor. Returns -1 if
+   that is not permitted or there is no such host. */
 static int device_open(const char *host)
 {
     char path[64];
@@ -66,7 +69,8 @@ static int device_open(const char *host)
     return fd;
 }
 
-/* A generator's next value: no two runs of a market are alike anyway. */
+/* Decides at random whether to drop a packet. A fixed seed is enough, since timing makes every run
+   differ anyway. */
 static bool is_lost(unsigned long loss_percent)
 {
     static uint32_t state = 1;
@@ -88,7 +92,8 @@ static void packet_enqueue(int fd, int from, uint64_t delay_ms, unsigned long lo
     count++;
 }
 
-/* Returns how long nothing else is due; -1: nothing is on its way. */
+/* Delivers the packets that are due. Returns the milliseconds until the next one, or -1 if none is
+   in flight. */
 static int due_packets_deliver(const struct pollfd *hosts, int host_count)
 {
     for (; count > 0; count--, first = (first + 1) % PACKETS_MAX) {

@@ -1,5 +1,5 @@
-/* Preloaded: OpenCL launches no kernel while the file $GM_HANG_FILE exists, as after a driver's
- * fault. */
+/* An LD_PRELOAD library that blocks OpenCL kernel launches while the file $GM_HANG_FILE exists, to
+   imitate a hung driver. */
 #include <dlfcn.h>
 #include <poll.h>
 #include <stdlib.h>

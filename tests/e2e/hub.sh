@@ -1,5 +1,5 @@
-# Two Hubs (tests/cli/hub_server.py), one for the buyer and one for the machines' owners, and jobs on their bases.
-# For a story that has called market_open.
+# Helpers for jobs whose base model is on the Hugging Face Hub. They use two fake Hubs
+# (tests/cli/hub_server.py), one for the buyer and one for the workers. Call market_open first.
 # shellcheck shell=sh disable=SC2034,SC2154
 unset HTTPS_PROXY https_proxy HTTP_PROXY http_proxy HF_HUB_CACHE HF_HUB_OFFLINE
 
@@ -22,7 +22,8 @@ base_train() { # NAME SEED
         fail "no model to begin with"
 }
 
-# publish REPOSITORY BASE [BASE AT THE OWNERS' HUB]
+# publish REPOSITORY BASE [OTHER-BASE]: puts the model BASE on both Hubs and pulls it as the buyer.
+# If OTHER-BASE is given, the workers' Hub serves that instead.
 publish() {
     mkdir -p "$dir/buyers/good/${1#*/}" "$dir/owners/$1"
     cp "$dir/$2/config.json" "$dir/$2/model.safetensors" "$dir/buyers/good/${1#*/}"
@@ -36,7 +37,8 @@ moved() { # in|out: bytes of blobs at the broker
     curl -s "$(text_field page <"$dir/broker.log")metrics" | sed -n "s/^gradmill_blob_bytes_total{way=\"$1\"} //p"
 }
 
-# run REPOSITORY QUANTIZE SAID [OPTIONS]: $came and $went are the broker's bytes.
+# run REPOSITORY QUANTIZE SAID [OPTIONS]: runs a LoRA job on this base, for which `submit` must
+# print SAID. Sets $came and $went to the bytes of blobs that the broker received and sent.
 run() {
     cat >"$dir/lora.json" <<END
 { "name": "lora", "model": { "base": "$1"${2:+, \"quantize\": \"$2\"} }, "adapter": { "rank": 1, "modules": ["c_attn"] },
@@ -55,7 +57,8 @@ END
     [ "$story" = 'good/six ' ] || [ ! -s "$dir/buyers/log" ] || fail "$story: somebody asked the Hub of HF_ENDPOINT"
     same_params "$story ($came bytes in, $went out)"
 }
-# The tiles of the adapter and its optimizer are an eighth of so small a base.
+# The bound is a sixth, because the tiles of the adapter and its optimizer alone are an eighth of
+# the size of this tiny base model.
 is_small() { [ "$1" -lt $((base_bytes / 6)) ] || fail "$story: $1 bytes, and the base has $base_bytes"; }
 is_whole() { [ "$1" -ge $((base_bytes * 9 / 10)) ] || fail "$story: only $1 bytes of $base_bytes"; }
 downloads() { grep -c '^store GET' "$dir/owners/log"; }

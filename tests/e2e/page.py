@@ -77,7 +77,9 @@ def chart_check(browser: Browser, url: str, job: str) -> None:
 
 
 def doubt_check(browser: Browser, url: str, job: str) -> None:
-    """The broker's answers are changed on their way to the page."""
+    """Checks how the page shows a job with unverified steps, by altering the broker's replies in
+    the browser.
+    """
     browser.open(f"{url}#/jobs/{job}", 1440)
     browser.until(texts("h1 .badge"), ["done"])
     browser.value("""Response.prototype.json = async function () {
@@ -88,7 +90,7 @@ def doubt_check(browser: Browser, url: str, job: str) -> None:
 
 
 def report_check(browser: Browser, url: str) -> None:
-    """A fetched result's page works from its one file, and has no label."""
+    """Checks that a fetched result's report works as a single file, and shows no worker's label."""
     before = len(browser.requests())
     browser.open(url, 390)
     browser.until(texts("h2"), ["Loss", "Timeline", "Details"])

@@ -17,7 +17,7 @@ RELEASED = {
 
 
 def get(path: str) -> Any:
-    """The JSON or the text at this path, or the status of a refusal."""
+    """Returns the JSON or text at this path, or the HTTP status code of an error."""
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(URL + path) as answer:
             text = answer.read().decode()
@@ -48,7 +48,7 @@ for path in ("jobs?sort=colour", "jobs?limit=0", "jobs?offset=-1", f"curves/{JOB
 for path in ("jobs/00", f"curves/{'0' * 32}", "nothing"):
     assert get(f"v1/{path}") == 404, path
 
-# The buyer and the operator have just sent requests, and are not workers.
+# The buyer and the operator have just sent requests, but must not be counted as workers.
 samples = (line.rsplit(" ", 1) for line in get("metrics").splitlines() if line[0] != "#")
 metrics = {name: float(value) for name, value in samples}
 for name, wanted in {

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# Two brokers, `one` at $first and `two` at $second, on a PostgreSQL primary and its replica. They share a folder
-# of blobs, and each has a ledger.db and a public log of its own.
+# Helpers for failover tests with two brokers, `one` at $first and `two` at $second, on a PostgreSQL
+# primary and its replica. The brokers share a folder of blobs, but each has its own ledger.db and
+# transparency log.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh
@@ -28,7 +29,8 @@ pair_open() {
     address=$first,$second
 }
 
-# pair_start NAME [OPTIONS]: each names only the other one.
+# pair_start NAME [OPTIONS]: starts broker `one` or `two`, with only the other's address in
+# --others.
 pair_start() {
     name=$1 listen=$first other=$second
     shift
@@ -61,7 +63,8 @@ log_holds() {
     "$gradmill" log verify "$dir/$1/public" >"$dir/verified.txt" 2>&1 || fail "$1: $(cat "$dir/verified.txt")"
 }
 
-# Each broker in turn is active, and has the same account and a public log that holds.
+# Runs each broker in turn as the active one, and checks that it shows this balance and has a valid
+# transparency log.
 both_agree() { # KEY CREDITS
     for name in one two; do
         [ ! -f "$dir/$name.pid" ] || finish TERM "$name"

@@ -1,9 +1,9 @@
-"""Becomes the container of a manifest's StatefulSet or Job, as kubelet would start it.
+"""Runs the container command of a manifest's StatefulSet or Job, as kubelet would start it.
 
 pod.py MANIFEST ROOT ORDINAL DRIVER
 
-DRIVER is the folder of the stand-in for CUDA's driver, which only a pod that asks for GPUs gets.
-ROOT/secret holds the secret's entries as files, and ROOT/volume is the pod's persistent volume.
+DRIVER is the folder of the fake CUDA driver, which only a pod that asks for GPUs gets. ROOT/secret
+holds the secret's entries as files, and ROOT/volume is the pod's persistent volume.
 """
 
 import os
@@ -18,24 +18,26 @@ spec = (objects.get("StatefulSet") or objects["Job"])["spec"]
 pod = spec["template"]["spec"]
 (container,) = pod["containers"]
 
-# Without a registry an image is Docker Hub's, and without a tag it is pulled at every start.
+# The image must name a registry and a tag. Without a registry it would come from Docker Hub, and
+# without a tag it would be pulled at every start.
 registry, _, name = container["image"].partition("/")
 assert "." in registry and ":" in name and not name.endswith(":latest"), container["image"]
 
-# A Job goes on after exit code 75 only if that is no failure, and saves its state only if it has the time.
+# A Kubernetes Job must not count exit code 75 (preempted) as a failure, and its grace period must
+# leave gradmill the time to save its state.
 if "Job" in objects:
     ignored = {"action": "Ignore", "onExitCodes": {"operator": "In", "values": [75]}}
     assert ignored in spec["podFailurePolicy"]["rules"] and pod["restartPolicy"] == "Never"
     grace = container["args"][container["args"].index("--grace") + 1]
     assert int(grace.removesuffix("s")) < pod["terminationGracePeriodSeconds"]
 
-# Of two brokers only one is ever Ready. Whatever waits for both waits for ever.
+# Of an active broker and its standby only one is ever Ready, so nothing may wait for both.
 if "readinessProbe" in container:
     assert "PodDisruptionBudget" not in objects, "the standby uses the budget up: drains hang"
     assert spec.get("updateStrategy") == {"type": "OnDelete"}, "a rolling update stalls"
     assert spec["podManagementPolicy"] == "Parallel", "a standby keeps the next pod from starting"
 
-# fsGroup: at every mount the group gets at all that is on the volume.
+# With fsGroup, Kubernetes gives the group access to all files on the volume at every mount.
 if "fsGroup" in pod["securityContext"]:
     for path in [root / "volume", *(root / "volume").rglob("*")]:
         if not path.is_symlink():

@@ -29,7 +29,7 @@ def answer_loss(of):
         ids = ids_of(messages)
         labels = ids.clone()
         labels[:, : ids_of(messages[:-1], add_generation_prompt=True).shape[1]] = -100
-        labels[:, -1] = -100  # the line end after the answer's end is not trained on
+        labels[:, -1] = -100  # The newline after the answer's end token is not trained on.
         losses.append(of(ids, labels=labels).loss.item())
     return sum(losses) / len(losses)
 

@@ -1,7 +1,7 @@
-"""relay.py PORT TARGET-PORT COMMAND...: a loopback relay that loses an answer.
+"""relay.py PORT TARGET-PORT COMMAND...: a TCP relay on the loopback that drops a reply.
 
-It runs the command before it passes on what the target says. Once the command succeeds, the relay
-ends instead, and with it all connections.
+Each time the target sends data, the relay runs the command before forwarding it. Once the command
+succeeds, the relay exits instead, which closes all connections.
 """
 
 import os

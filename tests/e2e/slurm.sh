@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154 # market.sh sets $dir and $port
-# A real Slurm on the loopback, for tests that have opened a market (market.sh).
+# Helpers that run a real Slurm cluster on the loopback. Call market_open (market.sh) first.
 
 # Skips the test unless Slurm can run here.
 slurm_require() {
@@ -9,9 +9,10 @@ slurm_require() {
     [ "$(id -u)" -eq 0 ] || exit 77
 }
 
-# slurm_start: one node that claims four CPUs and four GPUs, whatever the machine has. Jobs in the partition "idle" are
-# preempted by those in "owner", have 20 s to leave, and may start again at once. If $driver is set, a task finds there
-# the stand-in for CUDA's driver, which shows as many GPUs as Slurm has given it.
+# slurm_start: starts one node that claims four CPUs and four GPUs, whatever the machine has. Jobs
+# in the partition "idle" are preempted by those in "owner", have 20 s to exit, and may restart at
+# once. If $driver is set, tasks load the fake CUDA driver from there, which shows as many GPUs as
+# Slurm has given the task.
 slurm_start() {
     slurm=$dir/slurm
     host=$(hostname -s)
@@ -72,7 +73,8 @@ END
     echo $! >"$dir/slurmd.pid"
     until_true node_ready
 }
-# Slurm's jobs are no children of this script: they end first, however it ends.
+# Slurm's jobs are not children of this script, so they are cancelled first, however the script
+# ends.
 slurm_stop() {
     kept=$?
     scancel --full --signal=KILL --user="$(id -un)" 2>/dev/null

@@ -1,5 +1,5 @@
-/* Preloaded into a worker of the test's own: whatever it seals for the wire is appended, in the
-   clear, to the file that GM_TAP names. */
+/* An LD_PRELOAD library for a worker that the test starts. The plaintext of everything that the
+   worker encrypts for sending is appended to the file $GM_TAP. */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sodium.h>
@@ -19,6 +19,7 @@ __attribute__((visibility("default"))) int crypto_aead_chacha20poly1305_ietf_enc
     if (found == NULL || fd < 0 || write(fd, m, mlen) != (ssize_t)mlen)
         abort();
     (void)close(fd);
-    memcpy(&seal, &found, sizeof found); /* C has no cast from an object to a function */
+    /* ISO C cannot cast an object pointer to a function pointer. */
+    memcpy(&seal, &found, sizeof found);
     return seal(c, clen_p, m, mlen, ad, adlen, nsec, npub, k);
 }

@@ -1,17 +1,18 @@
 # shellcheck shell=sh disable=SC2034
-# What the tests of the templates share. They take GRADMILL and FAKE-DRIVER, the stand-in for CUDA's driver.
+# Helpers for the tests of the deployment templates. These tests take the arguments GRADMILL and
+# FAKE-DRIVER, the fake CUDA driver.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 sources=$PWD
 
-# Sets $python to one that reads YAML.
+# Sets $python to an interpreter that has PyYAML, or skips the test.
 yaml_require() {
     python=$sources/build-hub/bin/python
     "$python" -c 'import yaml' 2>/dev/null || { say "PyYAML is not here: scripts/install-deps --lint"; exit 77; }
 }
 
-# template_open GRADMILL FAKE-DRIVER: opens a market, and puts the program in $dir/bin. A process has a GPU only if its
-# LD_LIBRARY_PATH is $driver.
+# template_open GRADMILL FAKE-DRIVER: calls market_open, and puts gradmill in $dir/bin. A process
+# sees a GPU only if its LD_LIBRARY_PATH is $driver.
 template_open() {
     market_open "$(realpath "$1")"
     driver=$(realpath "${2%/*}")
@@ -33,7 +34,8 @@ launch() { # NAME COMMAND...
     echo $! >"$dir/$name.pid"
 }
 
-# has_slots FOLDER SLOT=BACKEND...: the worker in the folder has exactly these, as in "2=cuda 3=cuda".
+# has_slots FOLDER SLOT=BACKEND...: succeeds if the worker in FOLDER has exactly these devices, as
+# in "2=cuda 3=cuda".
 has_slots() {
     folder=$1
     shift
@@ -43,14 +45,14 @@ has_slots() {
 
 template_ran() { printf '%s\n' "$@" >>"$dir/ran.txt"; } # PATH...
 
-# templates_all_ran TEST: the test has run every template that templates.txt lists for it.
+# templates_all_ran TEST: fails unless TEST has run every template that templates.txt lists for it.
 templates_all_ran() {
     while read -r template story; do
         [ "$story" != "$1" ] || grep -qxF "$template" "$dir/ran.txt" || fail "$template has not run"
     done <"$sources/tests/e2e/templates.txt"
 }
 
-# Starts a Hub that publishes the models in $dir/hub.
+# Starts a fake Hugging Face Hub that serves the models in $dir/hub.
 hub_open() {
     launch hub python3 "$sources/tests/cli/hub_server.py" "$dir/hub"
     until_true test -s "$dir/hub.log"
@@ -59,8 +61,9 @@ hub_open() {
     export HF_ENDPOINT HF_TOKEN=secret
 }
 
-# lora_prepare FOLDER STEPS: writes FOLDER/job.json, which fine-tunes a published base, and pulls the base into $HF_HOME
-# as a login node would. The Hub is gone afterwards. $alone has the params of an unbroken run on the CPU.
+# lora_prepare FOLDER STEPS: writes FOLDER/job.json, which fine-tunes a published base model, and
+# pulls that model into $HF_HOME as a login node would. The Hub is stopped afterwards. Sets $alone
+# to the hash of the weights of an uninterrupted run on the CPU.
 lora_prepare() {
     mkdir -p "$1" "$dir/hub/good/tiny"
     job_write first 1 1 0
@@ -79,7 +82,7 @@ END
     cp "$dir/text.txt" "$1"
 }
 
-# has_steps FOLDER COUNT: the run in the folder has logged more steps than that.
+# has_steps FOLDER COUNT: succeeds if the run in FOLDER has logged more than COUNT steps.
 has_steps() { [ "$(steps_of "$1")" -gt "$2" ]; }
 steps_of() { wc -l 2>/dev/null <"$1/log.jsonl" || echo 0; }
 

@@ -33,13 +33,13 @@ head = str({"descr": "<u2", "fortran_order": False, "shape": (16384,)}).ljust(11
 ids = (i * i % 50021 for i in range(16384))
 sys.stdout.buffer.write(b"\x93NUMPY\1\0v\0" + head.encode() + struct.pack("<16384H", *ids))' >"$dir/tokens.npy"
 "$2" "$dir/config.json" "$dir/base" || fail "no base"
-# `train` also holds AdamW's two moments, which the worker of a gradient task does not.
+# `train` also holds AdamW's two moments in memory, unlike a worker that only computes gradients.
 moments=$((layers * 1310720 * 8))
 "$gradmill" train "$dir/job.json" --dry-run --memory $((memory + moments)) --json >"$dir/plan.json" ||
     fail "the job does not fit $memory bytes"
 planned=$(($(number_field peak_bytes <"$dir/plan.json") - moments))
 
-# The trusted worker has room for the update alone.
+# The trusted worker ("house") gets only enough memory for the optimizer update.
 broker_start --replay-first 0 --heartbeat 30s
 job_submit job
 rm -r "$dir/base"

@@ -1,12 +1,12 @@
 #!/bin/sh
-# An adapter learns beside a model that stays as it is: alone and through the market to the same
-# weights, of which alone the state consists; what comes out is what PEFT writes, or one model.
+# Tests LoRA on a frozen base model. Local training and a broker give the same weights, the training
+# state holds only the adapter, and the output is either in PEFT's format or one merged model.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 market_open "$1"
 
-# A small model as most are published, in bfloat16, and a text of another kind.
+# Make a small base model in bfloat16, as most are published, and a different text to fine-tune on.
 job_write first 30 1 0
 "$gradmill" train "$dir/first.json" --out "$dir/base" --half --threads 1 --json >/dev/null || fail "no model to begin with"
 
@@ -37,7 +37,7 @@ cmp "$dir/fetched/adapter_model.safetensors" "$dir/alone-lora/adapter_model.safe
 grep -q '"base_model_name_or_path": "base"' "$dir/fetched/adapter_config.json" || fail "the base has another name"
 grep -q "\"base_model_name_or_path\": \"$dir/base\"" "$dir/alone-lora/adapter_config.json" || fail "nobody finds the base"
 
-# The whole model says what base and adapter say together, whoever merged them.
+# The merged model must generate the same text as the base with the adapter.
 (cd "$dir" && ask fetch "$job" --out merged --merge --json) >/dev/null || fail "--merge"
 [ "$(cd "$dir/merged" && echo ./*.json ./*.safetensors)" = "./config.json ./provenance.json ./model.safetensors" ] ||
     fail "merged: $(ls "$dir/merged")"
@@ -50,13 +50,13 @@ done
 cmp "$dir/merged.txt" "$dir/alone-lora.txt" || fail "the merged model says something else"
 ! cmp -s "$dir/base.txt" "$dir/alone-lora.txt" || fail "the adapter changes nothing"
 
-# One that goes on from the first begins where that ended.
+# A job that continues from the first adapter must start at that adapter's final validation loss.
 adapter_write more '{ "from": "alone-lora" }' 2
 "$gradmill" train "$dir/more.json" --out "$dir/more" --threads 1 --json >"$dir/more.txt" || fail "from"
 last=$(tail -n 1 "$dir/alone.json" | sed 's/.*"loss_validation":\([0-9.]*\).*/\1/')
 head -n 1 "$dir/more.txt" | grep -q "\"loss_validation\":$last," || fail "it does not go on: $(head -n 1 "$dir/more.txt")"
 
-# Gradients are those of the adapter; layers are chosen by name and number.
+# `grad` writes only the adapter's gradients. The adapter's layers can be chosen by name and number.
 adapter_write some '{ "rank": 2, "modules": ["attn.c_proj", "c_fc"], "layers": [0], "rslora": true }'
 "$gradmill" grad "$dir/some.json" --out "$dir/grad.safetensors" >/dev/null || fail grad
 [ "$(head -c 2000 "$dir/grad.safetensors" | grep -ao '"base_model[^"]*"' | tr -d '"' | tr '\n' ' ')" = \

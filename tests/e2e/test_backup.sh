@@ -1,6 +1,7 @@
 #!/bin/sh
-# A broker is backed up twice while it works; its disk is lost, and another one goes on from the backup:
-# the job ends in the weights of the job alone, and all credits are somewhere, once.
+# A running broker is backed up twice. Its disk is then lost, and a new broker continues from the
+# backup. The job must give the same weights as local training, and no credit may be lost or
+# duplicated.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -43,7 +44,7 @@ say "ok: two backups while the job ran, of $first and then $files files"
 "$gradmill" broker check "$dir/saved" >"$dir/check.txt" || fail "the backup is damaged: $(cat "$dir/check.txt")"
 say "ok: $(cat "$dir/check.txt")"
 
-# Killed at any moment, it leaves a whole one.
+# A backup that is killed at any moment must leave a consistent backup behind.
 for after in 0.01 0.03 0.1 0.3; do
     timeout -s KILL $after "$gradmill" broker backup "$dir/broker" "$dir/saved" >/dev/null 2>&1
     "$gradmill" broker check "$dir/saved" >"$dir/check.txt" || fail "killed, it left: $(cat "$dir/check.txt")"
@@ -52,7 +53,7 @@ backup "$dir/saved"
 "$gradmill" broker check "$dir/saved" >"$dir/check.txt" || fail "after all, it is: $(cat "$dir/check.txt")"
 say "ok: a backup that is killed is whole"
 
-# Where it does not belong.
+# `backup` and `restore` refuse unsuitable source and target folders.
 refused 4 'not empty, and not a backup' backup "$dir/broker" "$dir/house"
 refused 4 'not empty, and not a backup' backup "$dir/broker" "$dir/broker"
 refused 4 'not a broker.s folder' backup "$dir/house" "$dir/other"
@@ -65,7 +66,7 @@ printf '\0\0\0\143' | dd of="$dir/newer/state.db" bs=1 seek=60 conv=notrunc 2>/d
 refused 3 'written by a newer gradmill' restore "$dir/newer" "$dir/new"
 refused 3 'written by a newer gradmill' check "$dir/newer"
 
-# Another disk, which gets full: what is there stays whole.
+# If the backup's disk fills up, the earlier backup on it must stay intact.
 mkdir "$dir/small"
 if [ "$(id -u)" -eq 0 ] && mount -t tmpfs -o size=24m tmpfs "$dir/small" 2>/dev/null; then
     mounted=$dir/small
@@ -79,7 +80,8 @@ else
     say "skipped: a full disk needs root and a tmpfs"
 fi
 
-# The disk is lost, and with it segments that the backup lacks.
+# In segment mode, let the job get ahead of the backup first, so that losing the disk loses some
+# work.
 if [ "$segments" = always ]; then
     at=$(job_number step)
     workers_tell resume a

@@ -1,11 +1,12 @@
 #!/bin/sh
-# The model beside which an adapter learns comes to a worker once: bytes are counted at the broker. What was
-# stopped goes on, alone and at another broker, where the worker fetches nothing of the model it has.
+# Checks by the broker's byte counters that a worker downloads a LoRA job's base model only once. A
+# stopped job resumes, both locally and at another broker, from which the worker does not fetch the
+# base again.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-# 1.6 million weights in bfloat16, and an adapter of two thousand.
+# The base model has 1.6 million weights in bfloat16, and the adapter has two thousand.
 job_write first 1 1 0
 sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 256, "n_layer": 2/' "$dir/config.json"
 "$gradmill" train "$dir/first.json" --out "$dir/base" --half --threads 1 --json >/dev/null || fail "no model to begin with"
@@ -18,7 +19,7 @@ cat >"$dir/lora.json" <<END
 END
 train_alone lora
 
-# Stopped as soon as it has told of a step.
+# Interrupt the run as soon as it has reported a step, and resume it.
 "$gradmill" train "$dir/lora.json" --out "$dir/stopped" --threads 1 --json >"$dir/steps.txt" &
 until_true grep -q '"step"' "$dir/steps.txt"
 kill -INT $!
@@ -27,7 +28,7 @@ params=$("$gradmill" train "$dir/lora.json" --out "$dir/stopped" --resume --thre
 [ "$params" = "$alone" ] || fail "resumed, it ends in $params, alone in $alone"
 say "ok: an adapter goes on where it was stopped"
 
-# Bytes that the broker has given, of tensors and data.
+# Prints how many bytes of tensors and data the broker has sent.
 given() {
     url=$(sed -n 's/.*"page":"\([^"]*\)".*/\1/p' "$dir/broker.log" | tail -n 1)
     curl -s "${url}metrics" | sed -n 's/^gradmill_blob_bytes_total{way="out"} //p'

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A job that learns random letters by heart stops early at the same step alone, in shards and in segments,
-# also when it moves on the way, and its best weights and checkpoints are fetched.
+# Tests early stopping with a job that overfits random letters. It must stop at the same step
+# locally, in shards and in segments, even if it moves to another broker, and its best weights and
+# checkpoints can be fetched.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -52,7 +53,8 @@ worker_start house --no-segments
 worker_start a
 job=$(ask submit --state "$dir/way" --json | text_field job)
 same_end "moved, and in segments"
-# The same folder as a release wrote it: job.state in version 2, with a best state.
+# Submit the same saved job as an earlier release wrote it, with job.state in version 2 and a best
+# state.
 mkdir "$dir/stored"
 tar -xJf "$(dirname "$0")/../stored/job-state2.txz" -C "$dir/stored" --no-same-owner
 job=$(ask submit --state "$dir/stored" --json | text_field job)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The same as test_standby.sh with brokers that share no disk: their blobs go through a bucket.
+# Runs test_standby.sh with brokers that share no disk, and keep their blobs in an S3 bucket.
 with_bucket=yes
 # shellcheck source=tests/e2e/test_standby.sh
 . "$(dirname "$0")/test_standby.sh"

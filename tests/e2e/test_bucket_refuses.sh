@@ -1,5 +1,6 @@
 #!/bin/sh
-# While the bucket refuses the broker's credentials, `submit` says why it waits; then it goes on.
+# While the S3 bucket rejects the broker's credentials, `submit` must say why it waits, and it must
+# continue once they are fixed.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -20,7 +21,7 @@ secret_set "$secret"
 broker_start --blobs "$bucket_url"
 job_write job 2 1 0
 secret_set wrong
-# The broker reads the file again after a while; until then submissions succeed.
+# The broker rereads the credentials file only after a while, so submit until a submission stalls.
 told() {
     grep -qs 'retrying: .*storage is failing.*403' "$dir/buyer.log" && return 0
     [ -f "$dir/buyer.pid" ] && runs buyer && return 1

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Large blobs come from the bucket, to workers and to who fetches the weights, and not over the broker's line: it
-# counts what goes there. A bucket that is frozen, and one that is gone, cost time and nothing else.
+# Checks by the broker's byte counters that workers and `fetch` download large blobs straight from
+# the S3 bucket. A bucket that hangs or is gone only causes a delay.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -11,7 +11,8 @@ bucket_start "$dir"
 
 line_bytes() { curl -s "${page}metrics" | sed -n 's/^gradmill_blob_bytes_total{way="out"} //p'; }
 
-# fetched NAME: the weights are right; $went: what the broker gave of them.
+# fetched NAME: fetches and checks the weights, and sets $went to the bytes that the broker itself
+# sent.
 fetched() {
     before=$(line_bytes)
     params=$(ask fetch "$job" --out "$dir/$1" --json 2>"$dir/$1.txt" | text_field params)

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Workers keep their cache on a scratch disk that they share, and that is wiped while they run. Their folders keep only
-# the receipts. The weights are always those of the job alone.
+# Workers keep their cache on a shared scratch disk, which is wiped while they run. Their own
+# folders keep only the receipts. The weights must always match those of local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

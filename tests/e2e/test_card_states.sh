@@ -1,6 +1,7 @@
 #!/bin/sh
-# On stand-ins for NVIDIA's driver and sensors, top names a card that cannot be opened, is hot, has lost a sensor or is
-# closed. A card is paused by any of its names, and the pause is kept under its id.
+# With a fake NVIDIA driver and NVML, checks that `gradmill top` names a GPU that cannot be opened,
+# is hot, has lost a sensor or is closed. A GPU can be paused by any of its names, and the pause is
+# stored under its id.
 #
 #   test_card_states.sh GRADMILL FAKE-DRIVER FAKE-NVML
 # shellcheck source=tests/e2e/market.sh
@@ -16,7 +17,8 @@ if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
     exit 77
 fi
 
-# The stand-ins' files have the driver's numbers, by which cuda:0 is 1 and cuda:1 is 0.
+# The fakes' control files are named by the driver's numbering, in which cuda:0 is 1 and cuda:1 is
+# 0.
 first_card_has() { echo "$1" >"$dir/new" && mv "$dir/new" "$dir/1"; }
 card_field() { # LABEL FIELD
     "$gradmill" devices --no-test --json | grep -o "\"device\":\"$1\"[^}]*" | text_field "$2"
@@ -38,7 +40,7 @@ touch "$dir/0" "$dir/1"
 id=$(card_field cuda:0 id) pci=$(card_field cuda:0 pci)
 if [ -z "$id" ] || [ -z "$pci" ]; then fail "cuda:0 has no id or address"; fi
 
-# Another program holds cuda:1, and the last release has left a pause of cuda:0.
+# Another program occupies cuda:1, and cuda:0 is paused by a file in the previous release's format.
 touch "$dir/busy.0"
 mkdir "$dir/a"
 echo 0 >"$dir/a/paused-cuda:0"

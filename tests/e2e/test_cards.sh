@@ -1,6 +1,6 @@
 #!/bin/sh
-# One job for both kinds of tensor cores: its shards are divided between their profiles, and whoever
-# computes which, the weights are those of the job alone.
+# Runs one job whose shards are divided between the arithmetic profiles of two kinds of tensor
+# cores. Whichever worker computes a shard, the weights must match those of local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# An established key claims NaN in a segment, and a trusted worker that takes only shards decides.
+# A worker with an established reputation reports NaN for a segment of steps. A trusted worker that
+# takes only single shards must decide whether that is true.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 market_open "$1"

@@ -1,7 +1,8 @@
 #!/bin/sh
-# The command of each template in examples/cloud/ joins a closed broker from an empty machine and works on its GPU,
-# under the machine's id. Without a GPU it fails. Each machine is then stopped as its service does it, or lost without
-# warning, and the job ends with the weights of the job alone.
+# Runs the command of each template in examples/cloud/ as on a fresh machine. It must join a
+# members-only broker under the machine's id and work on its GPU, and must fail without a GPU. Each
+# machine is then stopped as its cloud service would do it, or lost without warning, and the job
+# must still give the weights of local training.
 #
 #   test_cloud.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/template.sh

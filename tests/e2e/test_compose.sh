@@ -1,6 +1,6 @@
 #!/bin/sh
-# The commands of docker/compose.yaml make a market that trains a job, first on the CPU and then, on the same volumes,
-# with the GPU of compose.gpu.yaml.
+# Checks that the broker and workers of docker/compose.yaml train a job, first on the CPU and then,
+# on the same volumes, with the GPU of compose.gpu.yaml.
 #
 #   test_compose.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/compose.sh

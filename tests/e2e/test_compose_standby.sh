@@ -19,7 +19,7 @@ compose_close() {
 }
 trap compose_close EXIT
 
-# This is what the image postgres makes of POSTGRES_USER and POSTGRES_PASSWORD.
+# Sets up PostgreSQL as the `postgres` Docker image would from POSTGRES_USER and POSTGRES_PASSWORD.
 database_start() {
     postgres_start "$dir"
     server_ask "$postgres_port" "ALTER USER gradmill PASSWORD 'gradmill'"

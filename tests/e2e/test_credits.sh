@@ -1,6 +1,7 @@
 #!/bin/sh
-# Credits on their way: in by the operator, through a job that first has too few of them to its workers,
-# and out again; every entry can be kept and read, and all of them add up.
+# Follows credits through the ledger: the operator deposits them, a job that is at first short of
+# them pays its workers, and they are withdrawn. Every ledger entry can be saved and read, and the
+# balances add up.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -30,7 +31,7 @@ ask budget "$job" 90 >/dev/null || fail "the budget was refused"
 job_wait
 same_params "a job that had waited for credits"
 
-# All that came in is somewhere.
+# The balances of buyer, worker and operator must add up to what was deposited.
 requester=$(account_of requester free)
 worker=$(account_of a held)
 house=$(account_of "" free)
@@ -39,7 +40,7 @@ house=$(account_of "" free)
 [ "$(add "$worker")" != 0.000000000 ] || fail "the worker has earned nothing"
 [ "$(account_of greedy earned)" = 0 ] || fail "who asked for more than the price has worked"
 
-# Every entry, as text and as a token that stands alone.
+# Every ledger entry is shown as text, and saved as a signed token that can be verified on its own.
 ask account --keep "$dir/entries" >"$dir/account.txt" || fail "no account"
 grep -q 'credit .* 100.5 .*invoice <17>' "$dir/account.txt" || fail "the account shows: $(cat "$dir/account.txt")"
 grep -q 'pearls available' "$dir/account.txt" || fail "the currency has no name"
@@ -51,7 +52,7 @@ operate debit "$dir/requester.key.pub" 200 2>/dev/null && fail "more went out th
 operate debit "$dir/requester.key.pub" "$requester" >/dev/null || fail "nothing went out"
 [ "$(account_of requester free)" = 0 ] || fail "credits that went out are still there"
 
-# The public log is whole, and who has entries finds them in there.
+# The transparency log must be valid, and must contain the entries that the buyer saved.
 finish TERM broker
 public=$dir/broker/log/public
 "$gradmill" log verify "$public" --entries "$dir/entries" >"$dir/log.txt" 2>&1 ||

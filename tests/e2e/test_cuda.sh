@@ -1,6 +1,7 @@
 #!/bin/sh
-# Workers on the stand-in for a CUDA driver (tests/cuda/fake) give the weights of the CPU alone: in shards, where a
-# trusted CPU replays every result, and in segments on tensor cores.
+# Workers on the fake CUDA driver (tests/cuda/fake) must give the same weights as local training on
+# the CPU. This is tested in shards, where a trusted CPU recomputes every result, and in segments on
+# tensor cores.
 #
 #   test_cuda.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/market.sh

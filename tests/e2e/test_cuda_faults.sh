@@ -1,6 +1,7 @@
 #!/bin/sh
-# On the stand-in for a CUDA driver, a card that hashes wrongly takes no lease. A worker whose cards all fail with one
-# sticky error returns its lease and exits, so that its service can restart it.
+# With the fake CUDA driver, checks that a GPU that computes wrong hashes takes no lease. A worker
+# whose GPUs all fail with one sticky CUDA error returns its lease and exits, so that its service
+# can restart it.
 #
 #   test_cuda_faults.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/market.sh
@@ -18,7 +19,7 @@ has_ended() { ! runs "$1"; }
 
 job_write job 300 2 0
 train_alone job
-# No lease expires within this story, so the job ends only if the lease is returned.
+# No lease expires during this test, so the job ends only if the worker returns its lease.
 broker_start --segments always --heartbeat 10m
 worker_start house --no-segments
 export GM_FAKE_CUDA_WRONG=gm_k_hash_parents_tree

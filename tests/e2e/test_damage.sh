@@ -1,6 +1,7 @@
 #!/bin/sh
-# What a disk does to a broker's folder is found and named, and the way back leads to the weights of the
-# job alone: a state that is overwritten, cut or gone, a blob that is changed, one that is lost.
+# Checks that corruption in a broker's folder is detected and named: a state database that is
+# overwritten, truncated or missing, and a blob that is changed or lost. After recovery, the job
+# must give the weights of local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -40,7 +41,8 @@ until_true job_at 10
 until_true job_at 25
 finish TERM broker
 
-# The state. The public log and the ledger beside it are newer than the backup, and stay.
+# Corrupt state.db. The transparency log and the ledger beside it are newer than the backup, and are
+# kept.
 size=$(wc -c <"$dir/broker/state.db")
 dd if=/dev/zero of="$dir/broker/state.db" bs=4096 seek=2 count=$((size / 4096 - 2)) conv=notrunc 2>/dev/null
 refused 'state.db'
@@ -52,7 +54,7 @@ rm "$dir/broker/state.db"
 refused 'gone or empty'
 restore
 
-# Blobs. The backup shares their bytes with the folder, so damage of the disk is played with copies.
+# Corrupt the blobs. The backup has hard links to them, so each is replaced with a damaged copy.
 for blob in "$dir"/broker/blobs/*; do
     cp "$blob" "$dir/blob"
     printf 'other bytes' | dd of="$dir/blob" bs=1 seek=$(($(wc -c <"$dir/blob") * 3 / 4)) conv=notrunc 2>/dev/null

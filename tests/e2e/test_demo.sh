@@ -1,6 +1,7 @@
 #!/bin/sh
-# The demo tells the same story whatever the timing: beside 16 busy processes, and while any of its processes is
-# stopped for longer than heartbeats last, or than a client waits by default.
+# `gradmill demo` must have the same outcome whatever the timing: beside 16 busy processes, and
+# while any of its processes is suspended for longer than the heartbeat timeout or a client's
+# default timeout.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 patience_s=${GM_E2E_PATIENCE_S:-1700}
@@ -58,7 +59,8 @@ for i in $(seq 16); do
     finish KILL "busy-$i"
 done
 
-# disturbed NAME SECONDS WHO WHEN: WHO is stopped as soon as the process WHEN is there.
+# disturbed NAME SECONDS WHO WHEN: runs the demo, and suspends the process WHO for SECONDS as soon
+# as the process WHEN has started.
 disturbed() {
     demo_start "$1"
     until_true is_there "$4"
@@ -76,7 +78,8 @@ disturbed worker 5 worker-2.key worker-2.key
 disturbed victim 5 'lie crash' 'lie crash'
 disturbed liar 10 'lie scaled' 'lie scaled'
 
-# Killed by somebody else, the victim has almost never had a lease, and the demo must not say that it had.
+# Kill the demo's crashing worker from outside. It has then almost never held a lease, and the demo
+# must not claim that it had.
 demo_start victim-killed
 until_true is_there 'lie crash'
 # shellcheck disable=SC2046 # process ids

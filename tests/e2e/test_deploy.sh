@@ -1,6 +1,7 @@
 #!/bin/sh
-# The start-up scripts of the Kubernetes and HTCondor examples, through a second life: on a volume whose modes
-# kubelet has changed, and in a sandbox that has only what HTCondor carries along.
+# Tests the start-up scripts of the Kubernetes and HTCondor examples across a restart: on a volume
+# whose permissions kubelet has changed, and in a sandbox that has only the files that HTCondor
+# transfers.
 #
 #   test_deploy.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/template.sh
@@ -9,8 +10,9 @@ yaml_require
 template_open "$@"
 examples=$PWD/examples
 
-# The image's program. Its broker stays on the loopback and keeps its state in --dir, since neither a database
-# nor a bucket is here; the variables that would lead to the bucket are written down.
+# This wrapper replaces the image's gradmill. It makes the broker listen on the loopback and keep
+# its state in --dir, since there is no database or bucket here. It saves the environment, which has
+# the bucket's settings.
 rm "$dir/bin/gradmill"
 cat >"$dir/bin/gradmill" <<END
 #!/bin/sh
@@ -38,7 +40,7 @@ pod_start() { # NAME MANIFEST [ORDINAL]
 }
 secret_put() { printf %s "$3" >"$dir/$1/secret/$2"; } # POD KEY VALUE
 
-# job_run WORKER: a new job, which the worker does alone.
+# job_run WORKER: submits a new job, and waits until WORKER has done it without help.
 jobs=0
 job_run() {
     jobs=$((jobs + 1))
@@ -122,7 +124,8 @@ outputs=$(submitted transfer_output_files)
 [ "$outputs" != "$(submitted transfer_output_files 1)" ] || fail "the workers' outputs overwrite each other"
 mkdir "$dir/spool"
 
-# One stay on a machine, which ends in an eviction; $attested counts the results in the spool then.
+# Runs the worker as one HTCondor job until it is evicted. Sets $attested to the number of signed
+# results that are then in the spool.
 stay() { # SLOT=BACKEND [VARIABLE=VALUE...]
     slots=$1
     shift

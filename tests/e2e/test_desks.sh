@@ -1,6 +1,8 @@
 #!/bin/sh
-# Three brokers on one PostgreSQL and one folder, or a bucket ($with_bucket): two work at once, each on a job of its own, and the third takes the
-# desk of the one that is killed. Credits that came in at one desk pay at the other. The weights are those of the jobs alone.
+# Runs three brokers on one PostgreSQL and a shared folder, or a bucket ($with_bucket). Two are
+# active, each with a partition ("desk") and a job of its own, and the third takes over when one is
+# killed. Credits deposited in one partition pay for work in the other. The weights must match those
+# of local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh

@@ -1,6 +1,7 @@
 #!/bin/sh
-# What two brokers of an earlier version left in one database opens whole: jobs, accounts, and all that is between them.
-# The sample in tests/stored/ has keys, and the database as pg_dump --inserts wrote it behind test_desks.sh.
+# Checks that a database written by two brokers of an earlier version loads completely, with its
+# jobs, accounts and all that passed between the partitions. The sample in tests/stored/ has the
+# keys, and the output of pg_dump --inserts after a run of test_desks.sh.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh
@@ -26,7 +27,7 @@ done
 
 ask status --json >"$dir/jobs.txt" || fail "no status"
 [ "$(grep -c '"state":"done"' "$dir/jobs.txt")" -eq 2 ] || fail "there are not two jobs: $(cat "$dir/jobs.txt")"
-# Half of it came from the other desk when the second job was submitted.
+# Half of this balance came from the other partition when the second job was submitted.
 account=$(ask account --json | sed -n 1p | text_field free)
 [ "$account" = "${credits:-999.999998873}" ] || fail "the account has $account"
 say "ok: two jobs, and one account"

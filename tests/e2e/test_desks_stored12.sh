@@ -1,5 +1,5 @@
 #!/bin/sh
-# The same as test_desks_stored.sh, of a store 12.
+# Runs test_desks_stored.sh on a database in version 12 of the broker's storage format.
 sample=store12-partitions
 credits=999.999993607
 # shellcheck source=tests/e2e/test_desks_stored.sh

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The same as test_desks_stored.sh, of a store 14.
+# Runs test_desks_stored.sh on a database in version 14 of the broker's storage format.
 sample=store14-partitions
 credits=999.999993568
 # shellcheck source=tests/e2e/test_desks_stored.sh

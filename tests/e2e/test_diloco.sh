@@ -1,5 +1,6 @@
 #!/bin/sh
-# A DiLoCo job as its buyer sees it: what it waits for, its weights and checkpoints, and its last round recomputed.
+# Tests a DiLoCo job from the buyer's side: the status says what it waits for, its weights and
+# checkpoints can be fetched, and its last round can be recomputed.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

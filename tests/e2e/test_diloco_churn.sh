@@ -1,14 +1,15 @@
 #!/bin/sh
-# A DiLoCo job ends in the weights of the job alone with 1, 3 and 8 workers, while workers and the broker are killed
-# in the middle of rounds, a worker hangs and another lies. So do a job that moves to another broker, and an adapter.
-# GM_E2E_OLDER may name a gradmill that predates DiLoCo, which then takes part as a worker, a buyer and a broker.
+# A DiLoCo job must give the weights of local training with 1, 3 and 8 workers, while workers and
+# the broker are killed in the middle of rounds, one worker hangs and another cheats. So must a job
+# that moves to another broker, and a LoRA job. GM_E2E_OLDER may name a gradmill that predates
+# DiLoCo, which then takes part as a worker, a buyer and a broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 segments=auto
 older=${GM_E2E_OLDER:-}
 
-# A new broker, which has none of the job's states.
+# Kills all processes and starts a new broker, which has none of the job's earlier results.
 market_renew() {
     for file in "$dir"/*.pid; do
         [ ! -f "$file" ] || finish KILL "$(basename "$file" .pid)"
@@ -32,7 +33,7 @@ in_replica() { # WORKER: it has committed steps of a replica, and has more to do
     return 1
 }
 
-# Leaves it stopped in the middle of a replica.
+# Suspends the worker at a moment when it is partway through a DiLoCo replica's steps.
 stop_in_replica() {
     until kill -STOP "$(pid_of "$1")" && in_replica "$1"; do
         kill -CONT "$(pid_of "$1")"
@@ -129,7 +130,8 @@ kill_in_replica w1
 job_ends "an adapter"
 ask verify "$job" --replay 2 >"$dir/verify.log" 2>&1 || fail "verify --replay of an adapter ended with $?"
 
-# A key that is banned in a later job puts its rounds in doubt, until they are recomputed.
+# When a worker is banned in a later job, its earlier rounds are marked doubtful until they are
+# recomputed.
 lora=$job
 finish KILL w2
 worker_start w2 --lie update

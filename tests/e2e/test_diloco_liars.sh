@@ -1,13 +1,14 @@
 #!/bin/sh
-# With every replica computed under two keys, no kind of liar changes a DiLoCo job's weights or keeps any pay.
-# At a broker that checks nothing, the buyer's own replay finds the forged replica.
+# When two workers compute every replica of a DiLoCo job, no kind of cheater can change the weights
+# or keep any pay. If the broker checks nothing, the buyer finds the forged replica by recomputing
+# the job.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 segments=auto
 
 banned() { grep -q "key $(key_hex "$1") is banned" "$dir/broker.log"; }
-# Its first replica is over, one way or another.
+# Succeeds once the worker has exited, or its first replica has ended in any way.
 has_run() { ! runs "$1" || grep -Eq ': ran [0-9]|the broker says|the lease is over|: left' "$dir/$1.log"; }
 
 diloco_write once 18 2 6

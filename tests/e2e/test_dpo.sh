@@ -1,6 +1,7 @@
 #!/bin/sh
-# Conversations with tools under a job's own template, and DPO of an adapter and of a whole model, end in the
-# same hash alone and through a broker: in shards beside a liar, who is banned, and in segments.
+# Tests training on conversations with tools under a job's own chat template, and DPO of an adapter
+# and of a whole model. Each must give the same weights locally and through a broker, both in shards
+# beside a cheating worker, which is banned, and in segments.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Adapters that train the embeddings and the head end in the same files alone and through a broker, and
-# their results pass the audits.
+# Adapters that also train the embeddings and the output head must give the same files locally and
+# through a broker, and their results must pass the audits.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Evaluations of several tasks give the losses of `train`, bit for bit: in shards, in segments beside a
-# twin, and with DiLoCo.
+# An evaluation that the broker splits into several tasks must give the losses of `gradmill train`,
+# bit for bit: in shards, in segments that a second worker repeats, and with DiLoCo.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

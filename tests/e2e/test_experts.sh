@@ -1,6 +1,8 @@
 #!/bin/sh
-# An adapter on Gemma 4 with experts, shared keys and a second table ends in one hash: on the CPU, OpenCL and the
-# stand-in for CUDA under every exact profile, in shards beside a liar, and in segments with packing and with DPO.
+# An adapter on Gemma 4, with a mixture of experts, shared attention keys and a second embedding
+# table, must give the same weights everywhere: on the CPU, OpenCL and the fake CUDA driver under
+# every exact profile, in shards beside a cheating worker, and in segments with packing and with
+# DPO.
 #
 #   test_experts.sh GRADMILL RANDOM-BASE [FAKE-DRIVER]
 # shellcheck disable=SC1091,SC2154 # what market.sh sets

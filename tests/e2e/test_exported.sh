@@ -1,6 +1,8 @@
 #!/bin/sh
-# An exported model with dropout and frozen tensors ends in one hash: alone, in a pool, in segments, beside a liar, and in
-# a stranger's replay. GM_RELEASED names an earlier release, which then runs the brokers and the workers.
+# A model exported from PyTorch, with dropout and frozen tensors, must give the same weights
+# locally, in a private pool, in segments, beside a cheating worker, and when a third party
+# recomputes it. GM_RELEASED may name an earlier release, which then runs the brokers and the
+# workers.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 stored=$(realpath "$(dirname "$0")/../model/exported/tagger")

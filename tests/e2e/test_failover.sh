@@ -1,6 +1,7 @@
 #!/bin/sh
-# The primary is restarted while its replica stays up; then it dies amid a job, and the replica is promoted although it
-# lacks a credit and many steps. The active broker keeps its place, and nothing at all is lost.
+# The PostgreSQL primary is restarted while its replica stays up. Then it dies during a job, and the
+# replica is promoted although it lacks a deposit and many steps. The active broker must stay
+# active, and lose nothing.
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"
 pair_open "$1"
@@ -36,7 +37,7 @@ workers_tell resume house a b
 until_true job_at $((at + 10))
 mode_stretch "$at" $steps
 
-# The standby is the first to find the promoted replica.
+# Suspend the active broker, so that the standby broker finds the promoted replica first.
 kill -STOP "$(pid_of one)"
 replica_promote
 says two 'awaited after a failover\|"event":"ready"'

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Credits go from one desk to the other while the replica lags, and again after its promotion: none is lost or doubled.
+# Credits move between two partitions ("desks") while the PostgreSQL replica lags, and again after
+# its promotion. None may be lost or duplicated.
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"
 pair_open "$1"
@@ -10,7 +11,8 @@ is_active two
 says one 'a broker serves partition 2'
 says two 'a broker serves partition 1'
 
-# At the second desk, which has to fetch the credits; refused while it does not hear of the first.
+# Debits at the second partition, which must fetch the credits from the first, and refuses while it
+# has no contact with it.
 is_debited() { (address=$second && operate debit "$dir/requester.key.pub" "$1" --json >"$dir/debit.log" 2>&1); }
 
 address=$first

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The promoted replica lags so far that it does not even know the active broker, whose journal is no help then. The
-# broker takes the ledger from ledger.db before it writes anything.
+# The promoted PostgreSQL replica lags so far that it has no record of the active broker, so the
+# broker cannot repair it from its journal. The broker must restore the ledger from ledger.db before
+# it writes anything.
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"
 pair_open "$1"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The active broker dies with the primary, and the standby goes on from a replica that lacks a credit and a debit. When
-# the first is active again it posts both once, and keeps the history that was lost.
+# The active broker dies together with the PostgreSQL primary, and the standby continues from a
+# replica that lacks a credit and a debit. When the first broker is active again, it must post each
+# of them once, and archive the history that was lost.
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"
 pair_open "$1"
@@ -13,7 +14,8 @@ replica_lag
 credit requester 70
 operate debit "$dir/requester.key.pub" 8 --json >/dev/null || fail "the debit was refused"
 
-# What the public log has signed is in ledger.db.
+# Wait until the transparency log has signed all entries, which means that they are in ledger.db
+# too.
 places=$(server_ask "$postgres_port" 'SELECT count(*) FROM gradmill_entry WHERE kind = 64')
 is_published() { [ "$(sed -n 2p "$dir/one-log/public/checkpoint")" -ge "$places" ]; }
 until_true is_published
@@ -36,7 +38,7 @@ log_holds "one-log/fork-$((places - 2))"
 finish TERM one
 say "ok: the lost credit and debit are back"
 
-# As if it had died before it moved the old files aside.
+# Restore the forked log, as if the broker had crashed before it archived the old files.
 rm -r "$dir/one-log"
 mv "$dir/forked-log" "$dir/one-log"
 both_agree requester 165

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Workers at the other end of a long and bad line: 100 ms each way, and two packets in a hundred are lost.
-# One gets another address; then nothing passes until every worker has given up its connection and failed to
-# make a new one, and the broker is started anew. Each comes back to work, nobody loses trust, and the weights
-# are those of the job alone. The hosts are network namespaces.
+# Tests workers on a bad network link, with 100 ms of delay each way and 2 % packet loss. One worker
+# changes its address. Then the link is cut until every worker has dropped its connection and failed
+# to reconnect, and the broker is restarted. Every worker must resume without losing trust, and the
+# weights must match those of local training. The hosts are network namespaces.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -43,7 +43,8 @@ address_give() { # HOST NUMBER
     ip -n "$(host "$1")" link set lo up
 }
 
-# Bytes: all tokens of a worker's run share a file.
+# Prints the size of a worker's receipts in bytes. Counting files would not do, since a run appends
+# to one.
 receipts() { cat "$dir/$1"/receipts/* 2>/dev/null | wc -c; }
 
 works_since() { [ "$(receipts "$1")" -gt "$(cat "$dir/$1.before")" ]; }

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Jobs that their buyer feeds, with real workers: GRPO from a stored record, generation and scoring.
+# Uses real workers to test "fed" jobs, whose buyer supplies each step's data while they run: GRPO
+# from recorded rollouts, generation and scoring.
 # shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -28,14 +29,15 @@ refused() { # TEXT ARGUMENTS
     grep -q -e "$text" "$dir/refused.txt" || fail "$*: $(cat "$dir/refused.txt")"
 }
 
-# The stored broker has this job, with two of its three feeds.
+# This stored broker state already has the job, with the data of two of its three steps.
 tar -C "$dir" --no-same-owner -xJf "$stored/../store11-fed.txz"
 broker_start --segments auto --price 1000000
 refused 'needs --out' submit "$dir/job.json" --set objective.record=rollouts.jsonl --budget 100
 refused 'GRPO needs rewards' submit "$dir/job.json" --out "$dir/unrewarded" --budget 100
 worker_start house --no-segments # for the first weights
 
-# Without a device for it, the job says what it needs. It outlasts Ctrl-C, which says so.
+# While no device suits the job, its status says what it needs. Ctrl-C in `submit` leaves the job
+# running, and says so.
 start unfed submit "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/single" --budget 100 \
     --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
 until_true grep -q 'runs for as long as it is fed' "$dir/unfed.log"
@@ -60,7 +62,8 @@ ask verify "$job" --job "$dir/job.json" >/dev/null 2>&1 || fail "verify --job en
 refused 'belongs to another run' submit "$dir/job.json" --set objective.record=rollouts.jsonl \
     --set train.seed=9 --out "$dir/single" --budget 100
 
-# The answers of a job are those of `generate`, and its scores are their log-probabilities.
+# A generation job must give the same answers as `gradmill generate`, and a scoring job their
+# log-probabilities.
 "$gradmill" train "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/model" >/dev/null 2>&1 || fail "no model"
 "$gradmill" generate "$dir/model" --prompts "$dir/prompts.jsonl" --answers 3 --tokens 5 --seed 4 \
     >"$dir/local.jsonl" 2>/dev/null || fail "no local answers"
@@ -92,7 +95,8 @@ grpo twins --set verify.replicate=1
 [ "$(job_number single_steps)" = 0 ] || fail "a step had no twin"
 worker_leave a b
 
-# One token of each step is false. The buyer's record would show it, but a generation job has none.
+# This worker falsifies one sampled token in each step. Recorded rollouts would expose that, but a
+# generation job has none, so a second worker must.
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || grep -q ': ran ' "$dir/forger.log"; }
 worker_start forger --lie token

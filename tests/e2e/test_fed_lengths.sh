@@ -1,5 +1,7 @@
 #!/bin/sh
-# Fed jobs of version 3 have the hash of a local run, cost what their answers need, and are checked as well as before.
+# Tests GRPO and generation jobs of version 3, whose buyer feeds in each step's data. They must give
+# the same hash as a local run, cost only what the lengths of their answers need, and be verified as
+# strictly as earlier versions.
 # shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -25,7 +27,7 @@ cat >"$dir/generate.json" <<END
  "objective": {"name": "generate", "answers": 4, "tokens": 200}, "train": {"batch": 12}}
 END
 
-# Nobody replays a trusted worker, so these costs do not depend on a draw.
+# A trusted worker's results are never recomputed, so these costs do not depend on chance.
 broker_start --segments auto --price 1000000
 operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits"
 worker_start house
@@ -43,7 +45,8 @@ holds "$low > 0 && $low <= $long && $long < $high" || fail "$long is not within 
 [ "$high" = "$(quote --set version=2 | text_field cost)" ] || fail "the ceiling is not the price of version 2"
 say "ok: $short and $long credits, with a quote of $low to $high"
 
-# Batches of one held-out prompt cost less than a step, and a job that stops early has few steps.
+# Prints the quote's lowest cost. It must reflect that evaluating one held-out prompt costs less
+# than a step, and that early stopping may leave few steps.
 grpo_low() {
     ask submit "$dir/job.json" --set objective.record=rollouts.jsonl --dry-run --json "$@" >"$dir/quote.json" 2>/dev/null
     text_field cost_low <"$dir/quote.json"
@@ -56,7 +59,7 @@ holds "$(grpo_low "$@" --set train.steps=300 --set train.early_stopping=1) < 1.5
 grep -q 'With early stopping' "$dir/quote.json" || fail "the quote does not mention early stopping"
 worker_leave house
 
-# Both keys are new, so every step is audited.
+# Both workers have new keys without a reputation, so every step is audited.
 worker_start house --no-segments
 worker_start a
 worker_start b
@@ -65,7 +68,7 @@ same_params "GRPO under two keys"
 [ "$(job_number single_steps)" = 0 ] || fail "a step had no twin"
 worker_leave a b
 
-# The false token takes the place of an end token, so the answer is cut short.
+# The cheating worker's false token replaces an end token, so the answer is cut short.
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || grep -q ': ran ' "$dir/forger.log"; }
 worker_start forger --lie token

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A stored GRPO job with length classes goes on, and costs what it would have without the interruption.
+# A broker resumes a GRPO job with length classes from a stored database. The job must cost the same
+# as it would without the interruption.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -26,6 +27,6 @@ same_params "the stored job"
 ask verify "$job" >/dev/null 2>&1 || fail "verify ended with $?"
 cost=$(job_text cost)
 
-# Each segment's pay is rounded.
+# Compare with a fresh job's cost, with a tolerance because each segment's pay is rounded.
 feed fresh
 awk "BEGIN { exit !($cost > 0 && ($cost - $(job_text cost)) ^ 2 < 1e-12) }" || fail "it cost $cost, and a new one $(job_text cost)"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A stored GRPO job that its buyer has stopped early ends at that step, without the buyer.
+# A broker loads a stored GRPO job that its buyer had stopped early. The job must end at that step,
+# although the buyer is no longer connected.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

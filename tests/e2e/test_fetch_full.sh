@@ -1,6 +1,7 @@
 #!/bin/sh
-# `fetch` outlasts a full disk wherever it runs out, and then writes every file whole. One fetch runs for each number of
-# free pages or free inodes, on a small disk of its own, which needs root.
+# `gradmill fetch` must survive a disk that fills up at any point, and then write every file
+# completely. One fetch runs for each number of free pages or inodes, each on a small tmpfs, which
+# needs root.
 if [ "${2:-}" != inside ]; then
     unshare --mount true 2>/dev/null || exit 77
     exec unshare --mount sh "$0" "$1" inside
@@ -26,10 +27,12 @@ page_kib=$(($(getconf PAGESIZE) / 1024))
 
 has_met_the_limit() { ! runs "$1" || grep -q retrying "$1.log"; }
 
-# Names and sizes are compared, since some files hold the time. The page also holds figures of the moment.
+# Lists names and sizes, not contents, since some files contain timestamps. The size of job.html is
+# left out, since it shows live statistics.
 listing() { (cd "$1" && find . -type f -printf '%p %s\n' | sed 's/tfevents[^ ]*//; s/job.html [1-9].*/job.html/' | sort); }
 
-# outlasts NAME STRIDE JOB [OPTIONS]
+# outlasts NAME STRIDE JOB [OPTIONS]: fetches the job onto disks whose limits are STRIDE pages or
+# inodes apart, enlarges each once it is full, and checks the files.
 outlasts() {
     kind=$1 stride=$2
     shift 2

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A worker's equal devices compute one segment, and give the weights of one device: four of the stand-in for a CUDA
-# driver, or without it two of PoCL. A lie on the second device is proven, and a device that fails costs one step.
+# A worker's identical GPUs share one segment of steps, and must give the same weights as a single
+# device. The test uses four devices of the fake CUDA driver, or else two of PoCL. Cheating on the
+# second device is proven, and a device that fails costs only one step.
 #
 #   test_groups.sh GRADMILL [FAKE-DRIVER]
 # shellcheck source=tests/e2e/market.sh
@@ -34,7 +35,7 @@ group_start() { # NAME OPTIONS...
 
 logged() { grep -q -e "$2" "$dir/$1.log"; }
 
-# An adapter, so that the devices share a base.
+# Use a LoRA job, so that the devices share a base model.
 job_write base 1 1 0
 train_alone base
 job_write job 7 8 0
@@ -43,7 +44,8 @@ train_alone job
 broker_start --segments always --segment-time 1m
 worker_start house --no-segments
 
-# A new key's first segment has four steps. In the next one, the other devices are lost.
+# A new worker's first segment has four steps. In its second, fault injection makes all devices but
+# the first fail.
 group_start honest --lie card,after=1
 ask submit "$dir/job.json" --dry-run --set train.shards=1 | grep -q "1 of a worker's $count equal devices; \"shards\": $count" ||
     fail "the quote does not say how to use the group"
@@ -55,7 +57,8 @@ logged honest "the segment runs on $count devices" || fail "no segment ran on al
 until_true logged honest 'the device is there again'
 worker_leave honest
 
-# A second job takes a device out of a running group, and its replicas share the rest. A pause stops them all.
+# A second job, with DiLoCo, takes a device out of a running group of devices, and its replicas
+# share the others. Pausing the worker stops them all.
 diloco_write rounds 8 2 4
 sed -i 's/"shards": 2/"shards": 4/' "$dir/rounds.json"
 train_alone rounds
@@ -75,7 +78,7 @@ rm -rf "$dir/fetched"
 same_params "a group that gave devices back"
 ! logged busy 'leaves the segment\|wrong result' || fail "a device that was needed elsewhere counts as failed"
 
-# The devices also share the sampling of a fed job, whose answers must be those of its record.
+# The devices also share the sampling of a GRPO job, whose answers must match the recorded rollouts.
 cp -r "$(dirname "$0")/../stored/rollouts1" "$dir/fed"
 sed -i 's/"batch": 64,/& "shards": 4,/; s/"tokens": 3/&, "record": "rollouts.jsonl"/' "$dir/fed/job.json"
 mkdir "$dir/alone-fed"
@@ -91,7 +94,8 @@ until_true fed_on_all
 ! logged busy 'leaves the segment' || fail "a device has failed to sample"
 worker_leave busy
 
-# Every step is saved, so each is a segment and is audited. An audit draws the second shard by chance.
+# Saving after every step makes each step a separately audited segment. Sooner or later an audit
+# picks the second shard, which is forged.
 job_write forged 100 "$count" 0 "$count"
 sed -i 's/"seed": 3,/& "save_every": 1,/' "$dir/forged.json"
 train_alone forged

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A whole job through nginx, with the settings of docs/reference/network.md: directly, through an HTTP proxy, and
-# across a restart of nginx. A connection that fails says what answered.
+# Runs a whole job through nginx, set up as in docs/reference/network.md: directly, through an HTTP
+# proxy, and across a restart of nginx. When a connection fails, the error must say what kind of
+# server answered.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 PATH=$PATH:/usr/sbin
@@ -52,7 +53,7 @@ echo $! >"$dir/proxy.pid"
 nginx_start
 broker_start --one-port --closed
 
-# Each of them keeps trying, so they all run at once.
+# A client with a bad address keeps retrying, so all these failure cases run in parallel.
 cases=0
 fails_with() { # ADDRESS TEXT
     cases=$((cases + 1))

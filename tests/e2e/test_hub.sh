@@ -1,6 +1,7 @@
 #!/bin/sh
-# A broker and its workers fetch a published base from their own Hub (tests/cli/hub_server.py), and otherwise
-# from the buyer. The weights are those of the job alone.
+# A broker and its workers fetch a published base model from their own Hugging Face Hub (the fake in
+# tests/cli/hub_server.py), and fall back on the buyer's upload. The weights must match those of
+# local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -39,7 +40,8 @@ run gated/two '' 'uploads the base gated/two .*gated or private'
 is_whole $came
 is_whole $went
 
-# The blobs of base2 are in the store now. A public name must not open them to a key that claims to have them.
+# The broker now has the blobs of the private base2. Another buyer must not get to use them by
+# claiming that they belong to a public model.
 rm "$dir/requester.key.pub"
 mv "$dir/first.key" "$dir/requester.key"
 publish good/decoy base2 base1
@@ -49,7 +51,7 @@ publish liar/three base3
 run liar/three '' 'uploads the base liar/three .* says: the download does not match its hash'
 is_whole $came
 
-# Only the worker's Hub has other bytes.
+# Here only the worker's Hub serves the wrong weights, so the worker falls back on the broker.
 publish good/six base6
 cp "$dir/base1/model.safetensors" "$dir/buyers/good/six"
 house_start --hub "$buyers_hub"
@@ -70,7 +72,7 @@ run good/five '' 'the broker has good/five from the Hub'
 grep -q 'the disk or --disk does not leave' "$dir/house.log" || fail "the worker does not name its disk"
 [ "$(downloads)" -eq $((asked + 1)) ] || fail "a worker without room has downloaded"
 
-# A slow download shows in top, and does not keep a worker that is told to end.
+# A slow download shows in `gradmill top`, and does not delay a worker that is told to exit.
 publish good/seven base7
 house_start --hub "$hub" --max-download 256kbit
 sed -i 's,good/five,good/seven,' "$dir/lora.json"
@@ -86,7 +88,7 @@ job_wait
 resumed() { grep '^store GET' "$dir/owners/log" | tail -n 1 | grep -q 'bytes=[1-9]'; }
 resumed || fail "the worker began its download anew: $(tail -n 1 "$dir/owners/log")"
 
-# A buyer who corrects a job does not wait for the base of the first one.
+# A buyer who resubmits a corrected job need not wait for the first job's base model to download.
 finish TERM house
 finish TERM broker
 HF_HOME=$dir/empty broker_start --http 127.0.0.1:0 --hub "$hub" --max-download 256kbit
@@ -101,7 +103,7 @@ fetches_twice() { [ "$(grep -c 'fetches good/eight' "$dir/broker.log")" -eq 2 ];
 until_true fetches_twice
 [ "$(grep -c 'waits for the broker' "$dir/right.log")" -le 1 ] || fail "it was told again and again to wait"
 
-# Neither another download nor a restart costs what the first has brought.
+# Neither another download nor a restart of the broker may discard the partial download.
 finish KILL right
 finish KILL broker
 HF_HOME=$dir/empty broker_start --http 127.0.0.1:0 --hub "$hub"

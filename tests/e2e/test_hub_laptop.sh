@@ -1,6 +1,7 @@
 #!/bin/sh
-# Buyer, broker and trusted worker share a machine and its cache of models. The base is downloaded there once and stored
-# once beside the cache, a host can pull it before there is a job, and the cache gives a stranger nothing private.
+# Buyer, broker and trusted worker share one machine and its Hugging Face cache. The base model must
+# be downloaded only once and stored only once outside the cache, a host can pull it before there is
+# a job, and the cache must not leak private models to other buyers.
 # shellcheck disable=SC1091,SC2154 # what market.sh and hub.sh set
 . "$(dirname "$0")/market.sh"
 market_open "$(realpath "$1")"
@@ -23,7 +24,8 @@ offer() { mkdir -p "owners/$1" && cp "$2/config.json" "$2/model.safetensors" "ow
 pool_start() { # OPTIONS
     [ ! -f up.pid ] || finish TERM up
     rm -rf pool config up.log
-    # An audit leaves evidence of a random size among the blobs, which can be half of so small a base.
+    # Audits are off, because their evidence is stored among the blobs and can be half the size of
+    # this tiny base model, which would upset the count of copies.
     start up up --dir pool --listen "tcp://127.0.0.1:$port" --segments always --audit-samples 0 "$@"
     until_true grep -q verify.replicate up.log
 }
@@ -60,7 +62,8 @@ grep -q 'the broker has good/one from the Hub' submit.log || fail "a broker with
 holds 0 pool/hub
 holds 1 home
 
-# A file of the cache counts only if it has the Hub's hash, whatever its name is and whatever the job says.
+# A cached file is used only if it has the hash that the Hub reports, whatever its name is and
+# whatever the job says.
 cached=$(realpath home/hub/models--good--one/snapshots/*/model.safetensors)
 cp private/model.safetensors "$cached"
 pool_start --hub "$hub"
@@ -68,7 +71,7 @@ submit "uploads the base good/one .*has other bytes than the job's"
 downloaded 3 "a changed cache"
 cmp private/model.safetensors "$cached" || fail "the broker has changed the cache"
 
-# The cache does not stand in for the Hub's permission.
+# Having a gated model in the cache must not bypass the Hub's access control.
 offer gated/two base
 mv home/hub/models--good--one home/hub/models--gated--two
 cp base/model.safetensors home/hub/models--gated--two/snapshots/*/model.safetensors

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The buyer's Hub is away during `submit`. Workers still fetch a base from theirs if it is known to be public, and
-# are never told the name of one that may be private.
+# The buyer's Hugging Face Hub is down during `submit`. Workers still fetch the base model from
+# their own Hub if it is known to be public, and are never told the name of one that may be private.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

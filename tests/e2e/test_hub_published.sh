@@ -1,5 +1,6 @@
 #!/bin/sh
-# SmolLM2 by name, in bf16 and NF4: under 1 % of the base's bytes pass between buyer, broker and worker.
+# Runs jobs that name the published SmolLM2 as their base, in bf16 and NF4. Less than 1 % of the
+# model's bytes may pass between buyer, broker and worker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 hub=${HF_ENDPOINT:-https://huggingface.co} model=HuggingFaceTB/SmolLM2-135M

@@ -1,5 +1,6 @@
 #!/bin/sh
-# No base travels in vain: not before a refusal, not with a saved state, and not to a new worker while one that has it is idle.
+# Checks that a base model is never transferred needlessly: not for a job that is then refused, not
+# with a saved job, and not to a new worker while one that has it is idle.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -19,7 +20,7 @@ refused() { # SAID [OPTIONS]
     [ "$(moved in)" -eq 0 ] || fail "$(moved in) bytes were uploaded before: $said"
     [ "$(wc -l <"$dir/owners/log")" -eq "$asked" ] || fail "the Hub was asked before: $said"
 }
-# The tokenizer is as large as the weights, and has what a JSON string must escape.
+# Writes a tokenizer that is as large as the weights, and contains characters that JSON must escape.
 tokenizer_write() { # FOLDER WORD
     awk -v word="$2" 'BEGIN { printf "{\"words\": ["
         for (i = 0; i < 150000; i++) printf "\"%s\\\"é/%d\",\n", word, i
@@ -72,7 +73,7 @@ job_write roomy 2 1 0
 sed -i 's/"n_embd": [0-9]*, "n_layer": [0-9]*/"n_embd": 64, "n_layer": 1/' "$dir/config.json"
 ask submit "$dir/roomy.json" 2>&1 | grep -q 'training states need' || fail "no warning that the states do not fit"
 
-# A capped worker declines each of two jobs once, and the operator sees why.
+# A worker with a traffic cap declines each of two jobs once, and the operator sees why.
 segments=always
 broker_anew
 house_start --no-segments
@@ -85,7 +86,7 @@ finish TERM capped
 finish TERM house
 segments=never
 
-# Only the buyer can tell whether the base is public.
+# This broker has no Hub, so only the buyer can tell whether the base model is public.
 broker_anew
 house_start --hub "$hub"
 publish gated/two base2
@@ -100,7 +101,7 @@ job_submit lora
 job_wait
 grep -q 'fetches good/one' "$dir/house.log" || fail "a worker does not use its Hub behind a broker without one"
 
-# At 80 Mbit/s this base takes longer than the whole job.
+# At 80 Mbit/s, downloading this base model takes longer than the whole job.
 job_write first 1 1 0
 sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 512, "n_layer": 12/' "$dir/config.json"
 "$gradmill" train "$dir/first.json" --out "$dir/large" --half --threads 1 --json >/dev/null || fail "no large base"

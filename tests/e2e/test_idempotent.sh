@@ -1,5 +1,6 @@
 #!/bin/sh
-# Commands with the same --id book once, also after a restore.
+# A ledger command that is repeated with the same --id is booked only once, even after the broker is
+# restored from a backup.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# An answer is lost while another partition can be reached: the command says that its outcome is unknown,
-# and neither its retries nor a repetition with its id book again.
+# The broker's reply to a ledger command is lost, while a broker of another partition is reachable.
+# The command must say that its outcome is unknown, and neither its retries nor a repetition with
+# the same id may book it again.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh
@@ -17,7 +18,7 @@ port_next() {
     done
 }
 
-# Nobody announces the first partition, so that a client of the relay cannot go around it.
+# No broker announces the first partition's address, so that a client cannot bypass the relay.
 partition_start() { # NAME ADDRESS
     start "$1" broker --listen "$2" --others "$two" --key "$dir/broker.key" --price 1 --json \
         --house "$dir/house.key.pub" --store "$postgres_url" --desks 2 --dir "$dir/broker" --log "$dir/$1-log"
@@ -35,7 +36,7 @@ partition_start one "$one"
 partition_start two "$two"
 port_next
 
-# Succeeds once the credit is booked.
+# This script succeeds once the credit is booked, which makes the relay drop the reply.
 cat >"$dir/booked.sh" <<END
 "$gradmill" account "$dir/requester.key.pub" --broker "$one,$two" --broker-key "$dir/broker.key.pub" \
     --key "$dir/broker.key" | grep -q invoice
@@ -65,7 +66,8 @@ done
 has 240
 say "ok: an id books once, whichever partition answers first"
 
-# bond goes to the partition that it is sent to. The first one is refused there, after it has claimed its id.
+# `bond` (staking) runs at the partition that receives it. The first attempt is refused after it has
+# claimed its id there, so the other partition must refuse that id.
 address=$one,$two
 ask bond 1 --id stake 2>"$dir/told.txt" && fail "a key without earnings put up a stake"
 grep -q 'has earned' "$dir/told.txt" || fail "it says: $(cat "$dir/told.txt")"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# An adapter in int8 ends in one hash alone and through a broker: in shards beside a liar, in segments with twins, and
-# with packing, DPO and DiLoCo. It is paid less than in f32, and refused where nothing is frozen.
+# A LoRA job in int8 must give the same weights locally and through a broker: in shards beside a
+# cheating worker, in segments that a second worker repeats, and with packing, DPO and DiLoCo. It
+# costs less than in f32, and int8 is refused if no weights are frozen.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# `join` and the config file, jobs by name and by the start of their id, and `cancel --all`.
+# Tests `gradmill join` and its config file, selecting jobs by name or id prefix, and `cancel
+# --all`.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 market_open "$(realpath "$1")"
@@ -27,7 +28,8 @@ expect() { # CODE PATTERN USER VERB...
 
 running() { as "$1" status --json | grep -c '"state":"running"'; }
 
-# A line that fails changes nothing, and one that is pasted from a mail works.
+# A `join` that fails must leave the config unchanged. An invitation that is pasted from an e-mail,
+# with curly quotes, must work.
 expect 2 'gradmill join first' vision status
 expect 7 . vision join "broker $(key_hex house) at $address"
 [ ! -e home/vision/gradmill/config.json ] || fail "a wrong broker was remembered"
@@ -44,7 +46,7 @@ for _ in 1 2 3; do as vision submit sweep.json >/dev/null 2>&1 || fail "vision c
 single=$(as vision submit single.json --json | text_field job)
 other=$(cd / && as speech submit "$dir/sweep.json" --json | text_field job)
 
-# An option beats the environment, which beats the file.
+# An option overrides the environment, which overrides the config file.
 expect 0 "$other" vision status --key requester.key
 (
     export GRADMILL_KEY=requester.key
@@ -78,7 +80,7 @@ expect 0 "\"job\":\"$again\"" vision cancel sweep --json
 expect 0 "$single" vision cancel --all
 [ "$(running operator)" -eq 1 ] || fail "cancel --all did not leave just the other buyer's job"
 
-# A damaged file is named, and does not matter to a command that gives everything.
+# A damaged config file is named in the error, but is ignored if options give all settings.
 echo '{"broker": 7}' >home/speech/gradmill/config.json
 expect 3 'config.json: broker: expected a string' speech status
 expect 0 "$other" speech status --broker "$address" --broker-key broker.key.pub --key requester.key

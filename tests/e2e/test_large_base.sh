@@ -1,7 +1,9 @@
 #!/bin/sh
-# Peak memory does not grow with the base in `submit` and in the broker, and grows by one copy of it
-# in `train` and in a worker: test_large_base.sh GRADMILL RANDOM_BASE [WIDTH]
-# The base is mostly one embedding table of 65,536 rows. A WIDTH of 8192 makes it 1 GB.
+# Checks that peak memory does not grow with the base model's size in `submit` and in the broker,
+# and grows by only one copy of it in `train` and in a worker. The model is mostly one embedding
+# table of 65,536 rows, and a WIDTH of 8192 makes it 1 GB.
+#
+#   test_large_base.sh GRADMILL RANDOM_BASE [WIDTH]
 # shellcheck disable=SC1091,SC2154,SC2034 # what market.sh sets and reads
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

@@ -1,15 +1,16 @@
 #!/bin/sh
-# A worker that may work only while nobody types: a key stops it in the midst of a task, which it keeps
-# and goes on with. On terminals of its own, so that nobody else's keys count.
+# Tests a worker that may run only while nobody types. A keystroke suspends it in the middle of a
+# task, which it keeps and later resumes. The test has a private set of terminals, so that real
+# keystrokes do not count.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 terminals_own "$0" "$@"
 
 said() { grep -q "$2" "$dir/$1.log"; }
 stopped() { [ "$(grep -c 'somebody is at' "$dir/a.log")" -ge "$1" ]; }
-# The key is pressed again and again, however long the worker takes to start.
+# Every poll types a key, so it does not matter how long the worker takes to start.
 noticed() { echo key >&9 && stopped 1; }
-# No thread of the process runs or waits for a CPU.
+# Succeeds if no thread of the process is running or runnable.
 asleep() { ! cat "/proc/$(pid_of "$1")"/task/*/stat 2>/dev/null | grep -q ') R '; }
 resumed() { [ "$(grep -c 'works again' "$dir/a.log")" -ge "$1" ]; }
 
@@ -29,7 +30,8 @@ worker_start house
 until_true holds_lease a
 echo key >&9
 until_true stopped 2
-# It falls asleep in the middle of its task: before the idle time has passed, and before the result.
+# The worker must go to sleep in the middle of its task, before the idle time has passed and before
+# it has a result.
 tokens_count a attestation
 before=$kept
 until_true asleep a

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A model of many layers: its tasks name more tensors than a message of the first release holds.
+# Trains a model with so many layers that its tasks name more tensors than fit into a message of the
+# first release's protocol.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 market_open "$1"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# The operator sees the state of each machine of a shared key, and a buyer why its job stands still.
+# When several machines share one key, the operator sees the state of each, and a buyer sees why a
+# job makes no progress.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

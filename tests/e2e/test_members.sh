@@ -1,11 +1,11 @@
 #!/bin/sh
-# A closed broker with real processes: an invitation, a restricted job, a removal, and a restore from
-# a backup that is older than the removal.
+# Tests a members-only broker with real processes: an invitation, a job restricted to certain
+# workers, a member's removal, and a restore from a backup that predates the removal.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-# refused CODE WORDS COMMAND...
+# refused CODE WORDS COMMAND...: the command must exit with CODE and print WORDS.
 refused() {
     expected=$1 words=$2 got=0
     shift 2
@@ -50,7 +50,8 @@ finish TERM house
 ask fetch "$job" --state --out "$dir/moved" >/dev/null || fail "no state"
 refused 2 'workers any' ask submit --state "$dir/moved"
 
-# The ledger's replica outlives the folder, and --closed is forgotten.
+# Restore the old backup but keep the ledger's copy in log/, and omit --closed. The member must stay
+# removed, and the broker closed.
 finish KILL broker
 mv "$dir/broker/log" "$dir/log"
 rm -r "$dir/broker"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A paid job whose blobs are missing at a start is paused, goes on when they come back in any way, and
-# ends with the weights of `train`. A finished job loses nothing either.
+# If a paid job's blobs are missing when the broker starts, the job is paused. It continues however
+# they come back, and gives the weights of `gradmill train`. A finished job loses nothing either.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -10,7 +10,7 @@ is_missing() { job_text text | grep -q 'the broker is missing'; }
 is_whole() { "$gradmill" broker check "$dir/broker" >"$dir/check.txt" 2>&1; }
 is_back() { job_text text | grep -qv 'the broker is missing'; }
 
-# The broker dies at work, and its blobs are moved to $dir/away.
+# Kills the broker in the middle of the job, and moves its blobs to $dir/away.
 blobs_lose() {
     until_true job_at $(($(job_number step) + 3))
     finish KILL broker
@@ -58,11 +58,12 @@ worker_start a
 operate credit "$dir/requester.key.pub" 100 >/dev/null || fail "no credits came in"
 job=$(ask submit "$dir/lost.json" --budget 40 --id first --json 2>/dev/null | text_field job)
 
-# A copy is under way at the start: every other file is there, and the rest is cut short.
+# The broker starts while the blobs are being copied back: half are complete, and the rest
+# truncated.
 blobs_lose
 is_whole && fail "check calls it whole"
 half_copy 0
-# Most files are only waiting to be swept, so the job may need none of the first half.
+# Most blobs only await garbage collection, so the job may need none of the truncated half.
 ! is_whole || half_copy 1
 paused_start
 finish TERM broker
@@ -71,14 +72,15 @@ paused_start
 cp "$dir"/away/* "$blobs"
 goes_on "a copy"
 
-# Another folder takes the path, as it does with a mount.
+# The blobs come back because another folder replaces the empty one, as with a mount.
 blobs_lose
 cp -a "$dir/away" "$dir/earlier"
 paused_start
 mv -T "$dir/away" "$blobs"
 goes_on "a mount"
 
-# All is lost for good, with and without the id.
+# The blobs are lost for good, and the buyer submits the job again, first without its --id and then
+# with it.
 blobs_lose
 paused_start
 submit_again
@@ -93,7 +95,8 @@ same_params "a job whose blobs were missing four times"
 sum=$(add "$(account_of requester free)" "$(account_of a free)" "$(account_of a held)" "$(account_of "" free)")
 [ "$sum" = 100.000000000 ] || fail "there are $sum credits of 100"
 
-# Without the finished job's recipe any blob may be one that it names, so none is swept away.
+# While a finished job's recipe is missing, it might refer to any blob, so none is
+# garbage-collected.
 finish TERM broker
 rm -r "$dir/fetched" "$dir/away"
 mkdir "$dir/away"

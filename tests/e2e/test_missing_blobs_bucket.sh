@@ -1,5 +1,6 @@
 #!/bin/sh
-# A broker starts with an empty folder and an empty bucket. Its job goes on once the bucket is filled.
+# A broker starts with no blobs in its folder or its S3 bucket. Its job must continue once the
+# bucket is filled.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -21,7 +22,8 @@ rm -r "$dir/broker/blobs"
 broker_start --blobs "$bucket_url"
 job_text text | grep -q 'paused: the broker is missing' || fail "not paused: $(job_text text)"
 
-# A broker on the intact copy mirrors its blobs to the bucket as it starts.
+# Fill the bucket by starting a broker on the intact copy of the folder, since it uploads its blobs
+# at start-up.
 start saved broker --listen tcp://127.0.0.1:0 --dir "$dir/saved" --key "$dir/broker.key" \
     --house "$dir/house.key.pub" --blobs "$bucket_url" --json
 until_true grep -q '"event":"ready"' "$dir/saved.log"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A job leaves a broker in the middle, and another one, which knows neither the first nor its workers,
-# ends it in the weights of the job alone and shows all of its losses.
+# A half-finished job moves to another broker, which knows neither the first broker nor its workers.
+# It must give the weights of local training there, and show the losses of all its steps.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -34,7 +34,7 @@ for name in a house broker; do
     finish TERM $name
 done
 
-# Another broker, with other workers and a key of its own.
+# Start an unrelated broker, with a new key and other workers.
 rm -rf "$dir/broker" "$dir/house" "$dir/a" "$dir"/broker.key* "$dir"/a.key*
 key_make broker
 # shellcheck disable=SC2119 # without options

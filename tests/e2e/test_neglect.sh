@@ -1,6 +1,7 @@
 #!/bin/sh
-# What happens to machines that nobody watches: a deleted cache, a cloned key, a lost broker. The job ends with
-# the weights of the job alone, and the owner and the operator can see what is wrong.
+# Tests what can happen to unattended machines: a deleted cache, a cloned key and a lost broker. The
+# job must give the weights of local training, and the machine's owner and the operator must see
+# what is wrong.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

@@ -1,7 +1,8 @@
 #!/bin/sh
-# An owner's night on two cards: the installation, idleness, a game, a hot card, a failing card, a sleep and an upgrade.
-# The job ends with the weights of `train`, and top agrees with the ledger. The X server is real; the cards, their
-# sensors, logind and systemctl are stand-ins.
+# Simulates a night on a gaming PC that lends two GPUs: installation, idle time, a game, a hot GPU,
+# a failing GPU, suspend and an upgrade. The job must give the weights of `train`, and the earnings
+# in `top` must match the ledger. The X server is real, while the GPUs, their sensors, logind and
+# systemctl are fakes.
 #
 #   test_night.sh GRADMILL FAKE-DRIVER FAKE-NVML
 # shellcheck source=tests/e2e/market.sh
@@ -22,13 +23,13 @@ if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
     exit 77
 fi
 
-# The stand-ins count the cards in the other order than the worker's slots.
+# The fake driver and sensors number the GPUs in the reverse order of the worker's slots.
 card_has() { echo "$2" >"$dir/new" && mv "$dir/new" "$dir/$((1 - $1))"; } # SLOT SENSORS
 is_open() { [ -e "$dir/context.$((1 - $1)).$(pid_of service)" ]; }
 is_closed() { ! is_open "$1"; }
 card_is() { until_true holds pc "slots[$1]['condition'] == '$2'"; }
 top_says() { COLUMNS=400 "$gradmill" top 2>/dev/null | grep -q -e "$1"; }
-# Waits for a step of this card, and then for pay.
+# Waits until the GPU in this slot has computed a step, and then until the machine is paid.
 earns_with() { # SLOT
     until_true holds pc "len(slots) == 2 and slots[$1]['segment_steps'] > 0"
     paid=$(value pc 'machine["paid"]')
@@ -42,7 +43,8 @@ ledger_agrees() {
             D(machine['pay']) == D(earnings['total']) == D('$(sed -n 1p "$dir/ledger.json" | text_field earned)')"
 }
 
-# A stand-in card needs an hour for these jobs, so each card has one all night. A CPU finishes them in the morning.
+# A fake GPU would need an hour for one of these jobs, so both GPUs stay busy throughout the test. A
+# CPU finishes the jobs at the end.
 job_write job 4000 1 0 1
 sed 's/"name": "job"/"name": "other"/; s/"seed": 3/"seed": 4/' "$dir/job.json" >"$dir/other.json"
 train_alone job

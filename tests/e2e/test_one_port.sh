@@ -1,11 +1,12 @@
 #!/bin/sh
-# A worker works through one forwarded port. While its connection for blobs does not get through, it
-# takes no lease and says why.
+# Checks that a worker needs only one forwarded port. While its second connection, for blobs, is
+# blocked, it takes no task and says why.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-# forward FROM TO: relays a port for as long as this script runs, but blobs only once $dir/open exists.
+# forward FROM TO: relays a TCP port while this script runs, but blocks connections for blobs until
+# $dir/open exists.
 forward() {
     python3 - "$1" "$2" "$dir/open" <<'END' >/dev/null 2>&1 &
 import os, socket, sys, threading

@@ -1,6 +1,7 @@
 #!/bin/sh
-# An operator's books: members' names for keys, pay summed up by day, a currency that outlasts a forgotten
-# option, and a public log beside a private status page.
+# Tests the operator's accounting: keys are shown by their members' names, pay is summed by day, the
+# currency survives a restart without its option, and the transparency log can be public while the
+# status page is private.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 market_open "$1"

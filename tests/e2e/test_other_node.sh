@@ -1,6 +1,7 @@
 #!/bin/sh
-# A worker's folder is on a shared file system, and the commands run on another node. There the socket is visible, but
-# nobody listens on it. A namespace gives the worker a host name of its own.
+# A worker's folder is on a shared file system, and the control commands run on another node, where
+# the worker's Unix socket is visible but nobody listens. A UTS namespace gives the worker a
+# different host name.
 unshare --uts true 2>/dev/null || exit 77
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
@@ -36,7 +37,8 @@ ln -s house "$dir/gradmill-worker"
 ! (cd "$dir" && "$gradmill" top --json) >"$dir/said.txt" 2>&1 || fail "top has reached a worker"
 grep -q 'another machine, node-7' "$dir/said.txt" || fail "without --dir, top says \"$(cat "$dir/said.txt")\""
 
-# A free lock is also what another node sees if the file system keeps locks on each node.
+# A killed worker's lock is free. With node-local locks a running worker looks the same from another
+# node, so the message there must allow for both.
 finish KILL house
 commands_say 'no worker runs in this folder' "$on_node"
 commands_say 'started on another machine, node-7, and either still runs or was killed'

@@ -1,5 +1,6 @@
 #!/bin/sh
-# `submit --out` outlasts a full disk at each of its files, and pays for one job. It needs root, for a small disk.
+# `submit --out` must survive a disk that fills up at any of its files, and pay for only one job.
+# The test needs root to mount a small tmpfs.
 if [ "${2:-}" != inside ]; then
     unshare --mount true 2>/dev/null || exit 77
     exec unshare --mount sh "$0" "$1" inside
@@ -38,7 +39,8 @@ for file in README.md log.jsonl loss.svg job.html; do
 done
 [ "$(ask status --json | wc -l)" -eq 1 ] || fail "the job was submitted twice"
 
-# A fed job writes while it runs. The disk fills after its submission, since no step can be made before.
+# A GRPO job's `submit` writes files while the job runs. No worker is there at first, so the disk
+# can be filled between the submission and the first step.
 finish TERM house
 finish TERM broker
 broker_start --segments always

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Under fast/1 nobody checks a gradient. A worker whose gradients are far from the others' is pointed out, to
-# the operator and to the job's owner, and to nobody's harm: no key is banned.
+# Under the profile fast/1, gradients cannot be verified. A worker whose gradients are far from the
+# others' is reported to the operator and to the job's owner, but is not banned.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

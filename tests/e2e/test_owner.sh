@@ -1,5 +1,6 @@
 #!/bin/sh
-# What an owner sees of his worker and tells it, while it has a part in a job that ends as it should.
+# Tests the commands with which an owner watches and controls a worker, while it works on a job that
+# must still end correctly.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 
@@ -15,14 +16,14 @@ job_write job 60 2 0
 train_alone job
 # shellcheck disable=SC2119 # none of the arguments
 broker_start
-# As somebody does who was sent the broker's line; it makes its key.
+# Start the worker as a user would who was sent the broker's join line. It generates its own key.
 start a worker --join "broker $(key_hex broker) at $address (blobs at port $((port + 1)))" --dir "$dir/a" --threads 1
 until_true own_says '"slots":\[{'
 job_submit job
 worker_start house
 until_true own_says '"accepted":[1-9]'
 
-# As wide as the terminal, and plain text through a pipe.
+# `top` fits the terminal's width, and prints plain text into a pipe.
 for columns in 80 120; do
     COLUMNS=$columns own top >"$dir/top.txt" || fail "top ended with $?"
     for part in '^worker  [0-9a-f]\{64\}$' '^state   working$' '^work    [0-9]* task' '^slot 0  cpu'; do
@@ -35,14 +36,14 @@ done
 own status --worker | grep -q '^state   working' || fail "status --worker says something else"
 [ "$(stat -c %a "$dir/a/control")" = 600 ] || fail "others may steer the worker"
 
-# Paused it computes nothing; what it had done before may still be judged.
+# A paused worker computes nothing, though verdicts on its earlier results may still arrive.
 own pause | grep -q '^state   waiting: paused by its owner' || fail "pause does not say so"
 own_says '"state":"waiting"' || fail "it was not paused"
 own resume | grep -q '^state   working' || fail "resume does not say so"
 own pause --for 1s >"$dir/pause.txt"
 until_true own_says '"state":"working"'
 
-# Signals do what they did.
+# SIGUSR1 suspends the worker, and SIGCONT resumes it.
 kill -USR1 "$(pid_of a)"
 until_true own_says '"state":"suspended"'
 kill -CONT "$(pid_of a)"
@@ -58,7 +59,7 @@ grep -q 'no worker runs in this folder' "$dir/gone.txt" || fail "$(cat "$dir/gon
 job_wait
 same_params "a job with a worker that was paused"
 
-# An outage shows in the middle of a segment, too.
+# `top` shows that the broker is unreachable, even in the middle of a segment of steps.
 finish TERM house
 finish TERM broker
 broker_start --segments always

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Packed rows end in the same hash alone and through a broker, beside a liar who is banned, and in segments.
+# A job that packs several samples into a row must give the same weights locally and through a
+# broker, both beside a cheating worker, which is banned, and in segments.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# The broker's and the worker's pages in a real browser, by keyboard and mouse (page.py).
+# Operates the broker's and the worker's status pages in a real browser, by keyboard and mouse
+# (page.py).
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 for program in chromium python3; do

@@ -1,5 +1,6 @@
 #!/bin/sh
-# The JSON behind the status page and the metrics (page_data.py), and that `offers` survives a restart.
+# Checks the status page's JSON and the metrics (page_data.py), and that the device list of
+# `gradmill offers` survives a restart of the broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 command -v python3 >/dev/null || { say "skipped: there is no python3"; exit 77; }
@@ -13,7 +14,8 @@ broker_start --http 127.0.0.1:0 --price 1
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
 worker_start house
 worker_start a
-# The speed of LoRA steps is not stored: the worker says it again.
+# Saves the device list without its LoRA speed, which the broker does not store since the worker
+# reports it again.
 offered() { ask offers --json | sed 's/"tokens_per_s":[^,]*,//g; s/,"activity":"[a-z]*"//' >"$dir/$1.offers" && [ -s "$dir/$1.offers" ]; }
 until_true offered before
 job=$(ask submit "$dir/first.json" --budget 1 --json | text_field job)
@@ -23,7 +25,7 @@ ask submit "$dir/waiting.json" >/dev/null 2>&1 || fail "the job without a budget
 python3 "$(dirname "$0")/page_data.py" "$(text_field page <"$dir/broker.log")" "$job" "$(key_hex a)" ||
     fail "the JSON or the metrics are wrong"
 
-# The first list that has the device again is the same as before.
+# After a restart, the device's offer must be the same as soon as it is listed again.
 until_true offered before
 finish TERM broker
 broker_start --price 1

@@ -1,6 +1,7 @@
 #!/bin/sh
-# While one of two partitions has no broker, each job is listed once, and no command pretends to be complete.
-# A buyer who has joined with one address still reaches the other broker.
+# While one of two partitions has no broker, each job is still listed only once, and no command
+# passes off a partial answer as complete. A buyer who has joined with one address still reaches the
+# other broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh

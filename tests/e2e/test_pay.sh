@@ -1,6 +1,7 @@
 #!/bin/sh
-# An owner sees whether a machine pays. Its own counts agree with the ledger, also with a shared key and after a
-# crash; it declines work that would lose money; and top names a device that yields or has no sensor.
+# Checks that an owner can see whether a machine is profitable. The worker's own counts match the
+# ledger, even with a shared key and after a crash. It declines work that would lose money, and
+# `top` names a device that yields to another program or has no power sensor.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/e2e/top.sh
@@ -16,7 +17,8 @@ job_run() {
     job=$(ask submit "$dir/$1.json" --budget 1 --json 2>>"$dir/submit.log" | text_field job)
     job_wait
 }
-# Each machine rounds down by itself, so their sum may lack a nano-credit.
+# Each machine rounds its pay down separately, so their sum may be one nano-credit short of the
+# ledger.
 ledger_agrees() {
     holds b 'machine["pending"] == machine["unknown"] == 0' && other_pay=$(value b 'machine["pay"]') &&
         other_paid=$(value b 'machine["paid"]') &&
@@ -36,7 +38,7 @@ operate credit "$dir/requester.key.pub" 50 >/dev/null || fail "no credits"
 worker_start house
 job_write job $((6 * pace)) 4 0
 
-# The machine may or may not let us read its processor's draw.
+# The CPU's power sensor may or may not be readable here, so the exact wattage is not checked.
 "$gradmill" price --join "$line" --threads 1 --power-price 0.25 --watts 200 --json >"$dir/price.json"
 python3 -c 'import json, sys
 p = json.load(sys.stdin)
@@ -66,7 +68,7 @@ if [ $segments = always ]; then
 fi
 say "ok: two machines of one key add up to its ledger"
 
-# A crash loses no pay, and a restart no energy.
+# The counters of pay must survive a crash, and those of energy a restart.
 paid=$(value a 'machine["paid"]') joules=$(value a 'energy["joules"]')
 finish TERM a
 lend a --power-price 0.25 --watts 200
@@ -78,7 +80,8 @@ until_true ledger_agrees
 say "ok: the counts outlast a restart and a crash"
 [ $segments = never ] || exit 0 # Below, no worker would be left to run a segment.
 
-# Nobody can check work under fast/1, so it is unpaid. Only the machine without --power-price takes it.
+# Work under the profile fast/1 cannot be verified, so it is unpaid. Only the machine without
+# --power-price takes it.
 finish TERM b
 lend b --slot 1
 sed 's,exact-f32/1,fast/1,' "$dir/job.json" >"$dir/fast.json"
@@ -89,7 +92,8 @@ done
 check a 'machine["unpaid"] == 0'
 until_true ledger_agrees
 
-# This sample of the stored format has a draw of 200 W and a paid rate of 1 kFLOP/s, which cannot pay.
+# This sample of tally.json records a power draw of 200 W for 1 kFLOP/s of paid work, which cannot
+# be profitable.
 finish TERM a
 finish TERM b
 mkdir "$dir/c"
@@ -104,7 +108,7 @@ job_run job
 finish TERM c
 say "ok: work that loses money is declined"
 
-# A program that the owner has named takes the only device.
+# The worker gives up its only device while a program named in --yield-to runs.
 game=game$$
 cp "$(command -v sleep)" "$dir/$game"
 lend a --yield-to "$game" --http "$page"
@@ -121,7 +125,8 @@ until_true holds a 'slots[0]["condition"] == ""'
 check a 'why == "paused by its owner"'
 finish TERM a
 
-# The owner wants the machine while the worker holds a lease, which it does while it asks the policy's program.
+# The owner suspends the worker while it holds a lease, which it must then return. The policy's
+# program sends the signal, since the worker holds the lease while that runs.
 printf '#!/bin/sh\nkill -USR1 %s\nsleep 4\necho 0\n' "\$(cat '$dir/a.pid')" >"$dir/decide"
 chmod +x "$dir/decide"
 echo "ask $dir/decide" >"$dir/policy"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Workers whose owners do not want a job, by a table or by a command, leave it to others, and say so.
+# If an owner's policy, a table of rules or an external command, rejects a job, the worker leaves
+# the job to others and says so.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The three commands of a pool: `up`, the worker's line that it prints, and `submit --out`. The first and the last are
-# interrupted and repeated, and neither replaces anything of the user's.
+# Tests the three commands of a private pool: `gradmill up`, the worker command that it prints, and
+# `submit --out`. The first and the last are interrupted and repeated, and neither may overwrite the
+# user's files.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 stored=$(realpath "$(dirname "$0")/../stored/pool1.txz")
@@ -33,7 +34,8 @@ refused 7 member submit job.json --key requester.key
 
 refused 7 member submit job.json --key requester.key --out job --set train.steps=5 # and leaves the folder free
 
-# The job cannot begin while its trusted worker is down, so Ctrl-C finds it running.
+# Suspend the pool's trusted worker, the second child of `up`. The job then cannot begin, so the
+# interruption is sure to find it unfinished.
 second_child() { read -r _ trusted <"/proc/$(pid_of up)/task/$(pid_of up)/children" || [ -n "$trusted" ]; }
 second_child || fail "up has no trusted worker"
 kill -STOP "$trusted"

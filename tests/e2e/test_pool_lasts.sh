@@ -1,5 +1,6 @@
 #!/bin/sh
-# A pool outlives its broker, tells who comes and goes, and is found again from any directory and by its service.
+# A pool started by `gradmill up` survives the death of its broker, reports workers that arrive and
+# leave, and is found again from any directory and by its systemd service.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 unit=$(realpath "$(dirname "$0")/../../packaging/gradmill-pool.service")
@@ -38,7 +39,7 @@ cd ..
 up_says "resumes yours in $dir/gradmill-broker" || fail "another directory has another pool"
 up_says "changes --address from tcp://laptop.internal:1 to $address" || fail "up hides what it changes"
 
-# The printed commands work as they stand.
+# The commands that `up` prints must work when pasted into a shell.
 XDG_CONFIG_HOME=$dir/buyer sh -ec "$(grep 'gradmill join' up.log)" || fail "the buyer cannot join"
 eval "$(grep 'gradmill worker' up.log | sed 's/--device all/--label desk/') >card.log 2>&1 &"
 echo $! >card.pid

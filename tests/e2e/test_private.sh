@@ -1,6 +1,7 @@
 #!/bin/sh
-# Three hospitals learn from one another's pictures, which stay where they are: a model gets better at
-# data that nobody trained on, the budgets are spent, and nothing is on the broker that a hospital has.
+# Tests federated learning on the images of three hospitals, which never leave their sites. The
+# model must improve on held-out data, the privacy budgets must be charged, and none of a hospital's
+# data may reach the broker.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh
@@ -12,7 +13,7 @@ sites="1 2 3"
 python3 "$example/make_pictures.py" "$dir" || fail "no pictures"
 cp "$example/config.json" "$dir/"
 
-# job_make NAME STEPS: about what the sites say they have.
+# job_make NAME STEPS: writes a job over the datasets that the three sites have announced.
 job_make() {
     sed "s/\"xrays\"/\"$1\"/; s/\"steps\": [0-9]*/\"steps\": $2/" "$example/job.json" >"$dir/$1.json"
     for site in $sites; do
@@ -41,14 +42,14 @@ printf 'take owner=%s profile=private/1\nleave\n' "$(key_hex requester)" >"$dir/
 for site in $sites; do
     worker_start "site$site" --policy "$dir/deals.txt"
 done
-# Who looks for data finds it.
+# `gradmill offers` lists the sites' datasets with their privacy budgets.
 offered() { ask offers --json | grep -F "$(text_field card <"$dir/site2.txt")" | grep -q 'epsilon 4 at delta 1e-05'; }
 until_true offered
 job_submit xrays
 job_wait
 ask status "$job" --json >"$dir/status.txt"
 text_field profile <"$dir/status.txt" | grep -qx private/1 || fail "the profile is not said"
-# Among two kinds of pictures who guesses loses 0.69.
+# With two classes, guessing gives a loss of ln 2 = 0.69, so the model must do better.
 loss=$(sed -n 's/.*"loss_validation":\([0-9.]*\).*/\1/p' "$dir/status.txt" | tail -n 1)
 awk "BEGIN { exit !($loss < 0.6) }" || fail "it did not learn: $loss"
 say "ok: learnt from three sites, loss $loss on other pictures"
@@ -58,13 +59,13 @@ for site in $sites; do
     [ "$(number_field steps <"$dir/shown.txt")" = 60 ] || fail "site $site: $(cat "$dir/shown.txt")"
 done
 [ "$(find "$dir/stranger/receipts" -name '*.cborseq' | wc -l)" = 0 ] || fail "a stranger was given a task"
-# What the sites keep is nowhere else.
+# None of the sites' private blobs may appear at the broker or at another worker.
 for file in "$dir"/site[123]/private/blobs/*; do
     ! find "$dir/broker" "$dir/house" "$dir/stranger" -name "${file##*/}" | grep -q . ||
         fail "the broker has ${file##*/}"
 done
 
-# A budget that does not suffice: the site says so, and nothing leaves.
+# If a site's privacy budget is too small for a job, the site says so and sends nothing.
 for site in $sites; do
     finish TERM "site$site"
 done
@@ -80,7 +81,7 @@ refused() { grep -q 'the privacy budget "people" is spent' "$dir/site1.log"; }
 until_true refused
 [ "$("$gradmill" data show --dir "$dir/site1" --json | number_field budget_steps)" = 60 ] || fail "it spent more"
 say "ok: nothing leaves when a budget is spent"
-# What a broker names of such a job is all there, and it goes on.
+# After a crash, `broker check` must miss no blob of a federated job, and the job continues.
 finish KILL broker
 "$gradmill" broker check "$dir/broker" >"$dir/said.txt" 2>&1 || fail "the broker misses something: $(cat "$dir/said.txt")"
 # shellcheck disable=SC2119 # none of the arguments

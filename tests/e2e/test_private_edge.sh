@@ -1,6 +1,7 @@
 #!/bin/sh
-# A small device with a million readings: 512 MB of memory, readings that come through a pipe, and a line that
-# is gone for longer than the broker waits. GM_E2E_EDGE names another gradmill for it, one for arm64 under qemu, say.
+# Tests a federated site on a small device with 512 MB of memory. It has a million sensor readings,
+# gets more through a pipe, and loses its network for longer than the broker's timeout. GM_E2E_EDGE
+# may name another gradmill for that site, such as one for arm64 under qemu.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A job is run again without one of its three sites. The others refuse to unmask the same round twice, the broker and
-# the buyer learn that it was lost, and the remedy that the refusal names works.
+# A job with secure aggregation is run again without one of its three sites. The others must refuse
+# to unmask the same round twice, the broker and the buyer must learn that the round was lost, and
+# the remedy that the refusal suggests must work.
 # shellcheck disable=SC2119 # none of the arguments
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Three factories learn from the readings of their machines, tables that grow, in rounds of several steps;
-# the median of what they send counts, and the requester is told what each has brought.
+# Tests federated learning in rounds of several local steps, on three factories' growing tables of
+# sensor readings. The broker takes the median of their updates, and tells the buyer what each site
+# contributed.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh
@@ -24,7 +25,7 @@ worker_start house
 for site in $sites; do
     worker_start "site$site"
 done
-# Beside the worker: readings of a machine that is known, and of one that is not.
+# While the worker runs, append readings of one machine that is in the dataset and one that is not.
 start follower data add presses1 "$dir/factory1.csv" --follow --dir "$dir/site1"
 job_submit presses
 printf '2026-12-02T00:00,press 7,50,4,1000,8,1\n2026-12-02T00:00,press 9999,50,4,1000,8,1\n' >>"$dir/factory1.csv"
@@ -36,7 +37,7 @@ market_fetch
 "$gradmill" verify "$dir/fetched" >/dev/null || fail "the files do not match their provenance"
 "$gradmill" verify "$dir/fetched" --replay all 2>&1 | grep -q 'records no job' || fail "a federated job is replayed"
 ask status "$job" --json >"$dir/status.txt"
-# Among two kinds, of which one has 70 %, who always says the same loses 0.61.
+# One of the two classes has 70 % of the records, so a constant prediction has a loss of 0.61.
 loss=$(sed -n 's/.*"loss_validation":\([0-9.]*\).*/\1/p' "$dir/status.txt" | tail -n 1)
 awk "BEGIN { exit !($loss < 0.5) }" || fail "it did not learn: $loss"
 awk -F, 'NR > 1 { sum += $2 } END { exit !(NR == 4 && sum > 0) }' "$dir/fetched/sites.csv" ||

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Three factories learn together, and nobody sees what any of them sends: the broker has numbers that
-# look like chance, and their sum. One leaves for good in the middle, and the others go on.
+# Three factories train with secure aggregation, so that the broker sees only masked updates, which
+# look random, and their sum. One site leaves for good in the middle, and the others continue.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh
@@ -42,7 +42,7 @@ finish KILL site3
 job_wait
 market_fetch
 ask status "$job" --json >"$dir/status.txt"
-# Among two kinds, of which one has 70 %, who always says the same loses 0.61.
+# One of the two classes has 70 % of the records, so a constant prediction has a loss of 0.61.
 loss=$(sed -n 's/.*"loss_validation":\([0-9.]*\).*/\1/p' "$dir/status.txt" | tail -n 1)
 awk "BEGIN { exit !($loss < 0.55) }" || fail "it did not learn: $loss"
 [ "$("$gradmill" data show --dir "$dir/site2" --json | number_field steps)" = 48 ] || fail "not each step was paid for"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Federations with secure aggregation that were stored in mid-job go on, and end in the weights that the
-# release which stored them reached. A dataset of version 1 warns, and its upgrade keeps the budget.
+# Resumes federated jobs with secure aggregation that earlier releases stored halfway. They must
+# give the same weights as under those releases. A dataset that allows version 1 of the protocol
+# causes a warning, and upgrading it keeps its privacy budget.
 #
 #   test_private_stored.sh GRADMILL
 #   test_private_stored.sh GRADMILL --make NAME     writes tests/stored/NAME.txz with that release
@@ -94,14 +95,16 @@ old_line=$(echo "$before" | text_field card)
 shown --json | grep -q '"allows_secagg_v1":false' || fail "it still allows version 1"
 worker_start site1
 
-# The old job file is a job of version 1, which the site now refuses, and says why.
+# The old job file asks for version 1 of secure aggregation, which the site now refuses with a
+# reason.
 job_submit job
 says_why() { ask status "$job" | grep -q 'refuses version 1 of secure aggregation'; }
 until_true says_why
 ask cancel "$job" >/dev/null || fail "the job cannot be cancelled"
 [ "$(spent budget_steps)" = 12 ] || fail "a refusal cost something"
 
-# One new line makes it a job of version 2, which the other two sites allow as they are.
+# Adding ":v2" to that site's line makes the job use version 2, which the other two sites already
+# allow.
 finish TERM site1
 worker_start site1
 sed -i "s/${old_line##*:}/&:v2/" "$dir/job.json"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Three practices teach a published model, by an adapter, what is in their notes, which stay where they
-# are: the tokenizer travels to the notes. While it learns, one practice writes more.
+# Three medical practices fine-tune an adapter on their patients' notes by federated learning. The
+# notes never leave the sites, so the tokenizer is sent to them. One practice adds notes during the
+# training.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh
@@ -13,7 +14,8 @@ base_make "$here"
 note_write() { # PATIENT: a line
     printf '{"person": "patient %s", "text": "The patient sleeps well and eats well, day %s."}\n' "$1" $(($1 % 7))
 }
-# Few people ask for much noise; here are as many as a quick test can have.
+# Differential privacy needs more noise the fewer people there are, so the test has as many patients
+# as it can afford.
 echo '{ "epsilon": 20, "delta": 1e-5, "noise": 0.6 }' >"$dir/policy.json"
 for site in $sites; do
     for patient in $(seq 660); do
@@ -60,5 +62,5 @@ for site in $sites; do
         fail "site $site did not pay for each of its steps"
 done
 say "ok: learnt from notes that stayed, losses $losses"
-# Neither text nor tokens of it are anywhere else.
+# The notes must not appear in the files of the broker or the trusted worker.
 ! grep -rlq 'patient 4[0-9]' "$dir/broker" "$dir/house" || fail "the broker has a note"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# All that a site says, read before it is sealed (tap.c): nothing of its records, people, files or secrets is
-# in it, when all goes well, when a job cannot read some records or any, and when the site's disk fails.
+# Captures everything that a federated site sends, before encryption (tap.c), and checks that it
+# reveals nothing of the site's records, people, files or secrets. This must hold when all goes
+# well, when a job cannot read some or all records, and when the site's disk fails.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh
@@ -14,10 +15,10 @@ echo '{ "epsilon": 20, "delta": 1e-5 }' >"$dir/policy.json"
 for patient in $(seq 200); do
     printf '{"person": "insured-%s", "prompt": "Sleeps badly, day %s:", "completion": " insomnia"}\n' "$patient" "$patient"
 done >"$dir/notes.jsonl"
-# The model has no form for conversations.
+# This model has no chat template, so a job cannot read this record.
 echo '{"person": "insured-0", "messages": [{"role": "assistant", "content": "insomnia"}]}' >>"$dir/notes.jsonl"
 
-# What no model could read is the owner's to mend, and he is told at once.
+# A record that no model could read is reported at once by `data add`, so that the owner can fix it.
 { cat "$dir/notes.jsonl" && echo '{"person": 1, "messages": [{"role": "nurse", "content": ""}]}'; } >"$dir/odd.jsonl"
 notes_add odd.jsonl >"$dir/said.txt" 2>&1 && fail "a record that cannot be read was taken"
 grep -q 'odd.jsonl:202: .*nurse' "$dir/said.txt" || fail "it does not say why: $(cat "$dir/said.txt")"
@@ -47,7 +48,8 @@ steps_expect() { # COUNT WHAT
 job_begin most 24 1
 steps_expect 2 "it has a conversation"
 grep -q '200 of 201 records' "$dir/site.log" || fail "its owner is not told what was left out"
-# Whether any prompt is this short, under a tokenizer of the requester's choice, could tell of one person.
+# A job for which no record is short enough must run like any other. The buyer chooses the
+# tokenizer, so a refusal could reveal something about one person.
 job_begin none 2 2
 steps_expect 4 "no record is short enough"
 

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A site's budget and its witness, set up as docs/reference/privacy.md says: each step waits for his signature, and a
-# backup that is restored lets nothing leave.
+# Tests a site's privacy budget with a witness that co-signs its log, set up as in
+# docs/reference/privacy.md. Each step waits for the witness's signature, and a site that is
+# restored from an old backup sends nothing.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/e2e/market.sh

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A fetched result remembers how it was prompted, although the broker never had the job file.
+# A fetched model keeps the prompt settings that it was trained with, although the broker never had
+# the job file.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

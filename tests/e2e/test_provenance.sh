@@ -1,5 +1,6 @@
 #!/bin/sh
-# Results from a broker have the record of a local run, in every mode, and a stranger replays them without the broker.
+# In every mode, a result from a broker must have the same provenance record as a local run, and a
+# third party must be able to recompute it without the broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 stored=$(realpath "$(dirname "$0")/../stored")
@@ -13,7 +14,8 @@ ends() { # CODE TEXT COMMAND...
     "$@" >said.txt 2>&1 || code=$?
     { [ $code -eq "$wanted" ] && grep -q -e "$text" said.txt; } || fail "$* ended with $code: $(cat said.txt)"
 }
-# The buyer, who has a second machine, and the stranger have both joined the broker.
+# These run gradmill with the broker configured: as the buyer, as the buyer on a second machine
+# (`away`), and as a third party (`stranger`).
 joined() { GRADMILL_BROKER=$address GRADMILL_BROKER_KEY=broker.key.pub GRADMILL_KEY=requester.key "$gradmill" "$@"; }
 away() { (XDG_CACHE_HOME="$dir/away" && joined "$@"); }
 stranger() { (XDG_CACHE_HOME="$dir/elsewhere" && joined "$@"); }
@@ -41,7 +43,8 @@ bought shards job.json --set train.seed=5 --set train.save_every=8
 replays shards
 job=$(sed -n 's/^job //p' shards/submission.txt)
 
-# The job comes from the folder of its submit, from the cache, or from --job.
+# `fetch` finds the job file for the provenance in the folder of `submit --out`, in the cache, or by
+# --job.
 ends 0 . away fetch shards --step 8 --out by-folder
 ends 0 . ask fetch "$job" --best --out by-cache
 ends 0 . away fetch "$job" --out by-option --job job.json --set train.seed=5 --set train.save_every=8
@@ -57,7 +60,8 @@ ends 0 'training was not checked' stranger verify bare
 ends 4 'no such folder' stranger verify "$job" --replay all
 ends 3 'records no job' stranger verify bare --data text.txt --replay all
 
-# The broker is asked about a job that the user has submitted or fetched, and otherwise only with --broker.
+# `verify` asks the broker only about a job that this user has submitted or fetched, unless --broker
+# is given.
 ends 0 '"level":"files".*"audits":' joined verify shards --json
 ends 0 '"level":"files".*"audits":' away verify bare --json
 ends 0 '"audits":' stranger verify shards --json --broker "$address"
@@ -67,7 +71,8 @@ ends 0 '"level":"files"' stranger verify shards --json
 ends 0 . ask submit job.json --out sweep --sweep train.seed=1,2
 replays sweep/seed-2
 
-# A ban brings the job into doubt. The broker reports that, a later fetch records it, and a replay settles it.
+# Banning one of its workers makes a finished job doubtful. The broker reports that, a later fetch
+# records it, and recomputing the job resolves it.
 worker_leave a
 worker_start a --lie scaled
 job_write second 1000 4 1.0
@@ -89,7 +94,7 @@ ends 0 . ask fetch "$first" --out rechecked
 ends 0 'training was not checked' joined verify rechecked
 replays rechecked
 
-# A job moves to a broker that runs segments.
+# Move a job to a broker that runs it in segments of consecutive steps.
 job_write long 500 2 0
 job_submit long
 until_true job_at 3
@@ -123,7 +128,7 @@ grep -q '"root"' rewarded/provenance.json || fail "GRPO's result has no state"
 replays rewarded --data grpo/prompts.jsonl --input config=grpo/config.json --input rewards=rewarded/rollouts.jsonl
 grep -q 'rewards was not checked' said.txt || fail "the rewards pass as checked"
 
-# --job also finds the job of a release that read GRPO's prompts otherwise.
+# --job also recognizes a job of an earlier release, which parsed GRPO's prompts differently.
 mkdir misread
 tar --no-same-owner -xJf "$stored/stopped-rollouts1.txz" -C misread
 ends 0 . ask submit misread/job.json --set objective.record=whole.jsonl --out misread/out
@@ -131,7 +136,8 @@ job=$(sed -n 's/^job //p' misread/out/submission.txt)
 ends 0 'as an earlier release read' away fetch "$job" --out misread/result --job misread/job.json
 replays misread/result --base misread/base --data misread/data.jsonl --input rewards=misread/out/rollouts.jsonl
 
-# The stored files from which a record is made still give a whole one.
+# A stopped run and a submission that an earlier release stored must still give a complete
+# provenance.
 mkdir kept
 tar --no-same-owner -xJf "$stored/origin1.txz" -C kept
 ends 0 'resuming after step [1-9]' "$gradmill" train kept/job.json --out kept/stopped --resume
@@ -142,7 +148,8 @@ job_wait
 ends 0 . away fetch "$job" --out kept/submitted
 replays kept/submitted --data kept/text.txt --input config=kept/config.json
 
-# `merge` passes the broker's report on, but not to altered weights.
+# `merge` copies the broker's report into the merged model's provenance, unless the weights were
+# altered.
 sed 's|"model": {[^}]*}|"model": { "base": "shards" }, "adapter": { "rank": 2 }|' job.json >lora.json
 bought adapter lora.json --set verify.replicate=1
 replays adapter --base shards --data text.txt
@@ -155,7 +162,8 @@ sed -i 's/"lora_alpha": 32/"lora_alpha": 64/' adapter/adapter_config.json
 ends 0 'claims nothing' "$gradmill" merge adapter --out altered
 ! grep 'Two keys\|Hash of' altered/README.md altered/provenance.json || fail "altered weights have inherited claims"
 
-# A list of inputs that a record cannot hold is left out, so that the files can still be checked.
+# If the list of input files is too long for the provenance record, it is left out, so that the
+# result's files can still be checked.
 mkdir many
 awk 'BEGIN { while (n++ < 120) long = long "é"
     for (i = 0; i < 17500; i++) { file = "many/" long i; print i >file; close(file) } }'

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A pool trains an adapter on a group of two GPUs of the stand-in for a CUDA driver. A stranger with an empty home and
-# no network replays it on the CPU and through OpenCL.
+# A pool trains an adapter on two GPUs of the fake CUDA driver. A third party with an empty home
+# folder and no network then recomputes it, on the CPU and through OpenCL.
 #
 #   test_provenance_devices.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/market.sh
@@ -33,7 +33,7 @@ echo $! >gpus.pid
 until_true worker_ready gpus
 has_group() { [ "$("$gradmill" offers --json | grep -c '"group_devices":2')" -eq 2 ]; }
 until_true has_group
-# The pool's own worker may be given the job instead.
+# Resubmit until the GPUs get the job, since the pool's own worker may get it instead.
 until grep -q 'the segment runs on 2 devices' gpus.log; do
     ! late || fail "the GPUs never took part"
     rm -rf model

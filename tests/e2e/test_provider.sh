@@ -1,5 +1,6 @@
 #!/bin/sh
-# A provider's earnings, traffic and pause, across restarts of the worker and the broker.
+# Checks that a worker's earnings, traffic counters and paused state survive restarts of the worker
+# and the broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 
@@ -49,7 +50,7 @@ until_true pay_agrees
 pay_rows top | grep -q '^fee 1.5% of that, which leaves you 0\.[0-9]* euros' || fail "$(own top)"
 [ "$(own top --json | number_field result_bytes)" -gt 0 ] || fail "no results were counted"
 
-# A pause outlasts SIGCONT, which systemd sends after SIGTERM.
+# An owner's pause must not be ended by SIGCONT, which systemd sends after SIGTERM.
 sent=$(uploaded)
 own pause >/dev/null
 signal_taken a CONT
@@ -70,7 +71,8 @@ grep -q 'starts paused, until 2.* or gradmill resume' "$dir/a.log" || fail "the 
 own resume >/dev/null
 until_true own_says 'monthly traffic cap of 1.00 MB; resumes on 2'
 
-# In a new month it works again. A job that does not fit is declined before its data is fetched.
+# The traffic cap resets in a new month. A job that would exceed it is declined before its data is
+# fetched.
 finish KILL a
 echo "1000000000 999999999 999999999" >"$dir/a/traffic"
 own_start --max-traffic 15MB

@@ -1,6 +1,7 @@
 #!/bin/sh
-# An adapter over a quantized base ends in the weights of one over the decoded base, alone and
-# through the market, and `generate` and `--merge` use the base as it was trained on.
+# An adapter on a quantized base model must get the same weights as one on the dequantized base,
+# both locally and through a broker. `generate` and `--merge` must use the base as it was during
+# training.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
@@ -19,7 +20,8 @@ END
 }
 
 for type in q8 nf4; do
-    # An adapter that learns nothing leaves the decoded base when it is merged.
+    # Merging an adapter that was trained with a learning rate of 0 yields the dequantized base
+    # model.
     lora_write still "\"base\": \"base\", \"quantize\": \"$type\"" 0
     "$gradmill" train "$dir/still.json" --out "$dir/decoded-$type" --merge --half --threads 1 >"$dir/said.txt" 2>&1 ||
         fail "--merge: $(cat "$dir/said.txt")"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# What a newcomer learns about money: the terms, a quote before submitting, why a job waits, what it has cost, and the log.
+# Tests what a new buyer is told about money: the broker's terms, a quote before submitting, why a
+# job waits, what it has cost, and the transparency log.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -49,7 +50,7 @@ says "gradmill budget $job $budget\$"
 said ask status "$job"
 says "waits for credits: .* pearls.* gradmill budget $job AMOUNT"
 
-# The suggested budget is enough, also if it comes in two parts.
+# The budget that the quote suggests must be enough, even if it is paid in two parts.
 said operate credit "$dir/requester.key.pub" 100
 says '^100 pearls for'
 said ask budget "$job" 0.000000001
@@ -62,7 +63,8 @@ until_true costs_the_rest 100
 said ask fetch "$job" --out "$dir/fetched"
 says "^cost  *$cost pearls\$"
 
-# A job that has run out of budget halfway: its rest is quoted, and what it has cost stays after a cancel.
+# If a job runs out of budget halfway, its remaining steps can be quoted, and its cost is still
+# shown after it is cancelled.
 before=$(account_of requester free)
 job=$(ask submit "$dir/paid.json" --budget "$(awk "BEGIN { printf \"%.9f\", 0.7 * $cost }")" --json 2>/dev/null | text_field job)
 stopped() { job_text text | grep -q 'waits for credits'; }

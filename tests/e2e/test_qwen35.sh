@@ -1,6 +1,7 @@
 #!/bin/sh
-# Qwen3.5 in a checkpoint with a vision tower: the text model learns the same weights alone and
-# through the market. The tower never travels, and every whole result has it again.
+# Trains Qwen3.5 from a checkpoint with a vision tower. The text model must get the same weights
+# locally and through a broker. The vision tower is never transferred, but every complete result
+# includes it.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
@@ -65,7 +66,8 @@ for model in $(trials "alone-whole joined near alone-lora merged" "" ""); do
         fail "$model does not replay: $(cat "$dir/said.txt")"
 done
 
-# The state after a prompt that went in pieces is that after the same tokens one by one.
+# Prefilling a prompt in chunks must leave the model in the same state as decoding the same tokens
+# one by one.
 tokens_after() { # PROMPT COUNT
     "$gradmill" generate "$dir/merged" --prompt-tokens "$1" --tokens "$2" --temperature 0 --threads 1 --json |
         sed -n 's/.*"tokens":\[\([0-9,]*\)\].*/\1/p'

@@ -1,6 +1,6 @@
 #!/bin/sh
-# An owner's long day in a minute, beside a job: pauses, keys, signals and kills at workers and moments that
-# a seed draws. The weights are those of the job alone, and nobody lost trust or pay.
+# While a job runs, pauses, keystrokes, signals and kills hit workers at moments drawn from a seed.
+# The weights must match those of local training, and no worker may lose trust or pay.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 terminals_own "$0" "$@"

@@ -1,7 +1,8 @@
 #!/bin/sh
-# The README's fine-tune, by the README's own lines, with the published model: pulled from huggingface.co into
-# the user's cache and once more through tests/cli/hub_server.py, trained, asked, loaded in transformers, and
-# trained to the same hash through a broker. GM_PYTHON is a Python that has peft and transformers.
+# Runs the README's fine-tuning commands with the published model. The model is pulled from
+# huggingface.co into the user's cache and once more through tests/cli/hub_server.py, and is then
+# trained, prompted, loaded in transformers, and trained to the same hash through a broker.
+# GM_PYTHON names a Python that has peft and transformers.
 python=${GM_PYTHON:-/usr/bin/python3}
 model=HuggingFaceTB/SmolLM2-135M-Instruct
 if ! "$python" -c 'import peft, transformers' 2>/dev/null; then
@@ -37,7 +38,7 @@ HF_ENDPOINT=http://127.0.0.1:$(cat port.txt)
 export HF_ENDPOINT HF_HOME="$dir/home" HF_HUB_OFFLINE=1 no_proxy=127.0.0.1
 
 question="Who are you?"
-# This machine trains; tests/guides/train-over-ssh.sh has a host.
+# Drop --ssh so that this machine trains. tests/guides/train-over-ssh.sh covers a remote host.
 sed -n '/^head -n /,/^```/p' "$sources/README.md" | sed '$d; s/ --ssh [^ ]*//' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
 echo "$question" | PATH=$dir/bin:$PATH sh -ex lines.sh >readme.log 2>&1 || fail "the README's lines ended with $?"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A key works in one job, and is banned in the next. The first job is marked, also after a restart,
-# until its buyer has it rechecked.
+# A worker takes part in one job, and is banned for cheating in the next. The first job is then
+# marked doubtful, even across a restart, until its buyer has the suspect steps recomputed
+# (`recheck`).
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -44,7 +45,7 @@ grep -q "These weights are doubtful" "$dir"/*/README.md || fail "the model card 
 ask status "$job" --wait >"$dir/status.txt" 2>&1 || fail "status --wait ended with $?"
 grep -q 'warning: the weights are doubtful' "$dir/status.txt" || fail "status --wait gave no warning"
 
-# Without a worker the recheck cannot end before status has seen it.
+# Stop the trusted worker, so that the recheck cannot end before `status` has seen it.
 finish TERM house
 ask recheck "$job" >/dev/null || fail "recheck ended with $?"
 ask cancel "$job" --json | grep -q '"was":"done","rechecking":true' || fail "cancel --json hides that it stopped a recheck"

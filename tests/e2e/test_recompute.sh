@@ -1,6 +1,7 @@
 #!/bin/sh
-# Workers with less memory than the plain plan of a task get it, recompute, are audited and paid, and
-# the job ends in the hash of `train`. GM_RELEASED names an earlier release, which gets no such task.
+# A worker with too little memory to keep all of a task's activations still gets the task,
+# recomputes them, and is audited and paid. The job must give the weights of `train`. GM_RELEASED
+# may name an earlier release, which must get no such task.
 # shellcheck disable=SC1091,SC2154,SC2034 # what market.sh sets and reads
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -36,12 +37,13 @@ least=$(mib_needed 'worker with' ' of memory')
 host=$(mib_needed 'a GPU with' ' of host')
 offloaded=$(mib_needed 'needs only' '')
 
-# A broker that starts again finds the same figure.
+# After a restart, the broker must arrive at the same minimum of memory.
 finish TERM broker
 broker_start --price 1000000
 until_true told "waits for a.* worker with $least MiB"
 
-# A small worker computes the gradients: the trusted one has no room for them yet.
+# A worker with little memory computes the gradients, since the trusted worker has no room for them
+# yet.
 if [ -n "${GM_RELEASED:-}" ]; then
     current=$gradmill gradmill=$GM_RELEASED
     worker_start released --memory "${least}MiB"
@@ -53,7 +55,8 @@ until_true offered '"host_memory_bytes":[1-9]'
 offered '"fits":\[\],"fits_with_host_memory":\[\]' || fail "offers does not say what fits"
 until_true has_token small attestation
 
-# For evaluations and replays the trusted worker has the least memory that the broker asks for.
+# For evaluations and replays, give the trusted worker just the minimum of memory that the broker
+# asks for.
 finish TERM house
 worker_start house --memory "${least}MiB"
 job_wait

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Rented machines that cannot work say so, to their owner and in the operator's list.
+# A rented machine that cannot work must report why, to its owner and in the operator's list of
+# workers.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -17,7 +18,7 @@ ended bare
 [ "$code" -ne 0 ] || fail "--device gpus has worked without a GPU"
 grep -q 'no GPU was found' "$dir/bare.log" || fail "--device gpus does not say what it lacks"
 
-# A limit on the size of files stands in for a disk that cannot take the job's data.
+# A file size limit imitates a disk that is too small for the job's data.
 head -c 3000000 /dev/zero | tr '\0' x >>"$dir/text.txt"
 job_submit job
 (trap '' XFSZ && ulimit -f 1000 && worker_start small)

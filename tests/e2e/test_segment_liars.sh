@@ -1,11 +1,12 @@
 #!/bin/sh
-# Workers that cheat in segments earn nothing, and an honest one then finishes the job with the weights of the
-# job alone. Each liar is a new key, all of whose steps are audited.
+# Workers that cheat in segments of steps must earn nothing, and an honest worker must then finish
+# the job with the weights of local training. Each cheater has a new key, so all of its steps are
+# audited.
 # shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-# Its first segment is over, one way or another.
+# Succeeds once the worker has exited, or its first segment has ended in any way.
 found_out() { ! runs "$1" || grep -Eq 'the broker says|the lease is over|rejected|: left' "$dir/$1.log"; }
 
 job_write job 24 2 0
@@ -28,7 +29,8 @@ for lie in steps update state withhold leave; do
 done
 [ "$(account_of honest earned)" != 0 ] || fail "the honest worker has earned nothing"
 
-# One wrong element is hardly ever audited, but a second key finds it, and the dispute proves who lied.
+# Random audits hardly ever hit a single wrong element. A second worker that repeats the steps finds
+# it, and the dispute proves who cheated.
 sed 's/"replay": 0/"replay": 0, "replicate": 1/' "$dir/job.json" >"$dir/twice.json"
 rm -rf "$dir/fetched"
 worker_start gradient --lie gradient

@@ -1,14 +1,16 @@
 #!/bin/sh
-# A stranger's worker runs a job in segments. In the middle of one it is suspended, in another it is paused, the
-# broker is killed and the worker is told to end, and in a third it is killed. Only that kill loses steps, and the
-# weights are those of the job alone.
+# An untrusted worker runs a job in segments of consecutive steps. During one segment it is
+# suspended. During another it is paused, the broker is killed, and the worker is told to exit.
+# During a third it is killed. Only that last kill may lose steps, and the weights must match those
+# of local training.
 # shellcheck disable=SC1091,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
 segment_steps() { "$gradmill" top --dir "$dir/a" --json 2>/dev/null | number_field segment_steps; }
 
-# The first segments of a key have four steps at most.
+# Succeeds once the worker is more than four steps into a segment. A new key's first segments have
+# at most four.
 in_segment() {
     steps=$(segment_steps)
     [ "${steps:-0}" -gt 4 ] || { ! job_over || fail "the job was over too early"; return 1; }

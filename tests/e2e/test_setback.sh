@@ -1,11 +1,13 @@
 #!/bin/sh
-# When a job's progress goes back, because the worker of a segment dies, every view of it says why.
+# When a job's step count goes back because a worker died in the middle of a segment, every view of
+# the job must say why.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 /sbin/ldconfig -p | grep -q libmicrohttpd || { say "skipped: there is no libmicrohttpd"; exit 77; }
 market_open "$1"
 
-# The worker is stopped, and the broker has been told of steps whose state it lacks.
+# Suspends the worker at a moment when it has reported steps whose weights the broker does not have
+# yet.
 stopped_ahead() {
     kill -STOP "$(pid_of "$1")"
     status=$(ask status "$job" --json)

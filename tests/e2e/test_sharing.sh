@@ -1,7 +1,8 @@
 #!/bin/sh
-# Jobs that share prefixes, on a model with attention and the delta rule, end in one hash: in shards beside a liar
-# who is banned by a fraud proof, and in segments. With a driver, they do so instead on the CPU, OpenCL and the
-# stand-in for CUDA, under every exact profile.
+# Jobs whose samples share prompt prefixes, on a model with attention and the delta rule, must give
+# the same weights in shards, beside a cheater that a fraud proof bans, and in segments. With
+# FAKE-DRIVER, the test instead compares the CPU, OpenCL and the fake CUDA driver under every exact
+# profile.
 #
 #   test_sharing.sh GRADMILL RANDOM-BASE [FAKE-DRIVER]
 # shellcheck disable=SC1091,SC2154 # what market.sh sets

@@ -1,7 +1,8 @@
 #!/bin/sh
-# Two arrays of examples/batch/slurm.sh work side by side under a real Slurm, with one key and one home: one on CPUs, and
-# one with two GPUs for each worker. Somebody else's job needs the GPUs: those workers make room by themselves and come
-# back, and the weights are those of the job alone.
+# Runs two job arrays of examples/batch/slurm.sh under a real Slurm, with one key and one home
+# folder: one on CPUs, and one with two GPUs per worker. When another Slurm job needs the GPUs,
+# those workers exit by themselves and later come back. The weights must match those of local
+# training.
 #
 #   test_slurm.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/template.sh
@@ -18,7 +19,8 @@ folder_of() { echo "$dir/home/array-$(slot_of "$1")"; }
 on_cpu() { has_slots "$(folder_of "$1")" "$(slot_of "$1")=cpu"; }
 on_gpus() { slot=$(slot_of "$1") && has_slots "$(folder_of "$1")" "$slot=cuda" "$((slot + 1))=cuda"; }
 
-# Every worker has the slots that it has claimed, no slot is claimed twice, and the broker lists them all.
+# Waits until every worker runs with the device slots that it claimed and is listed by the broker,
+# and checks that no slot is claimed twice.
 all_ready() {
     for member in 0 1; do
         until_true on_cpu "${cpus}_$member"
@@ -60,7 +62,7 @@ say "ok: two arrays work side by side"
 job_submit job
 srun --partition=owner --gres=gpu:4 --job-name=owner true || fail "the owner's job ended with $?"
 for member in 0 1; do
-    # Only a worker that leaves by itself says so; one that Slurm kills after the grace time does not.
+    # Only a worker that exits by itself logs this, not one that Slurm kills after the grace time.
     grep -q 'preempted: start the worker again' "$dir/array-${gpus}_$member.log" || fail "a worker did not make room"
     until_true has_restarts "${gpus}_$member" 1
 done
@@ -69,7 +71,8 @@ job_wait
 rm -r "$dir/fetched"
 same_params "a job on a cluster"
 
-# The last member of an array has the array's own id, with which scontrol would requeue all members.
+# The last member of a job array has the array's own id, so requeueing it by that id would wrongly
+# requeue all members.
 before=$(scontrol show job "${cpus}_0" | grep -o 'Restarts=[0-9]*')
 scancel --signal=TERM "${cpus}_1"
 until_true grep -q 'preempted: start the worker again' "$dir/array-${cpus}_1.log"

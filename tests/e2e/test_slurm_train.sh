@@ -1,6 +1,7 @@
 #!/bin/sh
-# `sbatch train.sh` under a real Slurm, with no Hub in reach. A run on a GPU is preempted twice, and ends with the weights
-# of an unbroken one. A run on the CPU finds its time limit and continues, but stays cancelled after scancel.
+# Runs `sbatch train.sh` under a real Slurm, without access to the Hugging Face Hub. A run on a GPU
+# is preempted twice, and must give the weights of an uninterrupted run. A run on the CPU detects
+# its time limit and continues afterwards, but stays cancelled after scancel.
 #
 #   test_slurm_train.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/template.sh
@@ -25,7 +26,8 @@ slurm_start
 cd "$dir/work" || exit 1
 cp "$sources/examples/batch/train.sh" .
 
-# Every other query of a running job fails, as at a busy controller.
+# This wrapper makes every other squeue call inside a Slurm job fail, as with an overloaded
+# controller.
 cat >"$dir/bin/squeue" <<END
 #!/bin/sh
 if [ -n "\${SLURM_JOB_ID:-}" ] && ! rmdir "$dir/has-failed" 2>/dev/null; then
@@ -41,7 +43,8 @@ hash -r
 id=$(sbatch --parsable train.sh) || fail "the job was refused"
 for restarts in 1 2; do
     until_true advanced model "$(steps_of model)"
-    # The run stands still, so that it cannot finish first. Slurm sends SIGCONT before SIGTERM.
+    # Suspend the run, so that it cannot finish before it is preempted. Slurm sends SIGCONT before
+    # SIGTERM.
     kill -STOP "$(task_pid)" || fail "the run has no process"
     srun --partition=owner --gres=gpu:4 --job-name=owner true || fail "the owner's job ended with $?"
     until_true has_restarts "$id" $restarts

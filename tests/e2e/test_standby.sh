@@ -1,6 +1,7 @@
 #!/bin/sh
-# Two brokers on one PostgreSQL and one folder of blobs, or a bucket ($with_bucket). One is killed, the next is frozen until somebody
-# else has taken its place, and the database falls over under the last: the weights are those of the job alone.
+# Runs an active and a standby broker on one PostgreSQL and one folder of blobs, or a bucket
+# ($with_bucket). The active broker is killed, its successor is frozen until another has taken over,
+# and finally the database crashes. The weights must still match those of local training.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh
@@ -39,7 +40,7 @@ standby_start() { # NAME ADDRESS
         --heartbeat 400ms --price 1 --json --store "$postgres_url" --standby "$@"
 }
 
-# Alone, the first has nobody to wait for.
+# The first broker becomes active at once, since no other broker uses the database yet.
 standby_start one "$first"
 until_true grep -q '"event":"ready"' "$dir/one.log"
 standby_start two "$second"
@@ -78,13 +79,13 @@ postgres_start "$dir"
 job_wait
 same_params "two brokers, one killed, one frozen, and a database that fell over"
 
-# Credits: what came in is what there is.
+# The transparency log must verify, which shows that no credit was created or lost.
 finish TERM one
 log=$dir/one-log
 [ -z "$with_bucket" ] || log=$dir/broker-one/log
 "$gradmill" log verify "$log/public" >"$dir/verified.txt" || fail "the public log does not hold: $(cat "$dir/verified.txt")"
 
-# Back to a folder of its own, which needs no database.
+# Move the broker's state from PostgreSQL back into its own folder, and run without the database.
 [ -z "$with_bucket" ] || mv "$dir/broker-one" "$dir/broker"
 "$gradmill" broker move "$postgres_url" "$dir/broker" --json >"$dir/moved.json" || fail "the state does not move"
 address=$first

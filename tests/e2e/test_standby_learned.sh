@@ -1,6 +1,7 @@
 #!/bin/sh
-# Workers and a buyer are given the first broker alone, and learn of the standby from it. They follow when it is killed,
-# and follow back when the second is frozen for good, with its connections open.
+# Workers and a buyer are given only the first broker's address, and learn the standby's from it.
+# They must fail over when the first is killed, and back again when the second hangs for good with
+# its connections open.
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"
 pair_open "$1"
@@ -16,11 +17,12 @@ credit requester 1000
 address=$first
 worker_start house
 worker_start a
-# The trusted worker can finish the first job alone, before the other has connected and learned of the standby.
+# Wait for worker `a` to connect and learn of the standby, since the trusted worker could finish the
+# first job alone before that.
 all_known() { [ "$(ask offers --json | grep -c '"device":"[^"]')" -ge 1 ]; }
 until_true all_known
 ask submit "$dir/early.json" --budget 10 --wait --json >/dev/null || fail "the first job did not end well"
-# The workers are idle, so that they meet the standby before they need a blob.
+# Suspend the workers while they are idle, so that they reach the standby before they need a blob.
 kill -STOP "$(pid_of house)" "$(pid_of a)"
 start buyer submit "$dir/late.json" --budget 900 --wait --json --broker "$first" \
     --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"

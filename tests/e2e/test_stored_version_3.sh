@@ -1,6 +1,7 @@
 #!/bin/sh
-# The sample of tests/stored/make_version_3 ends in its hash and its validation losses: as a stopped run, and as a job
-# that moves twice while evaluations of earlier steps are pending.
+# The stored job that tests/stored/make_version_3 wrote must still give its known hash and
+# validation losses, both as a resumed run and as a job that changes brokers twice while evaluations
+# of earlier steps are pending.
 # shellcheck disable=SC1091,SC2154,SC2119 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -21,7 +22,8 @@ grep -q 'resuming after step' "$dir/run.log" || fail "the stopped run did not re
 [ "$(text_field params <"$dir/run.log")" = $alone ] || fail "the stopped run ends in other weights"
 same_validation run
 
-# No worker is there, so the evaluations are still pending after a crash, and when the job moves on.
+# No worker is connected, so the evaluations are still pending after the broker's crash and when the
+# job moves again.
 broker_start
 job_take_over moving
 finish KILL broker

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A free broker is stopped for longer than its workers may be silent, and its job is then cancelled. No step is lost.
+# A broker without prices is suspended for longer than its workers' heartbeat timeout, and its job
+# is then cancelled. No step may be lost.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"

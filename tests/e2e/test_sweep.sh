@@ -1,6 +1,7 @@
 #!/bin/sh
-# A sweep's jobs share a name, so their folders name them. A job beyond the quota waits for its place, and
-# `status --wait` ends only when all jobs have.
+# The jobs of a hyperparameter sweep share a name, so commands refer to them by their output
+# folders. A job beyond the quota waits its turn, and `status --wait` returns only when all jobs
+# have ended.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$(realpath "$1")"
@@ -20,7 +21,7 @@ ends() { # NAME CODE
 }
 id_of() { "$gradmill" status "$1" --json | text_field job; }
 
-# No job can end before the trusted worker has come.
+# No job can end before the trusted worker is started, so these stay running.
 for seed in 1 2; do
     start run$seed submit job.json --set train.seed=$seed --set "data.path=$dir/text.txt" --out run$seed
     until_true says run$seed '^job '
@@ -68,7 +69,8 @@ cmp run2/model.safetensors moved/model.safetensors || fail "--state ignores --ou
 grep -q 'no longer stands for it' said.txt || fail "a folder is overwritten in silence"
 [ "$("$gradmill" verify moved --json | text_field job)" = "$(id_of run3)" ] || fail "verify speaks of another job than the folder's"
 
-# A fetch does not overtake the upload of a cancelled job's last steps, nor `status --wait` a job that waits for its place.
+# `fetch` must wait for the upload of a cancelled job's last steps, and `status --wait` for a job
+# that is still queued behind the quota.
 job=$("$gradmill" submit job.json --set train.steps=1000000 --json | text_field job)
 until_true job_at 10
 shown=$at

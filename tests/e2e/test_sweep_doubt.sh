@@ -1,5 +1,6 @@
 #!/bin/sh
-# A key computes a sweep's first job, and cheats in the second. The first has been fetched by then, and must lose its rank.
+# A worker computes a sweep's first job, and is caught cheating in the second. The first job has
+# been fetched by then, and must lose its place in the ranking.
 # shellcheck disable=SC1091,SC2034,SC2154 # what market.sh sets and reads
 . "$(dirname "$0")/market.sh"
 market_open "$(realpath "$1")"

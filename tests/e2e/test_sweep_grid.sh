@@ -1,5 +1,6 @@
 #!/bin/sh
-# submit --sweep: one budget and one quote for all jobs, Ctrl-C, jobs that fail, ranks, and a broker that has forgotten.
+# Tests `submit --sweep`: one budget and one quote for all jobs, Ctrl-C, failing jobs, the ranking,
+# and a broker that no longer knows the jobs.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 here=$(realpath "$(dirname "$0")")
@@ -37,7 +38,7 @@ ends 7 'to get credits' "$@" --out runs --budget 11
 ends 3 'lr-fast: .*train.optimizer.lr' --sweep train.optimizer.lr=1e-3,fast --out runs --budget 5
 jobs_are 0
 
-# Nothing ends without a worker, so Ctrl-C finds three jobs running and the fourth waiting for its turn.
+# No job ends without a worker, so Ctrl-C finds three jobs running and the fourth waiting its turn.
 set -- "$@" --out runs --budget 6
 start sweep submit job.json "$@"
 until_true grep -q 'lr-100_seed-2 waits for its turn' sweep.log
@@ -65,19 +66,19 @@ assert sum(decimal.Decimal(json.loads(line)["budget"]) for line in sys.stdin) ==
 cmp alone/model.safetensors runs/lr-1e-2_seed-2/model.safetensors || fail "the sweep gives other weights than train"
 [ "$(grep -o '"training":..1,[0-9]' runs/sweep.html | wc -l)" -ge 3 ] || fail "the page lacks curves"
 
-# A finished sweep fetches only what is missing, and never trains again.
+# Repeating a finished sweep fetches only missing files, and never trains again.
 rm runs/lr-1e-2_seed-2/model.safetensors
 ends 9 '^ *3  lr-1e-4_seed-1  *done  *8 ' "$@"
 [ "$(grep -c fetches said.log)" -eq 1 ] || fail "not just one job was fetched again"
 cmp alone/model.safetensors runs/lr-1e-2_seed-2/model.safetensors || fail "lost weights were not fetched again"
 jobs_are 6
 
-# Other lengths give other validation samples.
+# Different sequence lengths give different validation samples, so such jobs are ranked separately.
 ends 0 'only within their set' --sweep train.seq=8,16 --sweep train.optimizer.lr=1e-4,1e-2 --out sets --budget 2
 [ "$(awk '/ done  *8 / { printf "%s %s %s,", $1, $2, $7 }' said.log)" = \
     '1 seq-8_lr-1e-2 1,2 seq-8_lr-1e-4 1,1 seq-16_lr-1e-2 2,2 seq-16_lr-1e-4 2,' ] || fail "the sets are ranked wrongly"
 
-# This broker has never heard of the stored sweep.
+# Continue a stored sweep whose jobs this broker does not know.
 tar --no-same-owner -xJf "$here/../stored/sweep1.txz"
 ends 8 '^ *1  lr-1e-2  *done' --sweep train.optimizer.lr=1e-2,100 --out stored
 jobs_are 10

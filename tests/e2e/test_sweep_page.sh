@@ -1,5 +1,5 @@
 #!/bin/sh
-# A sweep's page in a real browser (sweep_page.py).
+# Checks a hyperparameter sweep's HTML report in a real browser (sweep_page.py).
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 for program in chromium python3; do

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A machine's own counts stay true when another version, key or broker has used its folder, when the broker has
-# forgotten its leases, and while old receipts are read.
+# A worker's own counters of pay and energy (tally.json) must stay correct when another version, key
+# or broker has used its folder, when the broker has forgotten its leases, and while old receipts
+# are still being read.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/e2e/top.sh
@@ -31,7 +32,7 @@ operate credit "$dir/requester.key.pub" 50 >/dev/null || fail "no credits"
 worker_start house
 job_write job 6 4 0
 
-# An older version adds receipts, and leaves tally.json as it is.
+# Imitate an older version, which adds receipts but does not update tally.json.
 lend broker pc
 earn
 metered=$(value pc 'energy["pay"]')
@@ -59,7 +60,7 @@ lend broker pc
 check pc "machine['pay'] == '$pay'"
 say "ok: keys and brokers do not mix"
 
-# The broker knows none of these results, as after a restore.
+# Add pending results that the broker does not know, as after a restore from a backup.
 finish TERM pc
 finish TERM broker
 python3 -c 'import json, sys, time
@@ -78,7 +79,8 @@ check pc "machine['unknown'] == 200 and machine['pay'] == '$pay'"
 shows pc '^machine .* 0 pending, 200 with an unknown verdict' || fail "top does not show the forgotten results"
 say "ok: results that the broker has forgotten are not pending"
 
-# The worker pauses after each 256 KiB, so it cannot read all of these within the story's time.
+# Make more receipts than the worker can read during the test, given that it pauses after every 256
+# KiB.
 finish TERM pc
 cat "$dir"/pc/receipts/*.cborseq >"$dir/receipts"
 python3 -c 'import os, sys

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A job whose products add up as tensor cores add: workers of any instruction level give one result, it
-# is audited as exact work is, and who lies about it is banned by a proof that anybody can check.
+# Tests a job whose matmuls accumulate as tensor cores do. Workers at any SIMD level must give the
+# same result, it is audited like exact f32 work, and a cheater is banned with a fraud proof that
+# anybody can check.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -28,7 +29,7 @@ tokens_unpack plain || fail "its tokens are not valid"
 "$gradmill" verify "$dir/plain/receipts" --key "$dir/broker.key.pub" >"$dir/verify.txt" ||
     fail "the broker contradicts itself: $(cat "$dir/verify.txt")"
 
-# "bf16" is tensor24/2 by another name, and version 1 says what replaces it.
+# The precision "bf16" is an alias of the profile tensor24/2, and tensor24/1 names its replacement.
 job_write bf16 2 4 0.2
 sed 's|exact-f32/1|tensor24/2|' "$dir/bf16.json" >"$dir/named.json"
 sed 's|exact-f32/1|tensor24/1|' "$dir/bf16.json" >"$dir/old.json"

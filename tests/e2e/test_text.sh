@@ -1,12 +1,13 @@
 #!/bin/sh
-# A published model goes on learning from conversations, alone and through the market, to the same
-# weights, and what comes out is a published model again: with its tokenizer, and no type that rounds.
+# Fine-tunes a model in the Hugging Face format on conversations, which must give the same weights
+# locally and through a broker. The result is again in that format, with its tokenizer, and in a
+# dtype that loses no precision.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 market_open "$1"
 
-# The folder of a model that knows one form of conversations, and little else.
+# Make the folder of a tiny base model with a chat template.
 base=$dir/base
 mkdir "$base"
 cp "$here/../text/gpt2.json" "$base/tokenizer.json"
@@ -33,7 +34,8 @@ grep -q '^samples: 200 of 256 tokens, 10 held out' "$dir/said.txt" || fail "nor 
 tail -n 1 "$dir/alone.json" | grep -o '"loss_[a-z]*":[0-9.]*' | cut -d: -f2 | awk 'NR == 1 { first = $1 }
     NR == 2 { exit !($1 < 0.9 * first) }' || fail "it did not learn: $(cat "$dir/alone.json")"
 
-# It answers as it was taught: the conversation is written as the template says, line after line.
+# `generate --chat` must build its prompt with the same chat template as the training, turn after
+# turn.
 prompt_of() { sed 's/.*"prompt_tokens":\[\([0-9,]*\)\].*/\1/'; }
 written=$(printf '<|im_start|>system\nYou are a helpful assistant<|im_end|>\n<|im_start|>user\nHi<|im_end|>\n<|im_start|>assistant\n.')
 "$gradmill" generate "$dir/alone-bot" --json --tokens 1 --prompt "${written%.}" | prompt_of >"$dir/want.txt"
@@ -58,14 +60,15 @@ cmp "$dir/fetched/config.json" "$dir/alone-bot/config.json" || fail "the configs
 grep -q '"torch_dtype": "float32"' "$dir/fetched/config.json" || fail "the config rounds the weights"
 ! grep -q gradmill_files "$dir/fetched/config.json" || fail "the config holds the other files"
 
-# Half as large, of the same weights.
+# `fetch --half` writes the same weights in bfloat16, at half the size.
 [ "$(ask fetch "$job" --out "$dir/half" --half --json | text_field params)" = "$alone" ] || fail "--half"
 [ $((2 * $(wc -c <"$dir/half/model.safetensors"))) -lt $(($(wc -c <"$dir/fetched/model.safetensors") + 9000)) ] ||
     fail "half is not half"
 grep -q '"torch_dtype": "bfloat16"' "$dir/half/config.json" || fail "the config does not say bfloat16"
 "$gradmill" generate "$dir/half" --chat --prompt Hi --tokens 3 >/dev/null || fail "it cannot be read again"
 
-# Padding fills most of the backward pass with zeros, which must not make an honest segment suspect.
+# Padding fills most of the backward pass with zeros, which must not make audits suspect an honest
+# worker.
 for name in a house broker; do
     finish TERM $name
 done

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Every long-running command meets every passing trouble (troubles.py). It needs root, for small disks.
+# Tests every long-running command against every kind of temporary failure (troubles.py). The test
+# needs root to mount small disks.
 #   test_troubles.sh GRADMILL LIBRARY WRONG-CLOCK [TROUBLE...]
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# What a buyer is told about one key and about two, and what twins, disputes and claims of NaN do with real workers.
+# Tests jobs whose steps a second worker repeats (a "twin"), with real workers: what the buyer is
+# told about verification by one key or two, disputes between them, and claims that a step gave NaN.
 # shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -82,7 +83,8 @@ ask cancel "$job" >/dev/null 2>&1
 ask submit --state "$dir/way" --dry-run 2>&1 | grep -q 'had a named second key' || fail "a move drops --second in silence"
 say "ok: a named second key"
 
-# The forger is away when its twin differs, and the buyer cancels. The dispute waits for it across a restart.
+# The cheating worker is offline when its twin's result differs, and the buyer cancels the job. The
+# dispute must wait for the cheater, even across a restart of the broker.
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || job_says 'all steps are computed; 0 segments being replayed'; }
 while :; do

@@ -1,10 +1,12 @@
 #!/bin/sh
-# The verbs for terms, members and accounts: two operators sign, and trouble is never silent.
+# Tests the commands for terms, members and accounts, with terms that two operators must sign. No
+# failure may go unreported.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-# ends CODE WORDS COMMAND...: with the standard output of the call
+# ends CODE WORDS COMMAND...: the command must exit with CODE and print WORDS on standard error. Its
+# standard output is passed on.
 ends() {
     expected=$1 words=$2 got=0
     shift 2
@@ -31,17 +33,18 @@ ask terms | grep -q "^payouts  on chain $old_token " || fail "the terms do not n
 ask terms | grep -q "payouts will be on chain $new_token " || fail "the change of the token is not announced"
 sign "$dir/one.key" --json | grep -q '"signed":false' || fail "a signature is claimed, although nothing is proposed"
 
-# An invitation cannot be shown again.
+# An invitation is shown only once, so failing to print it must be an error.
 ends 4 'standard output' operate invite >/dev/full
 
-# Output that is lost ends a statement early.
+# `account` must stop reading the statement once its output cannot be written.
 for _ in $(seq 60); do operate credit "$dir/requester.key.pub" 1 >/dev/null 2>&1 || fail "no credit"; done
 ends 4 'standard output' ask account --json --keep "$dir/kept" >/dev/full
 [ ! -e "$dir/kept/60.cose" ] || fail "the statement went on without a reader"
 ask account --keep "$dir/kept" >/dev/null
 [ -e "$dir/kept/60.cose" ] || fail "the entries are not kept"
 
-# A worker's folder says how its broker is reached, whatever the environment does.
+# With --dir, the worker's folder decides how to reach the broker, and environment variables are
+# ignored.
 worker_start lender --json
 until_true worker_ready lender
 GRADMILL_PROXY=ftp://unusable "$gradmill" account --dir "$dir/lender" >/dev/null || fail "a variable overrides --dir"

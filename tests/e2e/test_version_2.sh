@@ -1,6 +1,7 @@
 #!/bin/sh
-# Jobs of version 2 end in the same hash alone and through a broker: in shards beside a liar who is banned,
-# in segments, and with DiLoCo. `init` writes one of them for the broker's devices.
+# Job files of version 2 must give the same weights locally and through a broker: in shards beside a
+# cheating worker, which is banned, in segments, and with DiLoCo. `gradmill init` writes one of
+# these jobs to suit the broker's devices.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"

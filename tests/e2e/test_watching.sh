@@ -1,6 +1,7 @@
 #!/bin/sh
-# What people see of a broker: the page in a real browser, with no job, with three and with two hundred, and
-# with a text that could be markup; the figures in a real Prometheus, where every panel's query gives something.
+# Tests the monitoring of a broker. Its status page is loaded in a real browser with no job, three
+# jobs and two hundred, and with a text that looks like markup. A real Prometheus scrapes its
+# metrics, and every dashboard panel's query must return data.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 for program in chromium curl promtool prometheus; do
@@ -11,7 +12,7 @@ monitoring=$(pwd)/examples/monitoring
 
 page_url() { sed -n 's/.*"page":"\([^"]*\)".*/\1/p' "$dir/broker.log" | tail -n 1; }
 
-# What the browser has made of the page, after it has asked for the figures.
+# Saves the status page's DOM in page.html, after the browser has loaded the page's data.
 page_read() { # WIDTH
     chromium --headless=new --no-sandbox --disable-gpu --window-size="$1",900 --virtual-time-budget=3000 \
         --user-data-dir="$dir/chromium" --dump-dom "$url" 2>/dev/null >"$dir/page.html"
@@ -42,7 +43,8 @@ grep -q '<img src="x"' "$dir/page.html" && fail "a text became markup"
 curl -s "${url}v1/overview" | python3 -c 'import json, sys; assert len(json.load(sys.stdin)["jobs"]) == 3' ||
     fail "the overview does not hold three jobs"
 
-# Who asks on behalf of another page, or writes, is refused; all else that is not there is not found.
+# Requests with a foreign Host header and requests that write are refused, and unknown paths give
+# 404.
 refused() { [ "$(curl -s --path-as-is -o "$dir/refused.txt" -w '%{http_code}' "$@")" = "$code" ]; }
 code=403
 refused -H 'Host: elsewhere.example' "$url" || fail "a page of somebody else's was served"
@@ -52,7 +54,7 @@ refused "${url}v1/explain/00" || fail "something is explained that is not there"
 code=405
 refused -X POST "$url" || fail "something was written"
 
-# Prometheus takes the figures, and every query of the dashboard finds some.
+# Prometheus must accept the metrics, and every query of the dashboard must return data.
 curl -s "${url}metrics" | promtool check metrics || fail "promtool finds fault with the figures"
 promtool test rules "$monitoring/rules_test.yml" >"$dir/rules.log" || fail "rules: $(cat "$dir/rules.log")"
 served=${url#http://}
@@ -73,7 +75,7 @@ while read -r query; do
     until_true finds "$query"
 done <"$dir/queries.txt"
 
-# A worker shows itself, too.
+# A worker serves a status page and metrics, too.
 worker_start a --http 127.0.0.1:$((port + 4))
 mine=http://127.0.0.1:$((port + 4))/
 until_true curl -sf "${mine}healthz" >/dev/null

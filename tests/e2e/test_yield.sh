@@ -1,6 +1,7 @@
 #!/bin/sh
-# On the stand-in for a CUDA driver, a worker holds no context while its owner's game runs. The steps that it has
-# committed until then are paid, and a card that could not be opened at the start joins later.
+# With the fake CUDA driver, checks that a worker holds no CUDA context while its owner's game runs.
+# The steps that it has committed until then are paid, and a GPU that could not be opened at
+# start-up joins later.
 #
 #   test_yield.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/market.sh
@@ -52,7 +53,8 @@ all_closed || fail "a worker that starts during a game has opened a card"
 finish TERM game
 job=$(ask submit "$dir/job.json" --budget 50 --json | text_field job)
 
-# A game may also start between two segments, so it starts again until it has interrupted one.
+# The game may happen to start between two segments of steps, so restart it until it has interrupted
+# one.
 until was_interrupted; do
     until_true has_steps
     earned=$(account_of pc earned)

@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2154 # market.sh and the story set the variables
-# Reads `gradmill top` and a worker's pages, for stories that have sourced market.sh.
+# Helpers that read `gradmill top` and a worker's HTTP pages. Source market.sh first.
 
-# value WORKER EXPRESSION: evaluates Python on the fields of `top --json`, in which amounts are exact.
+# value WORKER EXPRESSION: prints the value of a Python expression over the fields of `top --json`.
+# D() converts an amount to an exact decimal.
 value() {
     "$gradmill" top --dir "$dir/$1" --json 2>/dev/null >"$dir/top.json" &&
         python3 -c 'import decimal, json, sys

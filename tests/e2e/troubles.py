@@ -1,8 +1,8 @@
-"""Crosses every long-running command with every passing trouble.
+"""Tests every long-running command against every kind of temporary failure ("trouble").
 
-Each row of TABLE has a market of its own, and the rows run side by side. The commands of a row are
-all under way when the trouble comes, and those that transfer something have moved 3/4 of it. Each
-must say what its cell says, succeed without help, and not begin its transfer anew.
+Each row of TABLE has its own broker and workers, and the rows run in parallel. All commands of a
+row are under way when the failure begins, and those that transfer something have moved 3/4 of it.
+Each must print the message in its cell, succeed without help, and not restart its transfer.
 """
 
 import concurrent.futures
@@ -19,7 +19,7 @@ from troubles_market import Link, Market, until
 PROGRAM, ROOT, PORT, DATABASE, WRONG_CLOCK, *CHOSEN = sys.argv[1:]
 ROOT, TESTS = pathlib.Path(ROOT), pathlib.Path(__file__).resolve().parents[1]
 DATA_BYTES, MODEL_BYTES = 20 << 20, 48 << 20
-OUTAGE_S = 45  # longer than a request's patience, which is what these commands must not depend on
+OUTAGE_S = 45  # The outage is longer than a request's timeout, which these commands must survive.
 
 SUBMITS = {"submit": [], "submit --wait": ["--wait"], "submit --out": ["--out", "trained"]}
 UPLOADS = [*SUBMITS, "submit --state"]
@@ -27,8 +27,9 @@ WAITS = ["status --wait", "python wait", "fed submit"]
 CLIENTS = [*UPLOADS, *WAITS, "fetch", "worker"]
 SIZES = {**dict.fromkeys([*UPLOADS, "worker"], DATA_BYTES), "fetch": MODEL_BYTES}
 
-# What each command says. One with an empty text need not wait, and one that is left out never
-# meets that trouble. "broker away" is the broker's own restart.
+# For each failure, the message that each command must print. An empty text means that the command
+# need not wait, and a command that is left out never meets that failure. "broker away" is a restart
+# of the broker.
 TABLE = {
     "broker away": dict.fromkeys(CLIENTS, "cannot connect|no answer"),
     "failover": {**dict.fromkeys(CLIENTS, ""), "standby": "takes over"},
@@ -88,7 +89,9 @@ def job_begin(market, name, worker):
 
 
 def commands_start(market, names):
-    """No job can end yet: the worker of "awaited" is held, and that of the others starts later."""
+    """Starts the commands so that no job can end yet: the worker of the job "awaited" is held up,
+    and the other jobs' worker starts later.
+    """
     other = ["--workers", "../other.key.pub"]
     fed = [TESTS / "stored/rollouts1/job.json", "--set", "objective.record=rollouts.jsonl"]
     commands = {
@@ -116,7 +119,7 @@ def commands_start(market, names):
 
 
 def trouble_strike(market, trouble, names):
-    """Begins the trouble, and returns what ends it."""
+    """Causes the failure, and returns a function that ends it."""
     broker = market.processes["broker"]
     if trouble == "broker away":
         broker.kill()
@@ -138,7 +141,9 @@ def trouble_strike(market, trouble, names):
 
 
 def brokers_start(market, trouble):
-    """Returns the link to the standby, which all clients learn from the first broker."""
+    """Starts the row's brokers. Returns the relay to the standby, whose address clients learn from
+    the first broker.
+    """
     standby = Link(market.host + "0", market.port)
     shared = ["--standby", "--store", DATABASE, "--others"]
     options = [*shared, standby.address] if trouble == "failover" else []
@@ -184,7 +189,7 @@ def transfers_check(market, trouble, cells):
 
 
 def worker_restart(market):
-    """The trouble has left nothing behind in the worker's folder that would mislead its next run."""
+    """Checks that the failure left nothing in the worker's folder to mislead its next run."""
     worker = market.processes["worker"]
     worker.child.terminate()
     worker.succeeds()
@@ -195,7 +200,9 @@ def worker_restart(market):
 
 
 def hub_check(market, trouble, cells):
-    """The buyer's Hub works. Those of the broker and the worker fail at first, for each model."""
+    """Tests outages of the Hugging Face Hub. The buyer's fake Hub works, while the broker's and the
+    worker's fail the first requests for each model.
+    """
     org, hubs = "away" if trouble == "Hub away" else "paused", {}
     for owner in ("buyer", "broker", "worker"):
         for number in range(len(SUBMITS)):
@@ -223,7 +230,7 @@ def hub_check(market, trouble, cells):
 
 
 def small_disk_check(market, trouble, cells):
-    """A worker does not begin a download that would only fill its owner's disk."""
+    """Checks that a worker does not begin a download that would only fill its owner's disk."""
     brokers_start(market, trouble)
     market.worker("house", "--no-segments")
     market.disk("worker", 2 * DATA_BYTES)

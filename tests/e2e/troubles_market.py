@@ -1,4 +1,6 @@
-"""The market of one row of troubles.py: real processes, each behind a link that counts its bytes."""
+"""Runs the brokers, workers and commands for one row of troubles.py as real processes, each behind
+a TCP relay that counts its bytes.
+"""
 
 import contextlib
 import json
@@ -18,7 +20,9 @@ def until(condition, what):
 
 
 class Link:
-    """Relays to a broker. It stands still after `hold` bytes, so that trouble meets a transfer."""
+    """A TCP relay to a broker. It stalls after `hold` bytes, so that a failure can be injected in
+    the middle of a transfer.
+    """
 
     def __init__(self, host, port, hold=float("inf")):
         self.target, self.hold, self.bytes = (host, port), hold, 0
@@ -81,7 +85,9 @@ class Process:
 
 
 class Market(contextlib.ExitStack):
-    """The brokers of all rows use one port, each at a loopback address of its own."""
+    """The processes of one test row. All rows' brokers share a port number, and each has its own
+    loopback address.
+    """
 
     def __init__(self, program, folder, host, port):
         super().__init__()
@@ -99,7 +105,7 @@ class Market(contextlib.ExitStack):
         }
 
     def run(self, *words):
-        """Returns the last line of a command's JSON."""
+        """Runs a gradmill command with --json, and returns its last line, parsed."""
         done = subprocess.run(
             [self.program, *map(str, words), "--json"],
             env=self.env, cwd=self.dir, capture_output=True, text=True, check=False,
@@ -127,7 +133,7 @@ class Market(contextlib.ExitStack):
         )
 
     def disk(self, name, size=300 << 20):
-        """Makes the folder a small disk of its own."""
+        """Creates the folder, and mounts a tmpfs of this size on it."""
         (self.dir / name).mkdir()
         subprocess.run(["mount", "-ttmpfs", f"-osize={size}", "none", self.dir / name], check=True)
 

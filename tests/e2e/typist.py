@@ -1,4 +1,4 @@
-"""A terminal at which somebody types: a key for every line of standard input, and its name first."""
+"""Opens a pseudo-terminal, prints its name, and types a key on it for each line of input."""
 
 import os
 import sys

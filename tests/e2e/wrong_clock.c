@@ -1,4 +1,5 @@
-/* A preloaded library: while the file GM_WRONG_CLOCK exists, the calendar is 15 months ahead. */
+/* An LD_PRELOAD library that makes time() run 15 months ahead while the file $GM_WRONG_CLOCK
+   exists. */
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>

@@ -64,7 +64,8 @@ void federation_close(struct federation *f)
     gm_folder_free(&f->folder);
 }
 
-/* Roots in the order in which the graph wants them. */
+/* Builds the task `id`, passing the hashes of its inputs in the order that gm_graph_task()
+   expects. */
 static struct gm_task task_of(const struct federation *f, struct gm_task_id id)
 {
     const struct gm_recipe *recipe = &f->house.job.recipe;
@@ -90,7 +91,7 @@ struct gm_task federation_task(const struct federation *f, uint32_t step, uint32
     return task_of(f, (struct gm_task_id){GM_TASK_GRADIENT, step, level, site});
 }
 
-/* The task travels as its encoding, as it does between processes. */
+/* The task is encoded and decoded first, as it would be between processes. */
 enum gm_status federation_task_run(struct federation *f, struct gm_site *site, struct gm_task task,
                                    struct gm_task_result *out)
 {

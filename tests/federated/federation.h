@@ -1,4 +1,5 @@
-/* Three real sites with secure aggregation, and the broker's side of a job over them. */
+/* A fixture with three real sites that use secure aggregation, and the broker's side of a federated
+   job on their data. */
 #ifndef GM_TESTS_SITE_FEDERATION_H
 #define GM_TESTS_SITE_FEDERATION_H
 
@@ -14,33 +15,38 @@ struct federation {
     struct hospital house;
     struct gm_site *sites[SITES];
     struct gm_task_result hidden[SITES], help[SITES];
-    struct gm_error err; /* of the last task */
+    struct gm_error err; /* The error of the last task that was run. */
 };
 
-/* Each site has a dataset "a"; `more` is added to its policy. */
+/* Sets up three sites, each with a dataset "a". `more` is JSON to append to each dataset's
+   policy. */
 void federation_open(struct federation *f, const char *more);
 void federation_close(struct federation *f);
-/* Starts the sites anew, which then read what changed in their folders. */
+/* Restarts the sites, so that they read what has changed in their folders. */
 void federation_restart(struct federation *f);
-/* A path in the site's folder "private". */
+/* Returns the path of `name` in the site's folder "private". */
 const char *federation_path(const struct federation *f, int site, const char *name);
-/* Adds the data to a site, whose policy names the others and `strangers` further keys. */
+/* Adds a dataset to a site. Its policy lists as peers the other sites and `strangers` further
+   keys. */
 void federation_dataset_add(struct federation *f, int site, const char *name, int strangers,
                             const char *more, char card[static GM_CARD_TEXT_SIZE]);
 
-/* As an honest broker makes it, from the results in `f`. Level 0 hides, level 1 helps. */
+/* Returns a site's task as an honest broker builds it from the results in `f`. Level 0 of secure
+   aggregation masks the site's update, and level 1 helps to unmask the sum. */
 struct gm_task federation_task(const struct federation *f, uint32_t step, uint32_t level,
                                uint32_t site);
-/* Ends the task. `site` NULL: the house runs it. */
+/* Runs the task at `site`, or on the trusted worker if `site` is NULL, and frees the task. */
 enum gm_status federation_task_run(struct federation *f, struct gm_site *site, struct gm_task task,
                                    struct gm_task_result *out);
-/* Bit i: site i comes. The house says of the others that they gave nothing. */
+/* Runs one level of secure aggregation. Site i takes part if bit i of `come` is set. For the
+   others, the trusted worker produces an empty result. */
 void federation_level_run(struct federation *f, uint32_t step, uint32_t level, unsigned come);
 
-/* The house takes the sum; returns of how many people it is. */
+/* federation_sum() unmasks the sum of the sites' updates on the trusted worker, and returns how
+   many people it covers. */
 enum { WEIGHTS = HOSPITAL_INPUTS * 8 + 8 + 8 * 2 + 2 };
 uint32_t federation_sum(struct federation *f, uint32_t step, float out[static WEIGHTS]);
-/* Copies `count` outputs, one behind the other, which must have this size. */
+/* Copies `count` output tensors back to back into `out`, which they must fill exactly. */
 void federation_outputs_read(const struct federation *f, const struct gm_task_output *outputs,
                              uint32_t count, void *out, size_t size_bytes);
 

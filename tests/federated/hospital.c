@@ -71,7 +71,7 @@ void hospital_dataset_add(const struct gm_folder *folder, const char *name, cons
     hospital_dataset_add_at(folder, "worker", name, policy, card);
 }
 
-/* ---- a job ---- */
+/* ---- composing a job on the site's dataset ---- */
 
 static enum gm_status program_read(void *ctx, const struct gm_hash *name, struct gm_buf *out,
                                    struct gm_error *err)

@@ -1,4 +1,5 @@
-/* A site with data in a folder, and tasks of a job about it. */
+/* A fixture for federated learning: one site with a dataset in a folder, and the tasks of a job on
+   it. */
 #ifndef GM_TESTS_SITE_HOSPITAL_H
 #define GM_TESTS_SITE_HOSPITAL_H
 
@@ -9,12 +10,14 @@
 
 enum { HOSPITAL_PEOPLE = 40, HOSPITAL_RECORDS = 10, HOSPITAL_INPUTS = 4 };
 
-/* Writes x.npy, y.npy and people.txt into "folder/name": the first person has HOSPITAL_RECORDS
-   records, all others have one. The first number of the first record is `first`. */
+/* Writes x.npy, y.npy and people.txt into "folder/name". The first person has HOSPITAL_RECORDS
+   records, and all others have one. The first value of the first record is `first`. */
 void hospital_data_write(const struct gm_folder *folder, const char *name, float first);
-/* Adds it to the worker "folder/worker" under the name, with this policy. */
+/* Adds the data in "folder/name" to the worker in "folder/worker", as a dataset with this
+   policy. */
 void hospital_dataset_add(const struct gm_folder *folder, const char *name, const char *policy);
-/* The same of another worker's folder; `card` gets the line that jobs name it by. */
+/* Like hospital_add(), for the worker in another folder. `card` receives the text by which jobs
+   refer to the dataset. */
 void hospital_dataset_add_at(const struct gm_folder *folder, const char *worker, const char *name,
                              const char *policy, char card[static GM_CARD_TEXT_SIZE]);
 
@@ -22,17 +25,18 @@ struct hospital {
     struct gm_blob_store *store;
     struct gm_composed job;
     struct gm_device *device;
-    struct gm_executor *executor; /* has the weights */
+    struct gm_executor *executor; /* This executor holds the model's weights. */
     struct gm_task_result weights;
     struct gm_site *site;
 };
 
-/* A job over the data set of that name, and the site. */
+/* Opens the site, and composes a job on the dataset `name`. */
 void hospital_open(struct hospital *hospital, const struct gm_folder *folder, const char *name);
-/* With more in the job's "train", as ", \"rounds\": {...}". */
+/* Like hospital_open(), but appends `more` to the job's "train" object, as in ", \"rounds\":
+   {...}". */
 void hospital_open_with(struct hospital *hospital, const struct gm_folder *folder, const char *name,
                         const char *more);
-/* A job over several data sets, ten people of each in a step, and no site. */
+/* Composes a job on several datasets, with ten people from each per step, and opens no site. */
 void hospital_open_sets(struct hospital *hospital, const struct gm_folder *folder,
                         char cards[][GM_CARD_TEXT_SIZE], int count, const char *more);
 void hospital_close(struct hospital *hospital);

@@ -1,4 +1,5 @@
-/* The accountant beside figures that Google's dp-accounting 0.6.0 gives for orders 2 to 256. */
+/* Compares the privacy accountant with the results of Google's dp-accounting 0.6.0 for Renyi orders
+   2 to 256. */
 #include <math.h>
 
 #include "federated/privacy/rdp_accountant.h"
@@ -23,8 +24,8 @@ Test(site_budget, agrees_with_others)
     cr_assert_float_eq(epsilon_of(1, 8, 200, 1e-6), 10.1054, 5e-5);
 }
 
-/* Four names for the same people, each with a budget of its own, would be worth what one costs that
-   has it all. */
+/* Steps on different datasets of the same people must add up in one privacy budget. Separate
+   budgets would each understate the total privacy loss. */
 Test(site_budget, adds_up_over_data_sets)
 {
     const struct gm_rdp_step a = {0.01, 1, 0}, b = {0.05, 2, 0};
@@ -53,7 +54,8 @@ Test(site_budget, what_was_lost_counts)
     cr_assert(isinf(gm_rdp_epsilon(&with, 1e-5, 2)));
 }
 
-/* By the binomial distribution itself, which the bound must not be below. */
+/* gm_rdp_slots() bounds the probability that sampling draws more people than there are slots. That
+   bound must not be below the exact binomial tail. */
 Test(site_budget, there_is_room_for_all_who_may_be_drawn)
 {
     static const uint64_t cases[][2] = {{1, 100}, {10, 100}, {32, 900}, {100, 5000}, {90, 100}};

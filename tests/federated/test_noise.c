@@ -1,5 +1,5 @@
-/* The noise has the distribution that the accountant counts with. Seeded, so that a test that holds
-   does so for ever. */
+/* Checks that the differential-privacy noise has the distribution that the accountant assumes. The
+   seeds are fixed, so the tests cannot fail by chance. */
 #include <math.h>
 
 #include "federated/privacy/discrete_gaussian.h"
@@ -13,7 +13,7 @@ static struct gm_stream stream_of(uint8_t seed)
     return stream;
 }
 
-/* Each value of a narrow one as often as exp(-x^2 / 2 s^2) says: chi squared. */
+/* A chi-squared test that narrow noise takes each integer x in proportion to exp(-x^2 / 2 s^2). */
 Test(site_noise, each_value_is_as_frequent_as_it_should_be)
 {
     enum { DRAWS = 400000, REACH = 12 };
@@ -42,7 +42,7 @@ Test(site_noise, each_value_is_as_frequent_as_it_should_be)
     }
 }
 
-/* As wide as it is used: mean, spread and tails. */
+/* Checks the mean, variance and tails of noise that is as wide as in real use. */
 Test(site_noise, wide_noise_is_gaussian)
 {
     enum { DRAWS = 200000, DEVIATION = 2097153 };

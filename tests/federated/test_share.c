@@ -1,4 +1,5 @@
-/* Nobody's part is longer than one, whatever his gradient is. */
+/* Checks that clipping limits each person's contribution to a norm of 1, whatever the gradient
+   is. */
 #include <math.h>
 #include <string.h>
 
@@ -19,7 +20,8 @@ static double norm_of(const int64_t *sums)
 static float float_from_bits(uint32_t word)
 {
     float value;
-    memcpy(&value, &word, sizeof value); /* of any size, infinities and NaN among them */
+    /* Random bits give floats of any magnitude, including infinities and NaN. */
+    memcpy(&value, &word, sizeof value);
     return value;
 }
 

@@ -1,4 +1,5 @@
-/* A site at work: what leaves, what it costs, and what is refused. */
+/* Tests how a federated site runs tasks: what it releases, what that costs in privacy budget, and
+   what it refuses. */
 #include <math.h>
 
 #include "federated/dataset/appended.h"
@@ -61,7 +62,7 @@ Test(site, the_same_task_gives_the_same_bytes_and_is_paid_for_once)
     gm_task_result_drop(hospital.executor, &again);
     gm_task_result_drop(hospital.executor, &other);
     hospital_close(&hospital);
-    /* After a restart, too. */
+    /* Repeating the task costs no privacy budget after a restart either. */
     hospital_open(&hospital, &folder, "a");
     step_run_expect(&hospital, 0, GM_OK, &again);
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 2);
@@ -70,8 +71,8 @@ Test(site, the_same_task_gives_the_same_bytes_and_is_paid_for_once)
     gm_folder_free(&folder);
 }
 
-/* Ten people of length 1 and noise of 1: beyond 20 nothing comes, though one record gives weights
-   of any size, infinities and NaN. */
+/* Ten people clipped to a norm of 1, plus noise of deviation 1, keep every output below 20, even if
+   one record has huge, infinite or NaN values. */
 Test(site, one_record_cannot_be_heard_above_the_others)
 {
     static const float sizes[] = {1e30f, 3e38f, INFINITY, NAN};
@@ -92,7 +93,8 @@ Test(site, one_record_cannot_be_heard_above_the_others)
     }
 }
 
-/* Reads a table of one row by the class: who is of the other one has no place in it. */
+/* Stores a program that indexes a one-row table with a record's class, and so fails on records of
+   class 1. Returns its hash. */
 static struct gm_hash failing_program_store(struct hospital *hospital)
 {
     const uint64_t one = 1, x_dims[2] = {1, HOSPITAL_INPUTS};
@@ -123,7 +125,8 @@ static struct gm_hash failing_program_store(struct hospital *hospital)
     return name;
 }
 
-/* Else a program that fails on some records would say who is drawn, or what he has. */
+/* If a site reported that a program fails on some records, it would reveal who was sampled, or what
+   their records hold. */
 Test(site, a_record_that_a_program_fails_on_is_not_told)
 {
     struct gm_folder folder = gm_folder_new();
@@ -146,7 +149,7 @@ Test(site, a_record_that_a_program_fails_on_is_not_told)
     }
     cr_assert_eq(gm_site_run(hospital.site, &place, &task, &result, &err), GM_OK, "%s", err.text);
     gm_task_result_drop(hospital.executor, &result);
-    /* What cannot run at all is refused before it costs anything. */
+    /* A task that cannot run on any record is refused before it costs privacy budget. */
     task.inputs[1].slice.root = task.program;
     cr_assert_eq(gm_site_run(hospital.site, &place, &task, &result, &err), GM_INVALID);
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 1);
@@ -174,7 +177,7 @@ Test(site, ten_records_are_one_person)
     gm_folder_free(&folder);
 }
 
-/* Under any number of names they spend one budget, and it ends. */
+/* The same records, added under any number of names, draw on one privacy budget, which runs out. */
 Test(site, the_same_records_under_other_names_have_one_budget)
 {
     static const char *const names[] = {"a", "b", "c", "d"};
@@ -239,7 +242,7 @@ Test(site, a_policy_names_programs_and_how_many_people)
     }
 }
 
-/* ---- steps of its own ---- */
+/* ---- rounds of several local steps ---- */
 
 static const char ROUNDS[] = ", \"rounds\": {\"local_steps\": 3, \"lr\": 0.5, \"mu\": 0.1}";
 
@@ -279,7 +282,7 @@ Test(site, a_round_that_the_policy_does_not_cover_costs_nothing)
     gm_folder_free(&folder);
 }
 
-/* ---- a table that grows ---- */
+/* ---- records that are appended to a table ---- */
 
 static const char TABLE_POLICY[] =
     "{\"classes\": 2, \"epsilon\": 5, \"delta\": 1e-5, \"person\": \"machine\", \"columns\": "
@@ -301,7 +304,7 @@ static void message_count(void *ctx, const char *text)
     (*(int *)ctx)++;
 }
 
-/* As `cat lines | gradmill data add a - --follow`. */
+/* Appends records to the dataset "a", like `cat lines | gradmill data add a - --follow`. */
 static struct gm_site_followed records_append(const struct gm_folder *folder, const char *lines,
                                               int *told)
 {
@@ -333,7 +336,7 @@ Test(site, later_records_join_those_of_people_who_are_known)
     hospital_open(&hospital, &folder, "a");
     const struct gm_site_dataset *set = &hospital.site->sets[0];
     step_run_expect(&hospital, 0, GM_OK, &before);
-    /* While the worker runs. */
+    /* Append records while the site is open. */
     const struct gm_site_followed followed = records_append(
         &folder,
         "m3,1,1,1,1,0\r\"m3\n\",2,2,2,2,1\r\nstranger,1,1,1,1,0\nm4,\"1,1,1,1,0\nm5,9,9,9,9,1",
@@ -349,7 +352,8 @@ Test(site, later_records_join_those_of_people_who_are_known)
     cr_assert_eq(joined.first[4] - joined.first[3], 2);
     cr_assert_eq(joined.first[6] - joined.first[5], 1);
     gm_site_appended_fini(&joined);
-    /* Who asks again does not learn that they came. */
+    /* Repeating the earlier task gives the same result, so it does not reveal that records were
+       added. */
     step_run_expect(&hospital, 0, GM_OK, &again);
     cr_assert(gm_hash_equal(&before.outputs_root, &again.outputs_root));
     cr_assert_eq(hospital.site->budgets[0].ledger.count, 1);
@@ -359,7 +363,8 @@ Test(site, later_records_join_those_of_people_who_are_known)
     gm_folder_free(&folder);
 }
 
-/* Of step 1, by a worker that has just been started; how many steps were paid for. */
+/* Runs step 1 on a freshly opened site, and stores the result's hash in `out`. Returns how many
+   steps the privacy budget has been charged for. */
 static size_t step_run_after_restart(const struct gm_folder *folder, struct gm_hash *out)
 {
     struct hospital hospital;
@@ -386,7 +391,7 @@ Test(site, a_step_keeps_its_records_and_others_never_get_its_noise)
     cr_assert_eq(records_append(&folder, "m4,1,1,1,1,0\n", &told).joined, 1);
     cr_assert_eq(step_run_after_restart(&folder, &again), 1);
     cr_assert(gm_hash_equal(&first, &again));
-    /* Its record is lost with a disk, and another one comes in its place. */
+    /* The appended record is lost, as in a disk failure, and a different one takes its place. */
     cr_assert_eq(
         truncate(gm_folder_path(&folder, "worker/private/sets/a/joined"), NONE_JOINED_BYTES), 0);
     cr_assert_eq(records_append(&folder, "m3,9,9,9,9,1\n", &told).joined, 1);
@@ -395,7 +400,8 @@ Test(site, a_step_keeps_its_records_and_others_never_get_its_noise)
     gm_folder_free(&folder);
 }
 
-/* The witness may know the task, and try every count. */
+/* A step's name in the budget's log is keyed with a secret, because the log's witness may know the
+   task and could otherwise try every count of appended records. */
 Test(site, the_name_of_a_step_tells_its_count_to_the_site_alone)
 {
     static const struct gm_site_dataset set = {.secret = {1}}, guessed = {.secret = {2}};
@@ -433,9 +439,9 @@ Test(site, what_joined_a_data_set_goes_when_it_is_added_anew)
     gm_folder_free(&folder);
 }
 
-/* ---- a witness ---- */
+/* ---- the witness that co-signs the privacy budget's log ---- */
 
-/* What he signs, as gradmill log witness does. */
+/* Co-signs the checkpoint of the budget's log, as `gradmill log witness` does. */
 static void witness_sign(const struct gm_folder *folder, const struct gm_key *key,
                          const struct gm_vkey *vkey)
 {
@@ -485,7 +491,7 @@ Test(site, a_restored_backup_does_not_give_the_budget_back)
     cr_assert_eq(gm_budget_log_open(&ledger, gm_folder_path(&folder, budget), true, &err), GM_OK,
                  "%s", err.text);
     cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err),
-                 GM_BUSY); /* he has never come */
+                 GM_BUSY); /* The witness has not signed anything yet. */
     cr_assert_eq(gm_budget_log_add(&ledger, &spending, 1, &err), GM_OK, "%s", err.text);
     witness_sign(&folder, &key, &vkey);
     cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_OK, "%s", err.text);
@@ -501,7 +507,7 @@ Test(site, a_restored_backup_does_not_give_the_budget_back)
                  "%s", err.text);
     cr_assert_eq(ledger.count, 1);
     cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_UNTRUSTED);
-    /* Nor is what he signed of another history. */
+    /* The witness's signature of a different history is not accepted either. */
     cr_assert_eq(gm_budget_log_add(&ledger, &spending, 1, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_budget_log_witness_check(&ledger, text, path, &err), GM_UNTRUSTED);
     gm_budget_log_close(&ledger);

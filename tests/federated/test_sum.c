@@ -1,5 +1,5 @@
-/* Of hidden results the sum is seen, whoever a third of the sites are that leave, and nothing else.
- */
+/* Tests secure aggregation. The masked results reveal their sum and nothing else, whichever third
+   of the sites drops out. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,7 +52,7 @@ static void group_close(struct group *group)
     }
 }
 
-/* Bit i of `came`: site i gives a result. */
+/* Masks the result of each site i for which bit i of `came` is set. */
 static void group_mask(struct group *group, unsigned came, uint8_t round)
 {
     for (uint32_t i = 0; i < SITES; i++) {
@@ -81,7 +81,8 @@ static void group_shares_reveal(struct group *group, unsigned helps, uint8_t rou
     }
 }
 
-/* Whether those of who came are seen; then they are right. */
+/* Returns whether the sum over the sites in `came` can be unmasked, and if so checks that it is
+   right. */
 static bool group_unmask(struct group *group, unsigned came)
 {
     const struct gm_task_secagg sum = secagg_params_of(group, 0, 0);
@@ -115,7 +116,7 @@ static void dropouts_check(enum gm_secagg_version version)
         group_mask(&group, came, (uint8_t)came);
         group_shares_reveal(&group, all, (uint8_t)came);
         cr_assert(group_unmask(&group, came), "%x came", came);
-        /* Others than before may leave now. */
+        /* Different sites may drop out of the unmasking than out of the masking. */
         const unsigned helps = all & ~(3U << came % (SITES - 1));
         group_shares_reveal(&group, helps, (uint8_t)came);
         cr_assert(group_unmask(&group, came), "%x came, %x helped", came, helps);
@@ -155,7 +156,8 @@ Test(site_sum, what_was_changed_is_noticed)
     static const uint8_t zeros[GM_SECAGG_SECRET_BYTES];
     struct group group;
     group_open(&group, GM_SECAGG_V1);
-    /* On the way: who gets it says nothing of it, and the others suffice. */
+    /* A share is corrupted in transit. Its receiver reveals nothing for it, and the other sites'
+       shares suffice. */
     group_mask(&group, all, 1);
     group.shares[2][4 * row + 5] ^= 1;
     group_shares_reveal(&group, all, 1);
@@ -163,10 +165,10 @@ Test(site_sum, what_was_changed_is_noticed)
                         zeros, sizeof zeros),
                  0);
     cr_assert(group_unmask(&group, all));
-    /* By who says it. */
+    /* A site corrupts a share that it reveals, so unmasking must fail. */
     group.help[1][gm_secagg_help_bytes(SITES) + GM_SECAGG_SECRET_BYTES] ^= 1;
     cr_assert(!group_unmask(&group, all));
-    /* Shares of another round, as if they were of this one. */
+    /* Shares that are replayed from another round are not accepted. */
     group_shares_reveal(&group, all, 2);
     for (uint32_t i = 0; i < SITES; i++)
         cr_assert_eq(memcmp(group.help[0] + i * gm_secagg_help_bytes(SITES), zeros, sizeof zeros),
@@ -175,7 +177,8 @@ Test(site_sum, what_was_changed_is_noticed)
     group_close(&group);
 }
 
-/* Nobody's own seed is told together with one that he has in common with somebody who came. */
+/* A site's self-mask seed is never revealed together with a pairwise seed that it shares with a
+   site that took part. */
 Test(site_sum, help_says_one_thing_or_the_other)
 {
     const unsigned came = 0x5f;
@@ -202,19 +205,19 @@ Test(site_sum, version_2_notices_what_was_changed)
     const unsigned all = (1U << SITES) - 1;
     struct group group;
     group_open(&group, GM_SECAGG_V2);
-    /* A seal, on the way: the others suffice. */
+    /* An encrypted share is corrupted in transit, and the other sites' shares suffice. */
     group_mask(&group, all, 1);
     group.shares[2][4 * gm_secagg_shares_bytes(SITES) + 5] ^= 1;
     group_shares_reveal(&group, all, 1);
     cr_assert(group_unmask(&group, all));
-    /* Any row of somebody's help that is used. */
+    /* Corrupting any row that unmasking uses from a site's revealed shares makes it fail. */
     static const size_t rows[] = {0, SITES, SITES + 1};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         group_shares_reveal(&group, all, 1);
         group.help[1][rows[i] * gm_secagg_help_bytes(SITES)] ^= 1;
         cr_assert(!group_unmask(&group, all), "row %zu", rows[i]);
     }
-    /* Results of another round, as if they were of this one. */
+    /* A site refuses to help unmask results that are replayed from another round. */
     const struct gm_task_secagg later = secagg_params_of(&group, 0, 2);
     cr_assert_eq(gm_secagg_shares_reveal(&later, &group.keys[0],
                                          (const uint8_t *const *)group.shares, group.help[0], NULL),
@@ -222,9 +225,9 @@ Test(site_sum, version_2_notices_what_was_changed)
     group_close(&group);
 }
 
-/* How many of the self-masks the first five sites reveal, when the last of them alone is told that
-   the sites in `dropped` did not come. A broker that can combine help for such views can also
-   unmask sums of fewer sites than the threshold. */
+/* Returns how many self-masks the first five sites reveal, when only the fifth is told that the
+   sites in `dropped` dropped out. A broker that can combine shares from such inconsistent views can
+   also unmask sums of fewer sites than the threshold. */
 static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
 {
     enum { LEAST = SITES - LEFT_MOST, SECRET = GM_SECAGG_SECRET_BYTES };
@@ -251,7 +254,8 @@ static int self_masks_revealed(enum gm_secagg_version version, unsigned dropped)
                 memcpy(shares[j], group.help[j] + i * (gm_secagg_help_bytes(SITES) + SECRET),
                        SECRET);
             gm_shamir_combine(shares[0], numbers, LEAST, seed);
-            /* The seed is drawn behind the polynomials of the seeds before it. */
+            /* In the site's random stream, this seed comes after the Shamir polynomials of the
+               seeds before it. */
             gm_stream_init(&stream, own);
             for (uint32_t j = 0; j < i * (LEAST - 1) * SECRET / 8; j++)
                 (void)gm_stream_u64(&stream);
@@ -308,7 +312,7 @@ Test(site_sum, whole_numbers_have_room)
     cr_assert_le(most * 64, INT32_MAX);
     cr_assert_eq((int32_t)gm_secagg_to_fixed_point(-1e30, unit, 64), (int32_t)-most);
     cr_assert_eq(gm_secagg_to_fixed_point(NAN, unit, 64), 0);
-    /* As fine as what noise leaves of it. */
+    /* The fixed-point unit must be fine enough not to matter beside the noise. */
     cr_assert_lt(unit, 1e-4);
     cr_assert_float_eq((int32_t)gm_secagg_to_fixed_point(-1.5, unit, 64) * unit, -1.5, unit);
 }

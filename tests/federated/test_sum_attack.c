@@ -1,5 +1,5 @@
-/* A dishonest broker against three honest sites. It has no key and no accomplice: it only chooses
-   the tasks, and reads what comes back. */
+/* Tests secure aggregation with a dishonest broker and three honest sites. The broker has no site's
+   key and no accomplice: it only chooses the tasks, and reads the results. */
 #include "federation.h"
 
 #include "federated/privacy/secagg.h"
@@ -9,10 +9,10 @@
 
 enum { SECRET = GM_SECAGG_SECRET_BYTES, SEALED = SITES * SECRET + GM_SECAGG_SEAL_BYTES };
 
-/* A row of a site's first output. */
+/* One row of the secret shares that a site sends in its first output, one row for each peer. */
 struct row {
-    uint8_t sealed[SEALED];      /* for the site of this row */
-    uint8_t print[GM_HASH_SIZE]; /* of the seed that is shared with it */
+    uint8_t sealed[SEALED];      /* The shares, encrypted for this row's peer. */
+    uint8_t print[GM_HASH_SIZE]; /* The hash of the seed shared with that peer. */
 };
 
 static struct gm_hash rows_put(struct federation *f, struct row rows[static SITES])
@@ -24,9 +24,10 @@ static struct gm_hash rows_put(struct federation *f, struct row rows[static SITE
     return root;
 }
 
-/* Asks for help with the same keys in another order: the victim stands at `place`, the next site
-   has dropped out, and the last has a made-up result. The helper takes the victim's seed number
-   `place` for a self-mask and the next for a mask with a dropout, and reveals its share of both. */
+/* Asks `helper` for its unmasking shares with the same keys in another order: the victim is at
+   index `place`, the next site has dropped out, and the last has a forged result. The helper
+   mistakes the victim's seed number `place` for a self-mask and the next for a mask shared with a
+   dropout, and reveals its share of both. */
 static enum gm_status reordered_shares_request(struct federation *f, uint32_t victim,
                                                uint32_t helper, uint32_t place,
                                                uint8_t out[static SITES * SECRET])
@@ -85,7 +86,8 @@ static uint32_t victim_unmask(struct federation *f, uint32_t victim, uint32_t ou
     return answered;
 }
 
-/* Only for the proof below, never for the attack: the sites forget that they have helped. */
+/* Makes the sites forget that they have helped to unmask a round. Only the check of the attack's
+   outcome uses this, never the attack itself. */
 static void history_erase(struct federation *f, uint32_t time)
 {
     char name[32];
@@ -95,8 +97,8 @@ static void history_erase(struct federation *f, uint32_t time)
     federation_restart(f);
 }
 
-/* That the recovered numbers are the sites' results shows in their sum, which is the honest one to
-   the bit. */
+/* The recovered numbers must be the sites' real results, since their sum equals the honest sum bit
+   for bit. */
 Test(site_sum_attack, in_version_1_the_broker_alone_unmasks_any_site)
 {
     uint32_t results[SITES][WEIGHTS] = {0};
@@ -130,7 +132,8 @@ Test(site_sum_attack, in_version_2_no_site_answers_that_attack)
     federation_level_run(&f, 0, 0, EVERYBODY);
     for (uint32_t victim = 0; victim < SITES; victim++) {
         cr_assert_eq(victim_unmask(&f, victim, result), 0);
-        /* The refusal is not just for the made-up result: the victim's real seal does not open. */
+        /* The forged result is not the only reason for the refusal: the victim's real encrypted
+           shares do not decrypt either. */
         const uint32_t other = (victim + 1) % SITES;
         uint8_t said[SITES * SECRET];
         cr_assert_eq(reordered_shares_request(&f, victim, other, other, said), GM_REFUSED);
@@ -155,7 +158,8 @@ Test(site_sum_attack, the_broker_cannot_talk_a_site_down_to_version_1)
     federation_close(&f);
 }
 
-/* Seals and masks do not rest on the sites' positions alone: the first two keep theirs here. */
+/* Encrypted shares and masks depend on all keys of the job, not only on the sites' positions, which
+   the first two sites keep here. */
 Test(site_sum_attack, a_result_is_bound_to_every_key_of_its_job)
 {
     char card[GM_CARD_TEXT_SIZE];
@@ -197,8 +201,9 @@ static struct gm_task task_falsify(struct federation *f, struct gm_task task, en
     return task;
 }
 
-/* The others get a task from which they learn nothing, so that the sum is the first site's result
-   and their noise. Returns of how many people the broker sees a sum. */
+/* Gives all sites but the first a falsified task from which they learn nothing, so that the sum
+   would be the first site's result plus noise. Returns how many people the sum that the broker
+   obtains covers. */
 static uint32_t falsified_round_run(struct federation *f, uint32_t step, enum lie lie)
 {
     float sum[WEIGHTS];

@@ -1,4 +1,5 @@
-/* Secure aggregation at three sites: what leaves, what is refused, and that a site helps once. */
+/* Tests secure aggregation with three sites: what they release, what they refuse, and that a site
+   helps to unmask only one sum per round. */
 #include "federation.h"
 
 #include <math.h>
@@ -8,7 +9,8 @@
 #include "gm_test.h"
 #include "tlog/files.h"
 
-/* People whose sum it is, and the largest number in it. */
+/* Unmasks the step's sum, and returns how many people it covers. `largest` receives its largest
+   magnitude. */
 static uint32_t sum_take(struct federation *f, uint32_t step, float *largest)
 {
     float sum[WEIGHTS] = {0};
@@ -27,7 +29,7 @@ static void task_refusal_expect(struct federation *f, int site, struct gm_task t
     cr_assert_not_null(strstr(f->err.text, why), "%s", f->err.text);
 }
 
-/* The same task for another dataset. */
+/* Returns the same task, pointed at the dataset that `text` names. */
 static struct gm_task task_with_dataset(struct gm_task task, const char *text)
 {
     struct gm_card card;
@@ -43,8 +45,8 @@ static void sums_check(const char *policy, enum gm_secagg_version version)
     float largest;
     federation_open(&f, policy);
     cr_assert_eq(f.house.job.recipe.sum_version, version);
-    /* Two steps at rate 0.5: of a person 1 at most, and noise of deviation 1. What is still hidden
-       would be a thousand times as large. */
+    /* This bounds two local steps at learning rate 0.5, with at most 1 per person and noise of
+       deviation 1. A sum that is still masked would be a thousand times as large. */
     const float most = 0.5f * 2 * SITES * (PEOPLE + 8);
     for (uint32_t step = 0; step < 4; step++) {
         const unsigned came = step == 0 ? EVERYBODY : EVERYBODY & ~(1U << (step - 1));
@@ -53,12 +55,12 @@ static void sums_check(const char *policy, enum gm_secagg_version version)
         cr_assert_eq(sum_take(&f, step, &largest), PEOPLE * (step == 0 ? SITES : SITES - 1));
         cr_assert(largest > 0 && largest < most, "%g", largest);
     }
-    /* One leaves after it gave its part. */
+    /* One site drops out after sending its masked result, which still counts in the sum. */
     federation_level_run(&f, 4, 0, EVERYBODY);
     federation_level_run(&f, 4, 1, 5);
     cr_assert_eq(sum_take(&f, 4, &largest), PEOPLE * SITES);
     cr_assert(largest > 0 && largest < most, "%g", largest);
-    /* Two do: nothing is seen, and the job goes on. */
+    /* If two sites drop out, nothing is unmasked, and the job goes on. */
     federation_level_run(&f, 4, 1, 4);
     cr_assert_eq(sum_take(&f, 4, &largest), 0);
     cr_assert_eq(largest, 0);
@@ -86,18 +88,19 @@ static void single_unmasking_check(const char *policy)
     const struct gm_hash first = f.help[0].outputs_root;
     federation_level_run(&f, 0, 1, 1);
     cr_assert(gm_hash_equal(&f.help[0].outputs_root, &first));
-    /* It cost nothing: two steps were paid for. */
+    /* Helping to unmask cost no privacy budget. Only the two local steps were charged. */
     cr_assert_eq(f.sites[0]->budgets[0].ledger.budget.steps, 2);
-    /* As if the third had not come: with both sums its result would be seen. */
+    /* Pretend that the third site had dropped out. The site must refuse, since the difference of
+       the two sums would reveal the third's result. */
     federation_level_run(&f, 0, 0, 3);
     task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), why);
-    /* Neither a restart nor a dataset with another budget makes the site forget. */
+    /* The site still refuses after a restart, and for a dataset with another privacy budget. */
     (void)snprintf(more, sizeof more, "%s, \"budget\": \"other\"", policy);
     federation_dataset_add(&f, 0, "b", 0, more, other);
     federation_restart(&f);
     task_refusal_expect(&f, 0, federation_task(&f, 0, 1, 0), why);
     task_refusal_expect(&f, 0, task_with_dataset(federation_task(&f, 0, 1, 0), other), why);
-    /* Nor does removing the dataset that it helped for. */
+    /* The site still refuses after the round's dataset has been removed. */
     cr_assert_eq(gm_site_dataset_remove(federation_path(&f, 0, ""), "a", &f.err), GM_OK);
     federation_restart(&f);
     task_refusal_expect(&f, 0, task_with_dataset(federation_task(&f, 0, 1, 0), other), why);
@@ -111,7 +114,8 @@ Test(site_sum_run, a_key_helps_with_one_sum_of_a_round)
     single_unmasking_check(ALLOW_V1);
 }
 
-/* The witness has signed an entry that the first site's budget "other" does not have. */
+/* Makes the first site's budget "other" look rolled back: its witness has signed a log entry that
+   it lacks. */
 static void budget_rollback_fake(struct federation *f, const struct gm_vkey *witness,
                                  const struct gm_key *key)
 {
@@ -150,7 +154,8 @@ Test(site_sum_run, no_dataset_helps_while_another_budget_is_an_old_copy)
     federation_dataset_add(&f, 0, "b", 0, more, card);
     federation_restart(&f);
     federation_level_run(&f, 0, 0, EVERYBODY);
-    federation_level_run(&f, 0, 1, 1); /* a witness who is only late holds up no other dataset */
+    /* A witness that is merely late does not hold up other datasets. */
+    federation_level_run(&f, 0, 1, 1);
     budget_rollback_fake(&f, &witness, &key);
     cr_assert_eq(federation_task_run(&f, f.sites[0], federation_task(&f, 0, 1, 0), &f.help[0]),
                  GM_UNTRUSTED);
@@ -241,7 +246,8 @@ Test(site_sum_run, the_broker_cannot_pick_a_few_of_many_peers)
 {
     static const struct {
         int strangers;
-        const char *more, *why; /* NULL: three sites are enough */
+        /* `why` is the expected refusal, or NULL if three sites are enough. */
+        const char *more, *why;
     } cases[] = {
         {1, "", NULL},
         {7, "", "the job has 3 sites, and its policy asks for 7"},

@@ -1,4 +1,4 @@
-/* Tables as people save them. */
+/* Tests how a federated site parses tables in the various forms in which people save them. */
 #include <string.h>
 
 #include "federated/dataset/people.h"
@@ -55,7 +55,8 @@ Test(site_table, columns_are_found_by_name_and_scaled)
     cr_assert(line_parse(&table, "12:00,1000,press 1,1,75"));
     record_expect(&table, "press 1", 1, 0.5f, -0.5f);
     cr_assert(line_parse(&table, "\"12:00, or so\", 9000 ,\"press \"\"2\"\"\",0,"));
-    record_expect(&table, "press \"2\"", 0, 0, 1); /* beyond the range; empty */
+    /* An rpm beyond its range is clamped, and an empty cell gives 0. */
+    record_expect(&table, "press \"2\"", 0, 0, 1);
     cr_assert(line_parse(&table, "12:00,1000,press\xc2\xa0"
                                  "1,1,75"));
     record_expect(&table, "press 1", 1, 0.5f, -0.5f);
@@ -122,7 +123,7 @@ static struct gm_bytes bytes_of(const char *text)
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* What is wrong with the whole file; "": nothing. */
+/* Parses a whole file, and expects an error that contains `why`, or no error if `why` is "". */
 static void file_check(const char *file, const char *why)
 {
     struct gm_site_table table = open_table();
@@ -144,7 +145,7 @@ Test(site_table, a_column_that_says_nothing_by_mistake_is_refused)
     file_check("machine,fails,rpm,temperature\na,0,1000,293\nb,1,1000,100\n", "");
     file_check("{\"machine\": 7, \"fails\": 1, \"rpm\": 1, \"temp\": 20}",
                "no record has \"temperature\"");
-    /* A site without this sensor. */
+    /* A column that is present but always empty is fine, as at a site without this sensor. */
     file_check("{\"machine\": 7, \"fails\": 1, \"rpm\": 1, \"temperature\": null}", "");
     file_check("machine\tfails\trpm\ttemperature\r\na\t0\t1000\t\r\n", "");
 }

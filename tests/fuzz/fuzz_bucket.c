@@ -1,5 +1,6 @@
-/* A store's XML and the shared credentials file: whatever the text, nothing is read outside it, and
-   a document that is accepted is refused without its last tag's end. */
+/* Fuzzes the parsers of S3's XML replies and of the AWS shared credentials file. They must never
+   read outside the text, and an accepted document must be refused once the end of its last tag is
+   cut off. */
 #include <assert.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* CSV: every row makes progress, and its cells are the same when they are quoted and read again. */
+/* Fuzzes the CSV parser. Every row must consume input, and its cells must stay the same when they
+   are quoted and parsed again. */
 #include "again.h"
 #include "data/csv.h"
 

@@ -1,6 +1,7 @@
-/* Evidence, from workers. The first byte chooses the query, and whether the rest is the whole
-   evidence or patches of the honest one. Only the honest one passes, nobody is accused, and a check
-   never fails for the evidence's sake. The same bytes are also read as a segment and as a query. */
+/* Fuzzes the evidence with which workers answer an audit of a segment. The first byte chooses the
+   audit query, and whether the rest is the whole evidence or patches to the honest one. Only the
+   honest evidence may pass, nobody may be accused of fraud, and bad evidence must never make the
+   check itself return an error. The same bytes are also decoded as a segment and as a query. */
 #include <assert.h>
 #include <stdint.h>
 

@@ -1,11 +1,13 @@
-/* The graph of an exported model, up to the programs that workers would get. */
+/* Fuzzes the graph of a model exported from PyTorch, from parsing to the programs that workers
+   would get. */
 #include "again.h"
 #include "model/families/exported.h"
 #include "model/programs/train_programs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
-/* A graph may work for two samples alone, but a program that it gives is one that peers decode. */
+/* Building the loss program may fail, since a graph may only work for a batch of two. But a program
+   that is built must be decodable by peers. */
 static void program_try(const struct gm_model *model, enum gm_loss_outputs outputs, uint64_t batch)
 {
     struct gm_error err = {0};
@@ -36,7 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
         gm_json_parse("graph.json", (struct gm_bytes){data, size_bytes}, &doc, &err);
     if (status == GM_OK)
         status = gm_model_new(doc, false, &model, &err);
-    gm_json_free(doc); /* The model must not need it. */
+    gm_json_free(doc); /* The model must not keep pointers into the JSON document. */
     if (status != GM_OK)
         fuzz_refused(status, &err);
     for (uint64_t batch = 1; model != NULL && gm_exported_of(model) != NULL && batch <= 3;

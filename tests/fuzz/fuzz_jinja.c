@@ -1,5 +1,6 @@
-/* Chat templates come from strangers: whatever the source, either valid UTF-8 with generation
-   blocks inside it, the same in every render, or a message. */
+/* Fuzzes the Jinja interpreter, since chat templates are untrusted. Any source must give either an
+   error message, or valid UTF-8 that is the same in every render and contains all its generation
+   blocks. */
 #include <assert.h>
 
 #include "base/utf8.h"

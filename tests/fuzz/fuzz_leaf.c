@@ -1,4 +1,5 @@
-/* Leaves of a public log: what is read has one form. */
+/* Fuzzes the leaves of the transparency log. A leaf that parses must encode back to the same
+   bytes. */
 #include <stdint.h>
 #include <string.h>
 
@@ -27,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes)
         gm_leaf_put_payout(&again, leaf.token);
     else if (leaf.kind == GM_LEAF_OTHER)
         gm_leaf_put_other_checkpoint(&again, leaf.token);
-    else if (leaf.parts == 1) /* else the writer wants the rows of all */
+    else if (leaf.parts == 1) /* A day of several leaves cannot be re-encoded from one. */
         gm_leaf_put_day(&again, leaf.day, leaf.rows, leaf.row_count, 0);
     else
         return 0;

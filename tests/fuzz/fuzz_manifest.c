@@ -1,5 +1,5 @@
-/* A manifest that is accepted has one encoding, and its model's name cannot leave the Hub's paths.
- */
+/* Fuzzes the manifest of a published base model. An accepted manifest must have only one encoding,
+   and its model's name must not allow path traversal on the Hugging Face Hub. */
 #include <string.h>
 
 #include "again.h"

@@ -1,5 +1,5 @@
-/* Signed notes, checkpoints and verifier keys. The keys are those of tests/tlog/test_note.c, which
-   signed the seed. */
+/* Fuzzes the transparency log's signed notes, checkpoints and verifier keys. It uses the keys of
+   tests/tlog/test_note.c, which signed the seed input. */
 #include <stdint.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* A result's provenance.json. What is accepted names only files of a result, and can be written and
-   read again, also as the record of a merged model. */
+/* Fuzzes a result's provenance.json. An accepted record may name only files that belong to a
+   result, and must survive being written and read again, also as the record of a merged model. */
 #include <string.h>
 
 #include "again.h"

@@ -1,5 +1,6 @@
-/* A stream decodes to the same data, and ends in the same way, wherever it is cut. The first byte
-   chooses the side, whether the upgrade is done, and the length of the cuts. */
+/* Fuzzes the WebSocket decoder. A stream must give the same data and the same final status however
+   it is split into reads. The first byte chooses client or server, whether the upgrade is done, and
+   the length of the reads. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +20,8 @@ static enum gm_status stream_decode(uint8_t choice, struct gm_bytes stream, size
     for (size_t at = 0; at < stream.size_bytes && status == GM_OK; at += cut_bytes) {
         const size_t count =
             stream.size_bytes - at < cut_bytes ? stream.size_bytes - at : cut_bytes;
-        uint8_t *bytes = malloc(count); /* of its exact size, for the sanitizer */
+        /* An allocation of the exact size lets the sanitizer catch overruns. */
+        uint8_t *bytes = malloc(count);
         struct gm_websocket_input input;
         struct gm_error err = {.text = ""};
         memcpy(bytes, stream.data + at, count);

@@ -1,5 +1,5 @@
-/* Gives the files named as arguments to a fuzz target's function, each once, as libFuzzer would:
-   the seeds are tried in every build, without clang. */
+/* Passes each file on the command line once to a fuzz target, as libFuzzer would. This runs the
+   seed inputs in every build, without needing clang. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,8 @@ enum { SEED_BYTES_MAX = 1 << 20 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 
-/* Of its exact size on the heap, where a sanitizer sees the first byte beyond it. */
+/* Runs the fuzz target on a heap copy of the exact size, so that a sanitizer catches even a
+   one-byte overrun. */
 static void input_try(struct gm_bytes input)
 {
     uint8_t *data = malloc(input.size_bytes > 0 ? input.size_bytes : 1);
@@ -34,7 +35,8 @@ int main(int argc, char **argv)
             (void)fprintf(stderr, "%s\n", err.text);
             return EXIT_FAILURE;
         }
-        (void)fprintf(stderr, "%s\n", argv[i]); /* the last one named is the one that failed */
+        /* After a crash, the last name printed is the input that caused it. */
+        (void)fprintf(stderr, "%s\n", argv[i]);
         input_try(gm_buf_view(&seed));
         gm_buf_fini(&seed);
     }

@@ -1,5 +1,6 @@
-"""Ollama, llama.cpp and transformers give a result the prompt that it was trained with, and
-Ollama gives its greedy answers. Ollama gets every Modelfile as Gradmill has written it.
+"""Checks that Ollama, llama.cpp and transformers prompt a trained model as it was prompted in
+training, and that Ollama gives the same greedy answers as Gradmill. Ollama gets every Modelfile
+unchanged.
 
 elsewhere.py FREE_PORT, in the folder of run-a-result-elsewhere.sh
 """
@@ -24,7 +25,7 @@ from transformers.utils.chat_template_utils import render_jinja_template
 OLLAMA, LLAMA = os.environ["OLLAMA_HOST"], f"127.0.0.1:{sys.argv[1]}"
 TEMPLATES = Path(importlib.util.find_spec("trl").origin).parent / "chat_templates"
 FAMILIES = "smollm2 llama3 llama3_1 qwen2_5 qwen3 gemma3 phi3 phi4 mistral"
-# As Mistral 7B v0.3 does, this one puts the system prompt before the last question.
+# Like that of Mistral 7B v0.3, this chat template puts the system prompt before the last question.
 LATE = (
     "{% for m in messages %}{% if m.role == 'user' %}[INST] "
     "{% if loop.last and messages[0].role == 'system' %}{{ messages[0].content }}: {% endif %}"
@@ -73,7 +74,9 @@ def ours(model, chats, tokens):
 
 
 def answers_compare(name, folder, chats):
-    """Returns our lines. Ollama gives text, and the number of tokens on both sides of the prompt."""
+    """Compares Ollama's answers and its counts of prompt and answer tokens with Gradmill's. Returns
+    Gradmill's output lines.
+    """
     lines = list(map(json.loads, ours(folder, chats, 24)))
     assert len(lines) == len(chats)
     for chat, line in zip(chats, lines):
@@ -98,7 +101,7 @@ def test_the_tuned_model_in_ollama():
 
 
 def tokenizer_write(folder, **settings):
-    """llama.cpp refuses a tokenizer without merges, so this one has one that no text needs."""
+    """Writes a tokenizer with one unused BPE merge, since llama.cpp refuses one without any."""
     tiny.tokenizer(folder, **settings)
     file = tiny.read(f"{folder}/tokenizer.json")
     file["model"]["vocab"]["ÿÿ"] = 256 + len(tiny.MARKS)
@@ -112,7 +115,7 @@ def result_import(folder):
 
 
 def test_a_tiny_qwen3_in_ollama():
-    """It learns to repeat the word of each question, so every answer depends on attention."""
+    """The model learns to repeat a word of each question, so answers depend on attention."""
     sizes = {"hidden_size": 64, "intermediate_size": 128, "num_hidden_layers": 2, "head_dim": 32}
     sizes |= {"num_attention_heads": 4, "num_key_value_heads": 2, "vocab_size": tiny.ROWS}
     config = AutoConfig.for_model("qwen3", **sizes, max_position_embeddings=16384, eos_token_id=258)
@@ -165,13 +168,14 @@ def llama_prompt(chat):
 
 
 def rendered(template, chat, **variables):
-    marks = {"bos_token": "<|im_start|>", "eos_token": "<|im_end|>"}  # as in SmolLM2
+    # These are SmolLM2's special tokens.
+    marks = {"bos_token": "<|im_start|>", "eos_token": "<|im_end|>"}
     asked = {"chat_template": template, "add_generation_prompt": True}
     return render_jinja_template([chat], **asked, **marks, **variables)[0][0]
 
 
 def test_the_prompts_of_other_families():
-    """Only templates are compared, so a tiny Llama carries each."""
+    """Only the chat templates are compared, so each is attached to the same tiny Llama."""
     variables = VARIABLES | {"enable_thinking": False}
     tiny.model("base", max_position_embeddings=2048)
     originals = {
@@ -200,7 +204,7 @@ def test_the_prompts_of_other_families():
 
 
 def test_the_defaults_give_the_samples_of_training():
-    """With every template of TRL that can train on a system prompt, and with the same masks."""
+    """Checks samples and loss masks for every TRL template that can train on a system prompt."""
 
     def samples(template, **data):
         tiny.job([{"messages": TURNS[:4]}], version=3, chat_template=str(template), data=data)

@@ -1,6 +1,6 @@
 #!/bin/sh
-# docs/guides/federated-learning.md: three sites train under secure aggregation, version 2, to the loss and at
-# the epsilon that the page names.
+# Follows docs/guides/federated-learning.md. Three sites train with version 2 of secure aggregation,
+# and must reach the loss and the epsilon that the page states.
 # shellcheck source=tests/guides/servers.sh
 . tests/guides/servers.sh
 command -v python3 >/dev/null || { say "skipped: there is no python3"; exit 77; }

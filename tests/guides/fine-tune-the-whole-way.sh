@@ -1,7 +1,7 @@
 #!/bin/sh
-# Follows docs/guides/fine-tune-a-model.md with the published model, in fewer steps: QLoRA, DPO, merge, GGUF.
-# The merged model keeps the preferences in transformers, and with the commands of run-a-result-elsewhere.md,
-# llama.cpp answers as Gradmill does.
+# Follows docs/guides/fine-tune-a-model.md with the published model, but in fewer steps: QLoRA, DPO,
+# merging and GGUF. The merged model must keep its learned preferences in transformers. With the
+# commands of run-a-result-elsewhere.md, llama.cpp must answer as Gradmill does.
 if [ -z "${GM_PYTHON:-}" ] || [ ! -x build-llama/bin/llama-completion ] || [ ! -d build-llama-source ]; then
     echo "SKIPPED: this needs GM_PYTHON and llama.cpp (scripts/install-deps --all-tests)"
     exit 77
@@ -25,7 +25,8 @@ ln -s "$sources/build-llama/bin/llama-completion" "$dir/bin/"
 sed -n "s,^python llama.cpp,'$GM_PYTHON' llama.cpp,p" "$page" >convert.sh
 sh -e convert.sh >convert.log 2>&1 || fail "a conversion failed: $(tail -n 20 convert.log)"
 
-# answers_as FOLDER PATTERN: the page's command that has the pattern gives the greedy answer of the folder.
+# answers_as FOLDER PATTERN: the guide's llama.cpp command that matches PATTERN must give the same
+# greedy answer as the model in FOLDER.
 answers_as() {
     expected=$(gradmill generate "$1" --chat --prompt "What colour is the sea?" --temperature 0 --tokens 24)
     sh -c "$(grep "^llama-completion .*$2" "$page") -n 24 -t 1 --no-display-prompt" >answer.txt 2>llama.log </dev/null ||

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Follows the Slurm part of docs/guides/lend-a-cluster.md on a real Slurm: the array's four workers are
-# listed, train a job to the weights that it has alone, are paid, and leave.
+# Follows the Slurm part of docs/guides/lend-a-cluster.md on a real Slurm. The job array's four
+# workers must be listed, train a job to the weights of local training, be paid, and exit.
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 # shellcheck source=tests/e2e/slurm.sh

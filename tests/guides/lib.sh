@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# What the tests of docs/guides/ share. A guide's `sh` blocks are its path from nothing to a result, and a
-# test runs them as they stand; blocks of any other language are output, files or what needs another machine.
+# Helpers for the tests of docs/guides/. A guide's `sh` blocks lead from nothing to a result, and
+# its test runs them as they are written. Blocks in any other language are output, files, or
+# commands that need another machine.
 
 # guide_commands PAGE: prints the lines of the page's `sh` blocks, in order.
 guide_commands() {

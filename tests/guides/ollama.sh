@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2154 # reader.sh sets $dir, $port and $sources
-# A reader who has the real Ollama, and the Python package in an environment without PyTorch.
+# Extends reader.sh with the real Ollama, and with Gradmill's Python package in an environment
+# without PyTorch.
 if [ ! -x build-ollama/bin/ollama ] || [ ! -x build-python/bin/python ]; then
     echo "SKIPPED: this needs Ollama and build-python (scripts/install-deps --all-tests)"
     exit 77
@@ -9,7 +10,7 @@ fi
 
 ollama_answers() { ollama list >/dev/null 2>&1; }
 
-# ollama_open GRADMILL LIBRARY: is reader_open, with Ollama's server running on the loopback.
+# ollama_open GRADMILL LIBRARY: calls reader_open, and starts Ollama's server on the loopback.
 ollama_open() {
     GRADMILL_LIBRARY=$(realpath "$2")
     reader_open "$1"
@@ -22,7 +23,8 @@ ollama_open() {
     until_true ollama_answers
 }
 
-# The server ends its runners only if it is asked to stop. This keeps the exit code.
+# Stops Ollama gracefully, since it only then ends its runner processes. The script's exit code is
+# preserved.
 ollama_stop() {
     ollama_status=$?
     set +e

@@ -1,6 +1,7 @@
 #!/bin/sh
-# docs/guides/operate-a-broker.md, with a shorter job: the weights are those of training alone, the invited
-# worker is paid from the buyer's credits, and a broker on the restored folder has the job and the accounts.
+# Follows docs/guides/operate-a-broker.md with a shorter job. The weights must match those of local
+# training, the invited worker must be paid from the buyer's credits, and a broker restored from the
+# backup must have the job and the accounts.
 # shellcheck source=tests/guides/servers.sh
 . tests/guides/servers.sh
 if ! command -v curl >/dev/null || ! /sbin/ldconfig -p | grep -q libmicrohttpd; then
@@ -11,7 +12,7 @@ servers_open "$1"
 sed -i 's/"steps": 200/"steps": 8/; s/"warmup": 20/"warmup": 2/; s/"seq": 128/"seq": 32/' \
     "$dir/examples/bytes-gpt/job.json"
 
-# The system picks the status page's port.
+# Prints the status page's URL from the broker's log, since the system picks its port.
 page_url() { sed -n 's,^status page at \(.*\)/$,\1,p' broker.log; }
 # shellcheck disable=SC2016 # the guide's shell expands it
 servers_follow docs/guides/operate-a-broker.md 's,http://127.0.0.1:7780,$(page_url),; s/:7780/:0/'

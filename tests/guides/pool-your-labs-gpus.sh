@@ -26,7 +26,8 @@ cable() { # HOST NETWORK: the proxy is NETWORK.1, and the host NETWORK.2
 
 printf 'Port 3128\nListen 10.78.2.1\nConnectPort 443\n' >"$dir/tinyproxy.conf"
 ip netns exec $net-proxy tinyproxy -d -c "$dir/tinyproxy.conf" >"$dir/proxy.log" 2>&1 &
-# Other hosts cannot reach the status page, which is on the loopback.
+# Prints the ports on which a host listens, except those on the loopback, such as the status page's,
+# which other hosts cannot reach.
 ports() { ip netns exec "$net-$1" ss -Hltn | awk '$4 !~ /^127[.]/ { sub(/.*:/, "", $4); print $4 }'; }
 listens() { [ -n "$(ports "$1")" ]; }
 until_true listens proxy

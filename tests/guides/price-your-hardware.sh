@@ -1,6 +1,7 @@
 #!/bin/sh
-# Follows docs/guides/price-your-hardware.md on the CPU, on a free port: the report is proven and knows its
-# conditions, and the broker ends up with the price of the table.
+# Follows docs/guides/price-your-hardware.md on the CPU and a free port. The benchmark report must
+# carry a proof and record its conditions, and the broker must end up with the price from the
+# pricing table.
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 reader_open "$1"

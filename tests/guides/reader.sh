@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2154 # market.sh sets $dir and $gradmill
-# A reader's shell, for guides that start processes in the background. It builds on tests/e2e/market.sh.
+# Helpers that run a guide's commands as its reader would, including background processes. They
+# build on tests/e2e/market.sh.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 # shellcheck source=tests/guides/lib.sh
@@ -21,7 +22,7 @@ reader_stop() {
     stopped_with=$?
     set +e
     jobs -p >"$dir/jobs.txt"
-    # With the shell's own kill: a bare Debian has no other.
+    # Use the shell's built-in kill, since a bare Debian has no other.
     while read -r job_pid; do kill -KILL "$job_pid" 2>/dev/null; done <"$dir/jobs.txt"
     return $stopped_with
 }
@@ -44,7 +45,7 @@ has_earned() { # PUBLIC_KEY_FILE
     operate account "$1" --json | sed -n 1p | text_field earned | grep -q '[1-9]'
 }
 
-# Funds the requester and submits $dir/job.json with a budget: $job.
+# Gives the buyer credits, submits $dir/job.json with a budget, and sets $job to the job's id.
 paid_job_submit() {
     operate credit "$dir/requester.key.pub" 10 >/dev/null || fail "the buyer got no credits"
     job=$(ask submit "$dir/job.json" --budget 10 --json | text_field job)

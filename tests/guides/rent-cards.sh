@@ -1,5 +1,6 @@
 #!/bin/sh
-# Follows docs/guides/rent-cards.md with a small job and three cards, of which one is lost at work.
+# Follows docs/guides/rent-cards.md with a small job and three workers, one of which is lost while
+# it computes.
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 reader_open "$1"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Follows docs/guides/rent-out-a-gpu.md on the CPU, at a broker with a paid job: the provider earns credits, and
-# its receipts prove the work. With "brief", the test under load takes a second instead of two minutes.
+# Follows docs/guides/rent-out-a-gpu.md on the CPU, at a broker with a paid job. The provider must
+# earn credits, and its receipts must prove the work. With the argument "brief", the stress test
+# takes a second instead of two minutes.
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 # shellcheck source=tests/service/lib.sh

@@ -1,6 +1,7 @@
-"""The reward margin of a DPO run over an NF4 base, in transformers, before and after merging.
+"""Uses transformers to measure the reward margin of a DPO run on an NF4 base, before and after
+merging. The merged model must keep 95 % of the margin.
 
-reward_margin.py START ADAPTER MERGED PAIRS. The merged model must keep 95 % of it.
+reward_margin.py START ADAPTER MERGED PAIRS
 """
 
 import json

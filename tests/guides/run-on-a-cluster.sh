@@ -1,6 +1,7 @@
 #!/bin/sh
-# Follows the Slurm part of docs/guides/run-on-a-cluster.md on a real Slurm with a stand-in GPU: the base is pulled into
-# an empty cache, the Hub goes away, and the batch job trains the weights that the job has on the CPU.
+# Follows the Slurm part of docs/guides/run-on-a-cluster.md on a real Slurm with a fake GPU. The
+# base model is pulled into an empty cache, and the Hub is shut down. The batch job must then give
+# the same weights as training on the CPU.
 #
 #   run-on-a-cluster.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/e2e/template.sh

@@ -1,11 +1,12 @@
 # shellcheck shell=sh
-# Follows a guide that starts a broker and workers in the background, on free ports of the loopback.
+# Helpers for following a guide that starts a broker and workers in the background. They use free
+# ports on the loopback.
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 # shellcheck source=tests/guides/lib.sh
 . tests/guides/lib.sh
 
-# servers_open GRADMILL: $dir stands for the top of a clone, and has a copy of its examples.
+# servers_open GRADMILL: sets up $dir like the root of a Git clone, with a copy of examples/.
 servers_open() {
     for variable in $(env | sed -n 's/^\(GRADMILL_[A-Z_]*\)=.*/\1/p'); do
         [ "$variable" = GRADMILL_PRIORITY ] || unset "$variable"
@@ -28,8 +29,8 @@ workers_known() {
         grep -c '"worker"')" -ge "$1" ]
 }
 
-# Runs after each command that ends in "&", and waits as a reader would: the first of them is the broker, the
-# others are workers.
+# Runs after each command of the guide that ends in "&", and waits until that process is ready. The
+# first such process is the broker, and the others are workers.
 started() {
     servers=$((servers + 1))
     echo $! >"$dir/server$servers.pid"
@@ -37,7 +38,8 @@ started() {
     until_true workers_known $((servers - 1))
 }
 
-# servers_follow PAGE [SED-SCRIPT]: the output is in $dir/guide.log. The guide stops what it starts.
+# servers_follow PAGE [SED-SCRIPT]: runs the page's commands, with their output in $dir/guide.log.
+# The guide itself must stop what it starts.
 servers_follow() {
     guide_commands "$1" | sed "s/:7700/:$port/g; s/ &\$/ \& started/; ${2:-}" >"$dir/guide.sh"
     servers=0

@@ -1,4 +1,5 @@
-/* A model is found where Hugging Face's programs put it, and a name stays a name. */
+/* Tests that a model is found where Hugging Face's tools cache it, and that a model's name cannot
+   act as a path. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -17,7 +18,7 @@ static void file_put(const struct gm_folder *folder, const char *name)
     gm_folder_write(folder, name, "{}", 2);
 }
 
-/* As a download leaves it below `cache`. */
+/* Creates a model's files under `cache`, laid out as a Hugging Face download leaves them. */
 static void model_put(const struct gm_folder *folder, const char *cache, const char *model)
 {
     char path[256];
@@ -79,7 +80,7 @@ Test(hub, what_is_not_here_is_named_with_its_command)
     cr_assert_not_null(strstr(err.text, "gradmill pull org/name"), "%s", err.text);
     cr_assert_null(folder);
 
-    /* A revision that leads elsewhere, and one without weights. */
+    /* A ref that is a path instead of a commit is refused, and so is a snapshot without weights. */
     model_put(&home, ".", "models--org--name");
     gm_folder_write(&home, "models--org--name/refs/main", "../snapshots/5ee1", 17);
     cr_assert_eq(gm_hub_find("org/name", &folder, &err), GM_NOT_FOUND);

@@ -1,4 +1,4 @@
-/* What is retried, and after how long. */
+/* Tests which failed requests to the Hugging Face Hub are retried, and after what delay. */
 #include "gm_test.h"
 
 #include "hub/retry.h"

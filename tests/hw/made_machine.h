@@ -1,5 +1,4 @@
-/* A /sys and a /proc that a test makes up, with one GPU whose sensors are read by a made-up clock.
- */
+/* A fake /sys and /proc tree with one GPU, whose sensors are read on a simulated clock. */
 #ifndef GM_TEST_MADE_MACHINE_H
 #define GM_TEST_MADE_MACHINE_H
 
@@ -10,7 +9,7 @@
 #include "gm_test.h"
 #include "hw/sensors.h"
 
-/* This is where the stand-in NVML has its only card. */
+/* The sysfs folder of the fake NVML's only GPU. */
 #define CARD "sys/bus/pci/devices/0000:6a:00.0/"
 
 struct machine {
@@ -20,7 +19,8 @@ struct machine {
     uint64_t now_ms;
 };
 
-/* Returns the path for a name, whose folder is made and whose last file is removed. */
+/* Returns the path of `name` in the fake tree, after creating its folder and removing any old
+   file. */
 static inline const char *path_prepare(const struct machine *machine, const char *name)
 {
     const char *path = gm_folder_path(&machine->root, name);
@@ -49,7 +49,8 @@ static inline void symlink_put(const struct machine *machine, const char *name, 
     cr_assert_eq(symlink(target, path_prepare(machine, name)), 0);
 }
 
-/* The machine has a card with this driver, unless that is NULL. */
+/* Creates a fake machine whose GPU is bound to this kernel driver, or to none if `driver` is
+   NULL. */
 static inline struct machine machine_new(const char *driver)
 {
     struct machine machine = {.root = gm_folder_new()};
@@ -64,7 +65,7 @@ static inline struct machine machine_new(const char *driver)
     return machine;
 }
 
-/* Lets a second pass, and reads the card. */
+/* Advances the simulated clock by a second, and reads the GPU's sensors. */
 static inline const struct gm_sensors_reading *sensors_tick(struct machine *machine)
 {
     const struct gm_device_info gpu = {.backend = "opencl", .pci = "0000:6A:00.0"};

@@ -21,7 +21,8 @@ Test(busy, says_what_others_had_of_the_processors)
     (void)snprintf(proc, sizeof proc, "%s", gm_folder_path(&folder, ""));
     stat_write(&folder, "cpu  1000 100 200 5000 50 0 10 0 0 0\ncpu0 1 1 1 1\n");
     cr_assert_eq(gm_hw_busy_read(proc, &from), GM_OK);
-    /* 300 ticks for others, 100 of them stolen; 700 of nobody's. */
+    /* Of the 1,000 new ticks, other processes used 300, including 100 of steal time, and 700 were
+       idle. */
     stat_write(&folder, "cpu  1200 100 200 5600 150 0 10 100 0 0\n");
     cr_assert_eq(gm_hw_busy_read(proc, &to), GM_OK);
     to.own_s = from.own_s;

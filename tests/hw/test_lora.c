@@ -1,4 +1,5 @@
-/* The reference jobs: which cut is run and what is reported, never how fast. */
+/* Tests the benchmark's reference LoRA jobs: how far they are scaled down and what is reported, but
+   never their speed. */
 #include "backend/registry.h"
 #include "gm_test.h"
 #include "hw/lora.h"
@@ -79,7 +80,8 @@ Test(lora, a_device_too_slow_or_too_small_for_the_job_has_no_figure)
     struct gm_figure figure;
     cr_assert_eq(lora_measure(0, 1e9, NULL, &figure), GM_OK);
     cr_assert_eq(figure.sample_count, 0);
-    /* The cut would fit both, and the weights the second. */
+    /* The scaled-down job would fit into both 200 and 300 MiB, and the full model's weights into
+       300, but the full job into neither. */
     for (uint64_t mib = 200; mib <= 300; mib += 100) {
         cr_assert_eq(lora_measure(mib << 20, SMALLEST_FLOPS, NULL, &figure), GM_OK);
         cr_assert_eq(figure.sample_count, 0);
@@ -87,7 +89,7 @@ Test(lora, a_device_too_slow_or_too_small_for_the_job_has_no_figure)
     cr_assert_eq(lora_measure(0, SMALLEST_FLOPS, stop_always, &figure), GM_CANCELLED);
 }
 
-/* A run fails on NaN or infinity. */
+/* The benchmark's arbitrary weights must not give NaN or infinity, which would fail its run. */
 Test(lora, arbitrary_nf4_weights_give_finite_steps)
 {
     const struct gm_shape shape = {"tiny", "llama", 2, 64, 128, 4, 2, 256, 64, false};

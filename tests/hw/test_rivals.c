@@ -1,4 +1,5 @@
-/* --yield and --yield-to, from the stand-in NVML or made-up fdinfo files to the answer. */
+/* Tests how --yield and --yield-to detect other programs that need the GPU, from the fake NVML or
+   fake fdinfo files to the decision. */
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -17,7 +18,7 @@ static const char *proc_path(int pid, const char *file)
     return path;
 }
 
-/* The kernel cuts `comm` at 15 bytes. */
+/* Adds a process to the fake /proc. As in the kernel, `comm` is cut to 15 bytes. */
 static void process_add(int pid, const char *comm, const char *program, const char *argument)
 {
     file_printf(&m, proc_path(pid, "comm"), "%.15s\n", comm);
@@ -94,7 +95,8 @@ Test(rivals, a_closed_device_does_not_hide_the_only_other_program)
 Test(rivals, in_a_container_the_worker_learns_which_of_the_hosts_ids_is_its_own)
 {
     machine_setup("nvidia");
-    /* The host's process 10 is not the container's, and at first it looks more like the worker. */
+    /* NVML reports the host's process ids. Its process 10 is not the container's process 10, and at
+       first resembles the worker more than the real worker does. */
     file_printf(&m, "nvml/0", "self 70001 4000 50\ncompute 10 9000 50\n");
     cr_assert_eq(rival_poll_for(3), GM_LIMITS_YES);
     gm_sensors_closed_set(m.sensors, true);
@@ -135,7 +137,7 @@ Test(rivals, an_nvidia_card_is_unknown_only_while_its_driver_is_absent_or_has_lo
     file_printf(&m, "nvml/0", "fail temperature 999\n");
     cr_assert_eq(rival_poll(), GM_LIMITS_NO);
     cr_assert(!m.reading.has_temperature && m.reading.has_power);
-    /* The stand-in aborts if any call reads this file. */
+    /* The fake NVML aborts if it reads this, since any call would wake the suspended GPU. */
     file_printf(&m, "nvml/0", "woken\n");
     file_printf(&m, CARD "power/runtime_status", "suspended\n");
     steady_answer_expect(GM_LIMITS_NO);
@@ -152,7 +154,8 @@ static void amd_card_write(int percent, long long used_mib)
     file_printf(&m, CARD "mem_info_vram_total", "%lld\n", 24ll << 30);
 }
 
-/* The client has kept an engine busy for this share of all the time until the next look. */
+/* Writes the fdinfo of a process that keeps a GPU engine busy for `percent` of all the time up to
+   the next poll. */
 static void amd_fdinfo_write(int pid, int mib, const char *engine, int percent)
 {
     symlink_put(&m, proc_path(pid, "fd/5"), "/dev/dri/renderD128");
@@ -175,7 +178,8 @@ Test(rivals, on_amd_a_client_counts_once_and_only_for_its_own_card_and_not_for_v
     symlink_put(&m, proc_path(15, "fd/6"), "/dev/dri/renderD128");
     symlink_put(&m, proc_path(15, "fdinfo/6"), "5");
     for (int s = 0; s < 44; s++) {
-        amd_fdinfo_write(getpid(), 9000, "compute", 0); /* ROCm's queues are not timed. */
+        /* fdinfo shows no engine time for ROCm's compute queues. */
+        amd_fdinfo_write(getpid(), 9000, "compute", 0);
         amd_fdinfo_write(15, 1000, "dec", 60);
         if (s >= 40)
             amd_fdinfo_write(12, 300, "gfx", 40);
@@ -201,7 +205,9 @@ Test(rivals, an_old_process_that_opens_the_card_is_found_in_its_turn)
 
 Test(rivals, a_service_that_sees_no_other_process_takes_its_own_use_from_the_whole_cards)
 {
-    static const int games[][2] = {{100, 10500}, {40, 15000}}; /* One loads, and one is paused. */
+    /* Each pair is the GPU's load and MiB in use: one game adds load, and a paused one only
+       memory. */
+    static const int games[][2] = {{100, 10500}, {40, 15000}};
     for (int game = 0; game < 2; game++) {
         machine_setup("amdgpu");
         for (int s = 0; s < 43; s++) {

@@ -1,4 +1,5 @@
-/* The readings of AMD's and Intel's GPUs, from files with the names and units of the kernel's. */
+/* Tests reading the sensors of AMD and Intel GPUs, from fake sysfs files with the kernel's names
+   and units. */
 #include <sys/inotify.h>
 
 #include "made_machine.h"

@@ -1,4 +1,4 @@
-/* The best step and the end of a job, from its validation losses. */
+/* Tests how a job's best step and its early stopping follow from its validation losses. */
 #include <math.h>
 #include <string.h>
 
@@ -55,7 +55,8 @@ Test(best, is_the_earliest_of_the_lowest_and_patience_counts_from_there)
     }
 }
 
-/* Every curve of three different losses, against a counter of evaluations without progress. */
+/* Tries every curve made of three loss values, and compares early stopping with a simple count of
+   evaluations without progress. */
 Test(best, ends_where_counting_the_misses_ends)
 {
     for (uint32_t number = 0; number < 6561 * 3; number++) {

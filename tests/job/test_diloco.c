@@ -1,4 +1,4 @@
-/* The numbering of a DiLoCo job's inner steps, and what its recipe must satisfy. */
+/* Tests the numbering of a DiLoCo job's inner steps, and the validation of its recipe. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -35,7 +35,8 @@ static struct gm_recipe recipe_make(uint32_t replicas, uint32_t inner_steps, uin
     return recipe;
 }
 
-/* The task's steps begin at `*next`, and each of them leads back to the task. */
+/* Checks that the task's inner steps begin at `*next` and that each maps back to the task. Advances
+   `*next` past them. */
 static void inner_steps_check(const struct gm_recipe *inner, struct gm_task_id task, uint32_t *next)
 {
     const struct gm_diloco *diloco = &inner->diloco;

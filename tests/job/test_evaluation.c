@@ -1,4 +1,5 @@
-/* The loss of an evaluation from the results of its tasks, and how many evaluations a job has. */
+/* Tests how an evaluation's loss is combined from its tasks' results, and how many evaluations a
+   job has. */
 #include <math.h>
 
 #include "base/draw.h"
@@ -11,7 +12,8 @@ static struct gm_evaluation_part part_of(float sum, uint32_t count)
     return (struct gm_evaluation_part){{gm_f32_bits(sum), count}};
 }
 
-/* Older workers commit to that quotient, and twins compare it by its bits. */
+/* With one task, the loss must be exactly sum / count in f32. Older workers commit to that value,
+   and workers that repeat each other's steps compare its bits. */
 Test(evaluation, one_task_gives_the_quotient_in_f32)
 {
     uint64_t state = 1;

@@ -1,4 +1,5 @@
-/* A job on its way: one encoding, told from a recipe, and refused when it is newer or torn. */
+/* Tests the format in which a job moves between brokers. It has one encoding, is distinguishable
+   from a plain recipe, and is refused if it is truncated or of a newer version. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -88,7 +89,8 @@ Test(move, pending_states_are_whole_and_of_different_earlier_steps)
 
 Test(move, what_is_newer_torn_or_something_else_is_refused)
 {
-    static const uint8_t recipe[] = {0xa1, 0x00, 0x01}; /* a map that begins with its version */
+    /* A recipe is a CBOR map that begins with its version. */
+    static const uint8_t recipe[] = {0xa1, 0x00, 0x01};
     struct gm_buf bytes;
     struct gm_move move;
     struct gm_error err = {.text = ""};

@@ -1,4 +1,5 @@
-/* The integer form of binary64, for devices that lack the type, gives the bits of this CPU's. */
+/* Checks that the software emulation of binary64, for devices without doubles, gives the same bits
+   as this CPU. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -25,7 +26,7 @@ static bool f32_rounding_matches(double x)
            gm_f32_bits(gm_f32_canonical((float)x));
 }
 
-/* The steps of a merge of rank 2, each compared by itself. */
+/* Compares every intermediate value of a rank-2 LoRA merge, w + scale * (a * b + c * d). */
 static void merge_check(float a, float b, float c, float d, float scale, float w)
 {
     const double first = (double)a * b, sum = first + (double)c * d;
@@ -36,11 +37,13 @@ static void merge_check(float a, float b, float c, float d, float scale, float w
                       is_same(gm_f64_mul(bits_of(sum), bits_of(scale)), change) &&
                       is_same(gm_f64_add(bits_of(w), bits_of(change)), merged) &&
                       f32_rounding_matches(first) && f32_rounding_matches(merged);
-    if (!same) /* each assertion is a message to the runner */
+    /* Assert only on failure, since even a passing assertion sends the test runner a message. */
+    if (!same)
         cr_assert(same, "%a + %a * (%a * %a + %a * %a)", w, scale, a, b, c, d);
 }
 
-/* Exponents lie within `span` of `centre`. Cutting fractions short makes ties and cancellation. */
+/* Returns a random float whose exponent is within `span` of `centre`. Many have truncated
+   fractions, to provoke ties and cancellation. */
 static float random_float(uint64_t index, uint32_t centre, uint32_t span)
 {
     const struct gm_philox random = gm_philox(64, span, index);

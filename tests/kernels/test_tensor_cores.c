@@ -1,5 +1,5 @@
-/* Sums as tensor cores add them: the plain form against published results, and the processor's
-   tiles of it against the plain form. */
+/* Tests the emulation of how tensor cores accumulate: the scalar reference against published
+   results, and the CPU's tiled kernels against that reference. */
 #include "gm_test.h"
 
 #include "backend/selftest/tc_vectors.h"
@@ -17,7 +17,7 @@ Test(tensor_cores, add_as_was_published)
         const float step =
             gm_tc_add(rows[0] + GM_TC_TERMS, rows[1] + GM_TC_TERMS, v->tc, gm_bits_f32(v->before));
         cr_assert_eq(gm_f32_bits(gm_f32_canonical(step)), want, "vector %d", i);
-        /* As a device is asked for it. */
+        /* Also check the vector as a whole dot product, which is how a device is tested with it. */
         const float product = gm_tc_dot(rows[0], 1, rows[1], 1, GM_TC_VECTOR_TERMS, v->tc);
         cr_assert_eq(gm_f32_bits(gm_f32_canonical(product)), want, "product of vector %d", i);
         count[v->tc]++;
@@ -26,7 +26,8 @@ Test(tensor_cores, add_as_was_published)
     cr_assert_eq(count[GM_TC_24], GM_TC_VECTOR_COUNT / 2);
 }
 
-/* The others have a zero beside a huge factor, or products below the floor. */
+/* Version 1 of the emulation passes only the first GM_TC_VECTOR_SHARED vectors. The rest have a
+   zero beside a huge factor, or products below the exponent floor. */
 Test(tensor_cores, version_1_fails_the_answers_about_zeros_and_no_others)
 {
     for (int i = 0; i < GM_TC_VECTOR_COUNT; i++) {
@@ -41,7 +42,8 @@ Test(tensor_cores, version_1_fails_the_answers_about_zeros_and_no_others)
     }
 }
 
-/* One in `odd` is out of the ordinary: any bits, zeros, tiny numbers, largest significands. */
+/* Returns a random float. One in `odd` is a special case: arbitrary bits, zero, a tiny number or
+   the largest significand. */
 static float random_float(gm_u64 stream, gm_u64 index, gm_u32 odd)
 {
     const struct gm_philox random = gm_philox(5, stream, index);
@@ -65,7 +67,7 @@ static float random_float(gm_u64 stream, gm_u64 index, gm_u32 odd)
 
 enum { ROWS = 7, PANELS = 2, COLUMNS = PANELS * GM_TC_COLUMNS, TERMS_MAX = 200 };
 
-/* Element (row, column) as gm_tc_add gives it, of terms that are there. */
+/* Computes element (row, column) of a tile with gm_tc_add(), using zeros for missing terms. */
 static float reference_element(const struct gm_tc_tile *t, size_t row, size_t column, float sum)
 {
     for (size_t k = 0; k < t->k_count; k += GM_TC_TERMS) {
@@ -107,7 +109,8 @@ static void expect_tile(gm_u64 seed)
         a[i] = random_float(2 * seed, i, odd);
     for (size_t i = 0; i < COLUMNS * terms; i++)
         b[i] = seed % 11 == 0 ? 0.0f : random_float(2 * seed + 1, i, odd);
-    for (size_t i = 0; seed % 13 < 3 && i < ROWS * terms; i++) /* huge factors beside zeros */
+    /* Some seeds multiply huge factors by zeros. */
+    for (size_t i = 0; seed % 13 < 3 && i < ROWS * terms; i++)
         a[i] = i % 5 == 0 ? 0x1p125f : a[i] * 0x1p-20f;
     for (size_t i = 0; seed % 13 < 3 && i < COLUMNS * terms; i++)
         b[i] = i / COLUMNS % 5 == 0 ? 0.0f : b[i];
@@ -119,7 +122,8 @@ static void expect_tile(gm_u64 seed)
     for (size_t i = 0; i < ROWS; i++) {
         for (size_t j = 0; j < COLUMNS; j++) {
             const size_t at = j / GM_TC_COLUMNS * ROWS + i, lane = j % GM_TC_COLUMNS;
-            /* The sign of a zero is nobody's: it is added to a total that is never -0. */
+            /* The sign of a zero does not matter, since the result is added to a total that is
+               never -0. */
             const float want = 0.0f + reference_element(&tile, i, j, before[at][lane]);
             cr_assert_eq(gm_f32_bits(gm_f32_canonical(0.0f + chain[at][lane])),
                          gm_f32_bits(gm_f32_canonical(want)), "seed %d, (%d, %d): %a, expected %a",
@@ -134,8 +138,8 @@ Test(tensor_cores, tiles_of_the_processor_have_the_bits_of_the_plain_form)
         expect_tile(seed);
 }
 
-/* Why results stay f32 (docs/adr/0010): a card that adds up in its own way, where the other's was
-   asked for, is wrong in every tile. Rounded to bf16 few tiles would show it. */
+/* This shows why results stay in f32 (docs/adr/0010). A GPU that accumulates like the other kind of
+   tensor core differs in every tile, but after rounding to bf16 it would differ in only a few. */
 Test(tensor_cores, of_the_other_kind_show_in_the_bits_that_bf16_has_not)
 {
     enum { SIDE = 16, TERMS = 768, TILES = 200 };

@@ -1,4 +1,4 @@
-# The library and the wheel as their users get them.
+# These tests use the C library and the Python wheel as their users get them.
 gm_script_test(NAME library_symbols SCRIPT symbols.sh ARGS $<TARGET_FILE:gradmill_shared> $<TARGET_FILE_DIR:gradmill>)
 gm_script_test(NAME library_examples SCRIPT examples.sh LABELS ci
   ARGS $<TARGET_FILE:gradmill> ${CMAKE_COMMAND} ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER} $<TARGET_FILE:gradmill_shared>)

@@ -1,5 +1,6 @@
 #!/bin/sh
-# For which GPUs `pip install` has nvcc compile: those of the machine, or none. A release has all.
+# Checks for which GPU architectures `pip install` has nvcc compile: those in the machine, or none.
+# A release build has all.
 #
 #   architectures.sh CMAKE
 set -eu
@@ -11,7 +12,8 @@ command -v nvcc >/dev/null || { echo "nvcc is missing: scripts/install-deps --ci
 known=$(nvcc --list-gpu-code | sed 's/sm_//' | sort -n)
 mkdir "$work/bin"
 
-# expect "CAPABILITIES OF THE GPUS" "WHAT NVCC IS TOLD" [OPTIONS]: as pip's build backend calls CMake.
+# expect "CAPABILITIES OF THE GPUS" "WHAT NVCC IS TOLD" [OPTIONS]: runs CMake as pip's build backend
+# does, with a fake nvidia-smi.
 expect() {
     # shellcheck disable=SC2016
     printf '#!/bin/sh\n[ "${1#*=}" = compute_cap ] || exec echo 580.1\nprintf "%%s\\n" %s\n[ -n "%s" ]\n' "$1" "$1" >"$work/bin/nvidia-smi"
@@ -37,7 +39,8 @@ expect "2.0" ""
 grep -q "Install NVIDIA.s CUDA toolkit" "$work/log" || fail "the user is not told what to install"
 expect "" "sm_80 compute_80" -DGM_CUDA_ARCHITECTURES=80
 expect "8.9" "" -DGM_CUDA=OFF
-# By hand, cuda-here undoes what an earlier driver has left in the cache.
+# In a manual build, the options from scripts/cuda-here override what CMake cached under an earlier
+# driver.
 # shellcheck disable=SC2046
 expect "8.9" "sm_89 compute_89" -DGM_CUDA=OFF -DGM_NVCC=/bin/false $(scripts/cuda-here)
 ! (expect "" "" -DGM_CUDA_ARCHITECTURES=80 -DGM_NVCC=/bin/false) >/dev/null 2>&1 || fail "kernels that were asked for are left out"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Installs the library, moves the prefix, and builds examples/library outside the tree: the worker with
-# pkg-config, the other with find_package. At a real broker, one then computes the job of the other.
+# Installs the library, moves its prefix, and builds examples/library outside the tree: the worker
+# example with pkg-config, and the buyer example with find_package. The worker then computes the
+# buyer's job at a real broker.
 #
 #   examples.sh PROGRAM CMAKE BUILD-FOLDER CC LIBRARY
 # shellcheck source=tests/e2e/market.sh

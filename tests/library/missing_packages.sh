@@ -1,5 +1,6 @@
 #!/bin/sh
-# On a machine without our libraries, CMake, and so `pip install`, names all their packages at once.
+# On a machine without our dependencies, CMake, and therefore `pip install`, must name all missing
+# packages in one message.
 #
 #   missing_packages.sh CMAKE
 set -eu

@@ -43,7 +43,7 @@ gradmill=$dir/venv/bin/gradmill
 readelf -h "$gradmill" >/dev/null || fail "the program on the PATH is not the binary itself"
 [ "$("$gradmill" --version)" = "$("$built" --version)" ] || fail "the installed program has another version"
 
-# A tiny Llama under the published model's name.
+# The fake Hub serves a tiny Llama under the published model's name.
 base=$dir/hub/HuggingFaceTB/SmolLM2-135M-Instruct
 mkdir -p "$base"
 cp "$sources/tests/text/gpt2.json" "$base/tokenizer.json"
@@ -76,7 +76,7 @@ line="broker $(key_hex broker) at $address"
 
 "$dir/venv/bin/python" pip_example.py "$line" plain >plain.txt || fail "the example failed"
 if [ -n "${GM_PYTHON:-}" ]; then
-    # The package alone: the other interpreter has its own tqdm.
+    # Put only our package on the path, since the interpreter with PyTorch has its own tqdm.
     mkdir path
     ln -s "$dir"/venv/lib/python*/site-packages/gradmill path/
     for order in torch-before torch-after; do

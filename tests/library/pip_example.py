@@ -9,7 +9,7 @@ line, variant = sys.argv[1:]
 
 def use_torch():
     torch = importlib.import_module("torch")
-    torch.set_flush_denormal(True)  # must not change our results
+    torch.set_flush_denormal(True)  # The host's flush-to-zero mode must not change our results.
     assert (torch.ones(64, 64) @ torch.ones(64, 64)).sum().item() == 64**3
 
 

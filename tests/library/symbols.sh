@@ -1,6 +1,7 @@
 #!/bin/sh
-# The library exports what the header declares and packaging/libgradmill.map lists, each under a version.
-# It imports nothing that would end or disturb its host, and the program's verbs go through it.
+# Checks that the shared library exports exactly what the header declares and
+# packaging/libgradmill.map lists, each with a symbol version. It must import nothing that would
+# terminate or disturb its host process, and the command line's subcommands must go through it.
 #
 #   symbols.sh LIBRARY FOLDER-OF-THE-PROGRAM
 set -eu
@@ -21,7 +22,8 @@ grep -qx free "$work/imported" || fail "the imports were not read"
 if grep -xE 'exit|_Exit|quick_exit|(__sysv_|bsd_)signal|sigaction|fork|chdir|umask|setenv|putenv|setlocale' "$work/imported"; then
     fail "the library imports these"
 fi
-# A child process calls these two before its exec, where they do not affect the host. stop.c is for programs alone.
+# Only two files may call _exit() and signal(): child.c, in a forked child before exec, where they
+# cannot affect the host, and stop.c, which must stay out of the library.
 nm "$1" >"$work/defined"
 grep -q ' gm_child_spawn$' "$work/defined" || fail "the library's own symbols were not read"
 ! grep ' gm_stop_start$\| gm_write_signals_ignore$' "$work/defined" || fail "the library contains stop.c"
@@ -29,7 +31,8 @@ users=$(find "$2/.." -name 'libgm_*.a' -exec nm -A --undefined-only {} + | grep 
     grep -v ':\(child\|stop\)\.c\.o:') || true
 [ -z "$users" ] || fail "$users"
 
-# The verbs and the library are one path.
+# The command line's subcommands must call the public library functions, so that both share one code
+# path.
 find "$2" -name '*.o' -exec nm --undefined-only {} + | sed 's/.* //' | sort -u >"$work/called"
 for name in devices bench pull train verify model_open model_generate model_chat broker_open broker_submit \
     job_status job_watch job_fetch job_cancel job_budget job_priority job_recheck broker_cancel broker_explain \
@@ -37,6 +40,6 @@ for name in devices bench pull train verify model_open model_generate model_chat
     broker_ledger broker_bond broker_payout broker_credit broker_debit broker_settle broker_invite broker_members; do
     grep -qx "gradmill_$name" "$work/called" || fail "no verb calls gradmill_$name"
 done
-# Only the demo, which plays every part of a market, has connections of its own.
+# Only the demo, which plays every role itself, may connect to a broker without the library.
 dialling=$(grep -rlE 'gm_market_(dial|ask)' --exclude-dir=demo src/cli) || [ $? -eq 1 ]
 [ -z "$dialling" ] || fail "a verb goes past the library: $dialling"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A worker's inhibitors and its view of a sleep, at a mock of logind: awake.sh PROBE
+# awake.sh PROBE: tests a worker's sleep inhibitors and its handling of system suspend, against a
+# mock of logind.
 . tests/limits/probe.sh
 
 has_gap() { ask gap && case $answer in *polkit*inhibit-block-sleep*) ;; *) false ;; esac }

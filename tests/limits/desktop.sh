@@ -1,5 +1,6 @@
 #!/bin/sh
-# The reporter under a real X server, and under stand-ins for GNOME and KDE: desktop.sh PROBE
+# desktop.sh PROBE: tests the process that reports a desktop's idle time, under a real X server and
+# with fakes of GNOME and KDE.
 . tests/limits/probe.sh
 service=900 owner=1000
 

@@ -1,7 +1,8 @@
-"""Stands in for GNOME and KDE on a session's bus: desktop_bus.py FOLDER
+"""Fakes GNOME's and KDE's services on a session bus: desktop_bus.py FOLDER
 
-The files in the folder say what they answer: `idle_ms`, and whether `video-gnome` and `video-kde`
-exist. While GNOME is asked not to suspend, the file `no-suspend` exists.
+Files in the folder control their answers: `idle_ms` holds the idle time, and `video-gnome` or
+`video-kde` exists while a video plays. The file `no-suspend` is created while GNOME is asked not to
+suspend.
 """
 
 import sys

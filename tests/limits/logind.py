@@ -1,4 +1,4 @@
-"""A template for dbusmock: its own logind, with sleeps, polkit's refusal and sessions that change.
+"""Extends dbusmock's logind template with suspend, refusals by polkit, and changing sessions.
 
 logind_interface.py compares it with the real logind.
 """
@@ -64,7 +64,9 @@ def Modes(self):
 
 @dbus.service.method(MOCK_IFACE, in_signature="suss")
 def Session(self, name, user, kind, state):
-    """The kind is a session's type, or "ssh" or "greeter". The state may also be "locked"."""
+    """Adds or changes a session. `kind` is a logind session type, "ssh" or "greeter". `state` is a
+    logind session state, or "locked".
+    """
     path = f"{MAIN_OBJ}/session/{name}"
     if path not in mockobject.objects:
         AddSession(self, name, "seat0", user, f"user{user}", True)

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Whose word on idleness a worker takes, by the sessions of a mock of logind: logind.sh PROBE
+# logind.sh PROBE: tests whose reports of idle time a worker believes, depending on the sessions in
+# a mock of logind.
 . tests/limits/probe.sh
 service=900 owner=1000 guest=1001
 
@@ -11,7 +12,7 @@ post() { # UID NAME NUMBER...
     chown "$user" "$file" && chmod 644 "$file"
 }
 
-# Whether the probe answers so right after a user has reported that many idle seconds.
+# Posts a report that the user has been idle for SECONDS, and then tests the condition.
 after_report() { # UID SECONDS CONDITION...
     post "$1" "gradmill-idle-$1" 1 "$(date +%s)" "$2"
     shift 2

@@ -30,6 +30,6 @@ for (kind, path), names in USED.items():
     for name in names.split():
         if shape(mock, interface, name) != shape(real, interface, name):
             sys.exit(f"{name} is {shape(mock, interface, name)} in the mock, but not in logind")
-    # dbusmock does not describe the signals that it sends.
+    # dbusmock's introspection omits the signals that it sends, so compare with a fixed signature.
     if kind == "Manager" and shape(real, interface, "PrepareForSleep") != SIGNAL:
         sys.exit("logind's PrepareForSleep is not the signal that the mock sends")

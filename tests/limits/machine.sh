@@ -1,5 +1,5 @@
-# An owner's machine for a story: a system bus with a mock of logind, and an X server. It needs root,
-# and builds on tests/e2e/market.sh, which also ends its processes.
+# Helpers that fake a desktop machine, with a system bus, a mock of logind and an X server. They
+# need root, and build on tests/e2e/market.sh, which also ends their processes.
 #
 #   . tests/limits/machine.sh
 #   machine_isolate "$@"                   first of all
@@ -9,8 +9,8 @@
 # shellcheck shell=sh disable=SC2154 # market.sh sets $dir.
 machine_files=$PWD/tests/limits
 
-# Runs the script again with a /dev/shm, terminals and a network of its own, since a worker sees every
-# report, terminal and display server of its machine. Tests beside it would look like an owner.
+# Re-executes the script with a private /dev/shm, terminals and network. A worker sees every idle
+# report, terminal and display server of its machine, so other tests would look like an active user.
 machine_isolate() {
     if [ -z "${GM_MACHINE_ISOLATED:-}" ]; then
         unshare --mount --net true 2>/dev/null || { echo "only root can make namespaces" && exit 77; }
@@ -30,7 +30,7 @@ machine_needs() { # PROGRAM...
     done
 }
 
-# Starts a command as NAME, as market.sh starts gradmill.
+# Starts any command in the background as NAME, like `start` in market.sh does for gradmill.
 machine_run() { # NAME COMMAND...
     machine_name=$1
     shift
@@ -57,7 +57,8 @@ bus_has() { # BUS NAME
         org.freedesktop.DBus.GetNameOwner "string:$2" >/dev/null 2>&1
 }
 
-# The mock's parameters are JSON, such as {"Refuses": true}. `finish TERM logind` ends it.
+# Starts the mock of logind. Its parameters are JSON, such as {"Refuses": true}, and `finish TERM
+# logind` ends it.
 # shellcheck disable=SC2120 # The parameters are optional.
 logind_start() { # [PARAMETERS]
     /usr/bin/python3 -c 'import dbusmock' 2>/dev/null || { echo "python3-dbusmock is not installed" && exit 77; }
@@ -94,8 +95,8 @@ logind_session() { logind_set Session "string:$1" "uint32:$2" "string:$3" "strin
 
 # ---- X11 ----
 
-# Sets DISPLAY and XDG_RUNTIME_DIR. `finish TERM xvfb` ends the session. The server listens only on an
-# abstract socket, which belongs to this network namespace.
+# Starts an X server, and sets DISPLAY and XDG_RUNTIME_DIR. `finish TERM xvfb` ends the session. The
+# server listens only on an abstract socket, which is private to this network namespace.
 xvfb_start() {
     machine_needs Xvfb xdotool
     mkdir -p "$dir/runtime"
@@ -106,5 +107,5 @@ xvfb_start() {
     export DISPLAY=":$machine_display" XDG_RUNTIME_DIR="$dir/runtime"
 }
 
-# The owner presses a key.
+# Simulates a key press by the machine's owner.
 xvfb_type() { xdotool key shift || fail "xdotool cannot reach the X server"; }

@@ -32,7 +32,8 @@ static int desktop_run(const struct gm_log *log)
 static void idle_print(struct gm_logind *logind, uint64_t later_s)
 {
     uint64_t quiet_ms = 0;
-    logind->asked_unix_s = 0; /* The script has just changed the sessions. */
+    /* Expire the cached sessions, since the script has just changed them. */
+    logind->asked_unix_s = 0;
     const enum gm_limits_answer answer =
         gm_idle_read("", logind, gm_clock_unix_s() + later_s, &quiet_ms);
     if (answer == GM_LIMITS_YES)

@@ -1,12 +1,13 @@
-# What the tests of probe.c share. They take its path as their argument.
+# Helpers for the test scripts that drive probe.c. Each takes the probe's path as its argument.
 # shellcheck shell=sh disable=SC2154 # market.sh sets $dir.
 . tests/e2e/market.sh
 . tests/limits/machine.sh
 machine_isolate "$@"
 market_open true # These stories need a folder and processes, but no keys.
-# Other users run the probe too, and may not be able to reach the build folder.
+# Copy the probe, since other users run it too and may have no access to the build folder.
 chmod 755 "$dir" && cp "$1" "$dir/probe" && mkfifo "$dir/questions" "$dir/answers" || exit 1
-# A bus admits only users that it can look up. This list of them ends with the mount namespace.
+# D-Bus admits only users that it can look up, so add ours to a copy of /etc/passwd that only this
+# mount namespace sees.
 { cat /etc/passwd && for user in 900 1000 1001; do echo "user$user:x:$user:$user::/:/bin/false"; done; } >"$dir/passwd"
 mount --bind "$dir/passwd" /etc/passwd || exit 1
 
@@ -43,14 +44,15 @@ says() { ask "$1" && [ "$answer" = "$2" ]; }
 
 must() { "$@" || fail "not true: $* (the last answer was '${answer:-}')"; }
 
-# Whether the idle time is known, and compares so with SECONDS. It is asked for LATER seconds from now.
+# Succeeds if the idle time, as of LATER seconds from now, is known and compares with SECONDS as
+# given.
 quiet() { # -ge|-lt SECONDS [LATER]
     ask "idle ${3:-0}"
     case $answer in no | unknown) return 1 ;; esac
     test "$answer" "$1" "$2"
 }
 
-# Gives input with a command until the idle time has become shorter than it was before.
+# Repeats a command that simulates input, until the probe's idle time has dropped.
 input_is_seen() { # COMMAND...
     until_true quiet -ge 3
     until_true quiet_after "$@"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# The Debian service gets at the GPUs with old and new drivers, and has them loaded before it starts.
+# Checks that the Debian package's systemd service may access the GPUs under old and new drivers,
+# and that the drivers are loaded before it starts.
 set -eu
 debian=$PWD/packaging/debian
 worker=$debian/gradmill-worker.service
@@ -11,7 +12,8 @@ fail() {
     exit 1
 }
 
-# systemd matches "char-PATTERN" against the names in /proc/devices, as a shell would.
+# Succeeds if the service may use this kind of device. systemd matches "char-PATTERN" as a glob
+# against the names in /proc/devices.
 allowed() {
     sed -n 's/^DeviceAllow=char-\([^ ]*\) rw$/\1/p' "$worker" >"$folder/patterns"
     while read -r pattern; do
@@ -20,7 +22,8 @@ allowed() {
     done <"$folder/patterns"
     return 1
 }
-# Major 195 is nvidia-frontend up to driver 535, and nvidia and nvidiactl after it.
+# Major device number 195 is named nvidia-frontend up to driver 535, and nvidia and nvidiactl after
+# it.
 for name in nvidia-frontend nvidia nvidiactl nvidia-uvm nvidia-caps drm; do
     allowed $name || fail "the service is denied $name"
 done
@@ -34,7 +37,8 @@ for key in Wants After; do
 done
 ! grep -q '^EnvironmentFile' "$debian/gradmill-gpu.service" || fail "root reads the worker's settings"
 
-# calls TOOL...: what gpu-setup runs on a machine with these tools, of which NVIDIA's fail.
+# calls TOOL...: prints the commands that gpu-setup runs on a machine with these tools. The fakes of
+# NVIDIA's tools fail.
 calls() {
     rm -rf "${folder:?}/bin"
     mkdir "$folder/bin"
@@ -50,7 +54,7 @@ calls() {
 calls modprobe udevadm nvidia-smi | grep -q 'modprobe nvidia-uvm; udevadm settle[^;]*; $' ||
     fail "without nvidia-modprobe the module for CUDA is not loaded"
 
-# tests/dist/package.sh asks systemd of the installed package in any case.
+# This check is optional, since tests/dist/package.sh has systemd verify the installed units.
 if command -v systemd-analyze >/dev/null; then
     for unit in gradmill-worker gradmill-gpu; do
         sed "s,/usr/bin/gradmill,/bin/true,; s,/usr/lib/gradmill,$debian," "$debian/$unit.service" >"$folder/$unit.service"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The reporter under a headless Sway, in the Debian 13 that scripts/install-deps --slow-tests lays into
-# build-sway/. Debian 12's Sway lacks ext-idle-notify-v1.   sway.sh PROBE
+# sway.sh PROBE: tests the idle-time reporter under a headless Sway. Debian 12's Sway lacks
+# ext-idle-notify-v1, so this uses the Debian 13 that scripts/install-deps --slow-tests installs in
+# build-sway/.
 . tests/limits/probe.sh
 root=$PWD/build-sway
 [ -f "$root/installed" ] || { echo "build-sway/ is missing" && exit 77; }

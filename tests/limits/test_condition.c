@@ -1,4 +1,5 @@
-/* What `top` makes of the orders that the limits really give. */
+/* Tests which condition `gradmill top` shows for a device, given real decisions of
+   gm_limits_step(). */
 #include <string.h>
 
 #include "gm_test.h"

@@ -1,4 +1,4 @@
-/* A process that is asked at the socket in its folder. */
+/* Tests the control socket in a worker's folder, through which other processes query it. */
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -63,7 +63,8 @@ Test(control, a_question_that_is_too_long_gets_no_answer_and_the_next_one_does)
     gm_folder_free(&folder);
 }
 
-/* Also where a process that was killed has left its socket, and in a folder with a long name. */
+/* This must also hold if a killed process has left its socket behind, and in a folder with a long
+   name. */
 Test(control, only_who_may_write_to_the_socket_can_ask)
 {
     struct gm_folder folder = gm_folder_new();

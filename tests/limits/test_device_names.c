@@ -1,8 +1,8 @@
-/* The names by which an owner pauses a worker's devices. */
+/* Tests the names by which an owner can pause one of a worker's devices. */
 #include "gm_test.h"
 #include "provider/device_names.h"
 
-/* The worker has the machine's second and third card, and its processor. */
+/* This worker uses the machine's second and third GPU, and its CPU. */
 static const struct gm_device_list list = {
     .count = 3,
     .devices = {{.backend = "cuda", .id = "GPU-8f1f00aa", .pci = "0000:65:00.0"},

@@ -1,4 +1,4 @@
-/* Hours of the week. */
+/* Tests the weekly schedule (--schedule) of the hours in which a worker may run. */
 #include "gm_test.h"
 #include "limits/hours.h"
 
@@ -7,7 +7,8 @@ static uint32_t week_minute(uint32_t day, uint32_t hour, uint32_t minute)
     return (day * 24 + hour) * 60 + minute;
 }
 
-/* For how many minutes it stays open, or closed as a negative number. */
+/* Returns for how many minutes from `minute` on the schedule allows work, or, negated, for how many
+   it forbids work. */
 static int32_t signed_minutes_left(const char *text, uint32_t minute)
 {
     struct gm_hours hours;
@@ -66,12 +67,12 @@ Test(hours, what_is_no_schedule_is_refused)
     }
 }
 
-/* ---- the next time that a clock shows ---- */
+/* ---- the wait until the local clock next shows a given time ---- */
 
 enum { HOUR_S = 3600 };
 
-/* These clocks show 0:00 at the Unix time 0. One jumps from 2:00 to 3:00, and the other from 3:00
-   back to 2:00. */
+/* These fake local clocks show 0:00 at Unix time 0, and have a daylight-saving change: in spring
+   from 2:00 to 3:00, and in autumn from 3:00 back to 2:00. */
 static uint32_t spring_clock_s(uint64_t unix_s)
 {
     return (uint32_t)(unix_s < 2 * HOUR_S ? unix_s : unix_s + HOUR_S);

@@ -1,4 +1,5 @@
-/* When a machine works for others, by the owner's limits and words. */
+/* Tests the state machine that decides when a worker may compute, given its owner's limits and
+   commands. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,7 +8,7 @@
 
 enum { MINUTE_MS = 60000 };
 
-/* An idle machine at its charger, on Monday at noon. */
+/* The test fixture, which starts as an idle machine on AC power on Monday at noon. */
 struct day {
     struct gm_limits_state state;
     struct gm_limits_readings readings;
@@ -184,7 +185,7 @@ Test(limits, heat_and_power_make_breaks_in_which_the_task_and_the_turn_are_kept)
     working_expect(&day);
 }
 
-/* A device that takes 300 W at work and 20 W at rest. */
+/* The simulated device draws 300 W when it computes, and 20 W when it is paused. */
 Test(limits, power_is_held_on_average)
 {
     struct day day = fixture_new((struct gm_limits){.power_mw = 160000});
@@ -199,8 +200,8 @@ Test(limits, power_is_held_on_average)
               (unsigned long long)(taken_mws / 1000));
 }
 
-/* The same, while it has work; without any it learns nothing, and when it is cool again it is told.
- */
+/* A power limit forces pauses, and their share of the time is reported. The estimate changes only
+   while the worker has work, and returns to 0 once the device stays below the limit. */
 Test(limits, how_much_slower_breaks_make_it_is_told)
 {
     struct day day = fixture_new((struct gm_limits){.power_mw = 160000});
@@ -263,7 +264,7 @@ Test(limits, who_is_to_end_finishes_its_task_but_for_one_that_stands_still)
     cr_assert(day.order.end && day.order.word == GM_LIMITS_GONE && !day.order.preempted);
 }
 
-/* ---- as a batch job ---- */
+/* ---- shutting down as a batch job ---- */
 
 Test(limits, a_task_that_would_outlast_the_grace_goes_back_at_once)
 {
@@ -278,7 +279,7 @@ Test(limits, a_task_that_would_outlast_the_grace_goes_back_at_once)
     day.readings.leased_ms = 25000;
     event_send(&day, GM_LIMITS_LEAVE, 0);
     cr_assert(day.order.end && day.order.preempted && day.order.word == GM_LIMITS_WORK);
-    day.readings.leased_ms = 60000; /* longer than any before */
+    day.readings.leased_ms = 60000; /* This lease has already run longer than any earlier one. */
     time_advance(&day, 26000);
     cr_assert_eq(day.order.word, GM_LIMITS_WORK);
     event_send(&day, GM_LIMITS_LEAVE, 0);
@@ -337,7 +338,7 @@ Test(limits, a_replica_is_due_shortly_before_the_end)
     cr_assert_eq(day.order.due_ms, 0);
 }
 
-/* ---- the owner comes first ---- */
+/* ---- yielding the GPU to the owner's programs ---- */
 
 Test(limits, a_rival_gets_the_device_at_once_and_is_named)
 {
@@ -345,7 +346,8 @@ Test(limits, a_rival_gets_the_device_at_once_and_is_named)
     time_advance(&day, 1);
     working_expect(&day);
     day.readings.rival = GM_LIMITS_YES;
-    day.readings.quiet_ms = 0; /* Input alone would keep the memory for a minute. */
+    /* User input alone would let the worker keep its memory for a minute. */
+    day.readings.quiet_ms = 0;
     (void)snprintf(day.readings.rival_name, GM_LIMITS_NAME_SIZE, "game");
     time_advance(&day, 1);
     waiting_expect(&day, GM_LIMITS_YIELD, "yields to game");
@@ -373,7 +375,8 @@ Test(limits, a_yielding_device_may_answer_an_audit_for_a_minute_unless_it_is_hot
     cr_assert(day.order.word == GM_LIMITS_YIELD && !day.order.still);
     time_advance(&day, 1);
     waiting_expect(&day, GM_LIMITS_YIELD, "yields");
-    event_send(&day, GM_LIMITS_FINISH, 0); /* A thread that is held could not come to its end. */
+    /* To finish, the worker must run again, since a suspended thread could not exit. */
+    event_send(&day, GM_LIMITS_FINISH, 0);
     cr_assert(day.order.word == GM_LIMITS_YIELD && day.order.end && !day.order.still);
 }
 
@@ -404,7 +407,7 @@ Test(limits, the_sensors_are_needed_in_the_very_step_that_ends_a_pause)
     cr_assert(!gm_limits_stops_without_sensors(&day.state, &look, &day.readings));
 }
 
-/* ---- sleep ---- */
+/* ---- system suspend ---- */
 
 Test(limits, the_machine_stays_awake_for_leases_on_mains_and_the_gaps_between_them)
 {
@@ -438,7 +441,7 @@ Test(limits, a_forced_sleep_hands_the_steps_in_and_the_work_goes_on_after_it)
     time_advance(&day, 1);
     cr_assert(day.order.word == GM_LIMITS_REST && !day.order.still && !day.order.awake);
     cr_assert_str_eq(day.order.why, "the machine goes to sleep");
-    day.readings.quiet_ms = 0; /* The owner has pressed the button. */
+    day.readings.quiet_ms = 0; /* The owner has pressed the sleep button, which counts as input. */
     time_advance(&day, 1);
     cr_assert(day.order.word == GM_LIMITS_GONE && !day.order.still);
     day.readings.sleeps = false;

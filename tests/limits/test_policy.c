@@ -1,4 +1,4 @@
-/* Which jobs a worker takes. */
+/* Tests the policy file that decides which jobs a worker takes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,7 +11,8 @@ static enum gm_status policy_parse(const char *text, struct gm_policy *policy, s
                            gm_key_public_load, policy, err);
 }
 
-/* `line` 0: none decides. */
+/* Checks the policy's decision on this offer, and the number of the line that made it, or 0 if no
+   line matches. */
 static void decision_expect(const struct gm_policy *policy, struct gm_policy_deal deal,
                             enum gm_policy_word word, uint32_t line)
 {
@@ -99,15 +100,14 @@ Test(policy, hex_digits_match_in_either_case_and_all_bounds_of_a_line_hold)
 {
     struct gm_policy policy;
     struct gm_error err;
-    cr_assert_eq(
-        policy_parse("leave owner=5B1E owner=5b\n"
-                     "leave job=00FF\n"
-                     "take price>=2 price>=1\n"
-                     "take price>=3\n"
-                     "leave profile=private/1\n"
-                     "take job=00ff00", /* Line 2 comes first, as it did in every release. */
-                     &policy, &err),
-        GM_OK, "%s", err.text);
+    cr_assert_eq(policy_parse("leave owner=5B1E owner=5b\n"
+                              "leave job=00FF\n"
+                              "take price>=2 price>=1\n"
+                              "take price>=3\n"
+                              "leave profile=private/1\n"
+                              "take job=00ff00", /* Line 2 matches first, as in every release. */
+                              &policy, &err),
+                 GM_OK, "%s", err.text);
     decision_expect(&policy, (struct gm_policy_deal){.owner = "5b1e77"}, GM_POLICY_LEAVE, 1);
     decision_expect(&policy, (struct gm_policy_deal){.owner = "5b2e77"}, GM_POLICY_TAKE, 0);
     decision_expect(&policy, (struct gm_policy_deal){.job = "00ff00"}, GM_POLICY_LEAVE, 2);

@@ -1,4 +1,5 @@
-/* The price from which a device's pay covers its electricity, and the count of its energy. */
+/* Tests the break-even price, at which a device's pay covers its electricity, and the metering of
+   its energy. */
 #include <math.h>
 #include <string.h>
 
@@ -10,7 +11,8 @@
 
 static const uint64_t NOW = 1800000000, TFLOPS = 1000000000000, CENT = 10000000;
 
-/* Cards of 20 TFLOPS at 30 cents a kWh, at a broker that pays a cent and keeps a tenth of it. */
+/* Returns a machine with `count` GPUs of 20 TFLOPS and electricity at 30 cents per kWh. Its
+   broker's price is one cent, with a fee of a tenth. */
 static struct gm_profit profit_make(uint32_t count)
 {
     struct gm_profit profit = {
@@ -35,7 +37,8 @@ static void paid_rate_add(struct gm_profit *profit, double seconds, double tflop
                        unix_s);
 }
 
-/* The broker's own formula pays an hour at that price and rate just what the hour costs. */
+/* Checks that an hour at the estimated minimum price earns exactly its electricity cost, by the
+   broker's own pay formula. */
 static void break_even_check(const struct gm_profit *profit, uint32_t device, uint64_t unix_s,
                              double watts, double tflops)
 {
@@ -152,7 +155,7 @@ Test(profit, work_that_is_never_paid_is_declined_at_any_price)
     cr_assert_gt(gm_profit_estimate(&taken, 0, NOW).price_min, 1000000000 * CENT);
 }
 
-/* ---- with readings ---- */
+/* ---- metering energy from sensor readings ---- */
 
 static struct gm_energy *energy_open(const json_t *stored)
 {

@@ -1,4 +1,4 @@
-/* What a machine says of its owner, read from a machine of files. */
+/* Tests how a worker detects user activity and battery power, using a fake root file system. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,7 +11,8 @@
 #include "limits/server/keeper.h"
 #include "limits/server/read.h"
 
-enum { NOW_S = 1800000000 }; /* a multiple of 8 */
+/* The current time is a multiple of 8 s, the granularity of a terminal's timestamps. */
+enum { NOW_S = 1800000000 };
 
 static void file_put(const struct gm_folder *root, const char *name, const void *data,
                      size_t size_bytes)
@@ -29,7 +30,8 @@ static void text_file_put(const struct gm_folder *root, const char *name, const 
     file_put(root, name, text, strlen(text));
 }
 
-/* A terminal that was typed at so many seconds ago, and written to just now. */
+/* Creates a fake terminal whose last input was `ago_s` seconds ago, and whose last output was just
+   now. */
 static void terminal_put(const struct gm_folder *root, const char *name, int ago_s)
 {
     const struct timespec times[2] = {{.tv_sec = NOW_S - ago_s}, {.tv_sec = NOW_S}};
@@ -62,7 +64,7 @@ Test(limits_read, a_machine_without_terminals_says_nothing)
     gm_folder_free(&root);
 }
 
-/* Linux notes input by eights of seconds: the later end counts. */
+/* Linux rounds a terminal's input time down to 8 s, so the input is assumed to be 7 s newer. */
 Test(limits_read, the_newest_input_of_any_terminal_counts_and_output_does_not)
 {
     struct gm_folder root = gm_folder_new();
@@ -133,7 +135,7 @@ static void order_ignore(void *ctx, const struct gm_limits_order *order)
     (void)ctx, (void)order;
 }
 
-/* `why` is part of the reason for which a worker waits; NULL: it works. */
+/* Expects the worker to wait for a reason that contains `why`, or to work if `why` is NULL. */
 static void order_expect(const struct gm_folder *root, struct gm_limits limits, const char *why)
 {
     const struct gm_keeper_config config = {
@@ -180,7 +182,7 @@ static struct gm_keeper *two_device_keeper_open(const struct gm_folder *root,
     return keeper;
 }
 
-/* `why` is part of the reason for which the device stands still; NULL: it works. */
+/* Expects the device to be paused for a reason that contains `why`, or to work if `why` is NULL. */
 static void device_expect(struct gm_keeper *keeper, uint32_t device, const char *why)
 {
     struct gm_limits_order own;

@@ -1,4 +1,5 @@
-/* Caps on traffic: units, billing months, and when they stop the worker. */
+/* Tests a worker's caps on network traffic: their units, billing months, and when they stop the
+   worker. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -61,7 +62,8 @@ Test(traffic, a_spent_cap_holds_until_the_reset_whatever_the_clock_does)
     char why[GM_LIMITS_WHY_SIZE];
     gm_traffic_count(&month, 15, NEW_YEAR_S, 49 * GB, 49 * GB);
     cr_assert(!gm_traffic_forbids_lease(&caps, &month, &demand, why));
-    gm_traffic_count(&month, 15, 1000, 0, GB); /* booted without the time */
+    /* The machine has booted without knowing the time. */
+    gm_traffic_count(&month, 15, 1000, 0, GB);
     gm_traffic_count(&month, 15, NEW_YEAR_S + (uint64_t)14 * DAY_S - 1, 0, 0);
     cr_assert(gm_traffic_forbids_lease(&caps, &month, &demand, why));
     cr_assert_not_null(strstr(why, "100 GB; resumes on 2027-01-15"), "%s", why);
@@ -79,7 +81,8 @@ Test(traffic, a_worker_that_only_gets_large_tasks_asks_again_after_an_hour)
     demand.declined_count = 3;
     cr_assert(gm_traffic_forbids_lease(&caps, &month, &demand, why));
     cr_assert_not_null(strstr(why, "16.8 GB"), "%s", why);
-    demand.declined_count = gm_traffic_next_declined_count(&demand); /* before anybody has looked */
+    /* The cap must still apply if the count is refreshed before the next check. */
+    demand.declined_count = gm_traffic_next_declined_count(&demand);
     cr_assert(gm_traffic_forbids_lease(&caps, &month, &demand, why));
     demand.declined_ms = 3600000;
     cr_assert(!gm_traffic_forbids_lease(&caps, &month, &demand, why));

@@ -1,4 +1,4 @@
-/* When another program needs a GPU, for looks that the tests make up. */
+/* Tests the decision that another program needs the GPU, using synthetic samples of its usage. */
 #include "gm_test.h"
 #include "limits/yield.h"
 
@@ -28,7 +28,8 @@ static struct card idle_card_new(uint64_t every_ms)
     return card;
 }
 
-/* Returns how long this use takes to bring the answer, or 0 if an hour does not. */
+/* Returns the milliseconds of this GPU use until the decision becomes `answer`, or 0 if it does not
+   within an hour. */
 static uint64_t time_to_answer_ms(struct card *card, struct gm_yield_use use,
                                   enum gm_limits_answer answer)
 {

@@ -1,4 +1,4 @@
-/* How the simulated workers of a story behave, and what befalls them. */
+/* Decides how the workers of a simulated market behave, and which faults hit them. */
 #include "broker/state/query.h"
 #include "broker/state/trust.h"
 #include "sim_state.h"
@@ -13,7 +13,8 @@ static uint64_t profiles_of(const struct gm_sim *sim, const struct gm_machine *m
     return sets[machine->slot % 3];
 }
 
-/* In segments a gradient of the first job takes `work_ms`, most of it for hashing. */
+/* Sets each simulated machine's role and speed. In segments, one gradient of the first job takes
+   `work_ms`, mostly for hashing. */
 void gm_sim_machines_cast(struct gm_sim *sim)
 {
     const struct gm_sim_options *options = &sim->options;
@@ -38,10 +39,10 @@ void gm_sim_machines_cast(struct gm_sim *sim)
     }
 }
 
-/* ---- a task ---- */
+/* ---- running a task ---- */
 
-/* While the lease is live, its holder may read all it needs, and it is there. False: it is not, as
-   the broker has lost blobs. */
+/* Checks that every input of a live lease is stored, and readable by the lease's holder. Returns
+   false if one is missing because the broker has lost blobs. */
 static bool inputs_check(struct gm_sim *sim, const struct gm_machine *machine,
                          const struct gm_broker_lease *lease, const struct gm_task *task)
 {
@@ -89,7 +90,8 @@ static void lie_choose(struct gm_sim *sim, uint32_t hand, struct gm_sim_conduct 
     conduct->evasion = found ? (enum gm_evasion)(lie - GM_SIM_LIE_WIDE) : GM_EVADES_NOT;
 }
 
-/* A chain of matmuls takes as long as its operations do. */
+/* Returns a task's simulated duration. For a capacity proof's chain of matmuls it follows from the
+   operation count, and otherwise it is random. */
 static uint64_t task_duration_ms(struct gm_sim *sim, const struct gm_machine *machine,
                                  const struct gm_simulate_worker *hand, bool lies)
 {
@@ -133,9 +135,9 @@ void gm_sim_task_conduct(void *ctx, uint32_t index, const struct gm_task *task, 
     sim->chain_count += hand->chain != NULL;
 }
 
-/* ---- fate ---- */
+/* ---- faults that hit workers ---- */
 
-/* It befalls the whole process, with all its devices. */
+/* Applies a fault to a worker's whole process, with all its devices. */
 static void process_fault_apply(struct gm_sim *sim, size_t index, enum gm_sim_lid blow)
 {
     struct gm_market_sim *market = &sim->market;
@@ -158,7 +160,8 @@ static bool is_challenged(const struct gm_sim *sim, const struct gm_machine *mac
             gm_worker_phase(machine->hands[1].worker) == GM_WORKER_ANSWERING);
 }
 
-/* The second key's replay of a replica is paid only as a whole: docs/internals/segments.md. */
+/* Returns whether the worker is replaying another's DiLoCo replica. Such a replay is paid only if
+   it is complete (docs/internals/segments.md). */
 static bool replays_replica(const struct gm_worker *worker)
 {
     return worker != NULL && gm_worker_run(worker).count != 0 &&

@@ -1,8 +1,9 @@
-/* A paid market on the server's own storage code, where faults meet: backups, restores, failovers,
-   lost replies, cancellations and a worker that turns dishonest. test_faults.c draws them from a
-   seed, with the jobs' mode and the number of partitions, of which each has a struct gm_faults.
-   Its functions expect `sim->at` to be its broker. The oracle sees messages, the ledger and the
-   public log, and of the broker's memory only what it thinks of each key. */
+/* A fault-injection harness for a simulated market with payments, on the broker's real storage
+   code. It combines backups, restores, failovers, lost replies, cancellations and a worker that
+   starts to cheat. test_faults.c draws these from a seed, along with the jobs' mode and the number
+   of partitions. Each partition has a struct gm_faults, whose functions expect `sim->at` to be its
+   broker. The test oracle sees the messages, the ledger and the transparency log, and from the
+   broker's memory only each key's reputation. */
 #ifndef GM_MARKET_FAULTS_H
 #define GM_MARKET_FAULTS_H
 
@@ -23,8 +24,8 @@ enum {
     GM_FAULTS_PATH_SIZE = 512,
 };
 
-/* What is counted. Those before RESTORE_BRANCH must happen in every run of the test, and the others
-   in a long one, but for the exceptions. */
+/* The events that the test counts to prove its coverage. Those before RESTORE_BRANCH must occur in
+   every run of the test. The others must occur in a long run, except those marked "exception". */
 #define GM_FAULTS_EVENTS(X)                                                                        \
     X(BACKUP, "backups")                                                                           \
     X(RESTORE, "restores")                                                                         \
@@ -88,7 +89,8 @@ enum gm_faults_event {
         GM_FAULTS_EVENT_COUNT
 };
 
-/* Moments are numbers of the broker's events (gm_simulated.decisions); 0 is never. */
+/* Here and below, a "moment" is a logical time: the number of a broker event
+   (gm_simulated.decisions). Moment 0 means never. */
 
 struct gm_faults_backup {
     struct gm_blob_table blobs;
@@ -98,49 +100,60 @@ struct gm_faults_backup {
 struct gm_faults_disk {
     char *folder;
     char broker_folder[GM_FAULTS_PATH_SIZE], log_folder[GM_FAULTS_PATH_SIZE];
-    bool planned;                    /* the next start follows no crash */
-    struct gm_broker_runner *runner; /* without threads or ports; NULL: the broker is down */
-    bool standby;                    /* it is the standby's, which has its own log folder */
-    struct gm_journal unwritten;     /* what the thread of ledger.db has not taken yet */
+    bool planned; /* The broker's next start is deliberate, not a crash. */
+    /* The broker's server state, without threads or ports. It is NULL while the broker is down. */
+    struct gm_broker_runner *runner;
+    bool standby; /* The running broker is the standby, which has its own log folder. */
+    /* Transactions not yet passed to the thread that writes ledger.db. */
+    struct gm_journal unwritten;
     struct gm_faults_backup backups[GM_FAULTS_BACKUPS_MAX];
     size_t backup_count;
-    struct gm_faults_backup replica; /* when it stopped receiving; moment 0: it keeps up */
+    /* The database replica as of when it began to lag. Its moment is 0 while it keeps up. */
+    struct gm_faults_backup replica;
     struct gm_journal journal;
-    uint64_t lag_count; /* transactions that the replica lacks */
+    uint64_t lag_count; /* The number of transactions that the replica lacks. */
 };
 
 struct gm_faults_command {
     struct gm_message message;
     const struct gm_key *sender;
-    size_t buyer;    /* SIZE_MAX: it is nobody's of them */
-    bool pending;    /* its sender has heard no answer */
-    bool unheard;    /* an answer was lost */
-    uint64_t sent;   /* the moment of its last try */
-    uint64_t booked; /* the first moment at which the broker agreed to it */
+    /* The index of the buyer that sent the command, or SIZE_MAX for another sender. */
+    size_t buyer;
+    bool pending;    /* The sender has not received a reply yet. */
+    bool unheard;    /* The reply to the last attempt was lost. */
+    uint64_t sent;   /* The broker's event number at the last attempt. */
+    uint64_t booked; /* The event number at which the broker first accepted the command. */
 };
 
 struct gm_faults_job {
-    bool decided; /* on its doubtful steps: if it still waits, its --redo is too low */
+    /* The buyer has decided about the job's doubtful steps. If the job still waits, its --redo
+       limit is too low. */
+    bool decided;
     uint8_t id[GM_ID_BYTES];
     size_t buyer;
-    uint64_t judged[4]; /* what its last checked report said, and the bans and restores by then */
-    uint64_t redo_ppm;  /* the most that its buyer has allowed */
-    uint64_t approved;  /* the first moment at which its buyer agreed to pay for a recheck */
-    uint64_t cancelled; /* the moment at which its buyer saw that it was */
-    uint64_t done;      /* the first at which its buyer saw that it was */
-    uint64_t cut_short; /* the last moment at which it was cancelled while it lacked blobs */
-    struct gm_message fed[2]; /* its buyer's newest feed, and an older one; type 0: none */
+    /* The step counts of the job's last checked report, and the numbers of restores and bans at
+       that time. An unchanged report is not checked again. */
+    uint64_t judged[4];
+    uint64_t redo_ppm;  /* The highest --redo that the buyer has allowed. */
+    uint64_t approved;  /* The event number at which the buyer first agreed to pay for a recheck. */
+    uint64_t cancelled; /* The event number at which the buyer saw the job cancelled. */
+    uint64_t done;      /* The event number at which the buyer first saw the job done. */
+    /* The last event number at which the job was cancelled while its blobs were missing. */
+    uint64_t cut_short;
+    /* The buyer's newest message with a step's data, and an older one. Type 0 means none. */
+    struct gm_message fed[2];
 };
 
 struct gm_faults_buyer {
     struct gm_key key;
-    bool wants;   /* its job is to run */
-    bool gave_up; /* it cancels instead */
-    bool content; /* all of its jobs had ended when it last looked */
+    bool wants;   /* The buyer wants its job to run. */
+    bool gave_up; /* The buyer has given up, and cancels its job. */
+    bool content; /* All of the buyer's jobs had ended when it last polled. */
     uint64_t redo_ppm;
-    uint32_t stop_step;     /* it ends its fed job before this step; 0: it does not */
-    uint64_t dead_until_ms; /* it feeds nothing before then */
-    uint64_t recheck; /* its choice about doubtful steps; 0: it raises --redo where that helps */
+    uint32_t stop_step; /* The buyer stops its fed job early, before this step. 0 means never. */
+    uint64_t dead_until_ms; /* The buyer is down, and sends its job no data before this time. */
+    /* The buyer's choice about doubtful steps. With 0, it raises --redo where that helps. */
+    uint64_t recheck;
 };
 
 enum { GM_FAULTS_FED_STEPS_MAX = 16 };
@@ -148,31 +161,34 @@ enum { GM_FAULTS_FED_STEPS_MAX = 16 };
 struct gm_faults_lease {
     uint8_t id[GM_ID_BYTES], nonce[GM_TOKEN_NONCE_BYTES];
     const struct gm_machine *holder;
-    uint32_t life; /* of its process */
+    uint32_t life; /* The restart count of the worker's process when it got the lease. */
     size_t key, job;
     struct gm_hash task, program;
-    uint64_t taint;                  /* of its inputs */
-    enum gm_segment_purpose purpose; /* 0: it is a single task */
-    uint32_t step_count, plan_count; /* that a segment has committed, and was leased */
+    uint64_t taint; /* Nonzero if the lease's inputs derive from a forged result. */
+    enum gm_segment_purpose purpose; /* The kind of segment, or 0 for a single task. */
+    /* The numbers of steps that a segment has committed, and that it was leased for. */
+    uint32_t step_count, plan_count;
     uint32_t step;
-    uint64_t position; /* in the dataset */
+    uint64_t position; /* The task's position in the dataset. */
     uint64_t flops, price;
-    uint64_t fed_flops[GM_FAULTS_FED_STEPS_MAX]; /* of each step, by the lengths in its commit */
+    /* The operations of each step, by the answer lengths that its commit claims. */
+    uint64_t fed_flops[GM_FAULTS_FED_STEPS_MAX];
     uint64_t granted, due_ms, heard_ms;
     bool late; /* the worker missed its heartbeats or its deadline, or gave the lease back */
     bool lied, untraced;
-    bool false_tokens;    /* as a liar's second run, it has chosen others than it was given */
-    bool claims_nan;      /* its worker said that a step diverges */
-    uint32_t zeros_count; /* of its audits that found mostly zeros */
+    /* A cheater's second run of the steps chose other tokens than those it was given. */
+    bool false_tokens;
+    bool claims_nan;      /* The worker reported that a step diverges. */
+    uint32_t zeros_count; /* The number of this lease's audits that found mostly zeros. */
     uint32_t pay_count;
-    uint64_t pay_nano, paid; /* the amount, and its moment */
+    uint64_t pay_nano, paid; /* The lease's pay, and the event number at which it was paid. */
 };
 
 enum gm_faults_note_kind {
     GM_FAULTS_ATTESTED,
-    GM_FAULTS_DELIVERED, /* all of it is uploaded, and it is not void */
+    GM_FAULTS_DELIVERED, /* The result is fully uploaded, and has not been voided. */
     GM_FAULTS_ACCEPTED,
-    GM_FAULTS_REFUSED, /* in time, and the lease is said to be over */
+    GM_FAULTS_REFUSED, /* The worker was on time, but the broker said that its lease was over. */
 };
 
 struct gm_faults_note {
@@ -181,11 +197,13 @@ struct gm_faults_note {
     uint64_t moment;
 };
 
-/* A result that the broker has taken from a key. */
+/* A signed result that the broker has received from a worker. */
 struct gm_faults_signature {
     size_t lease;
-    uint32_t step; /* of the job: under DiLoCo its round */
-    uint64_t part; /* tells the shards or replicas of a step apart; GM_FAULTS_WHOLE: it is all */
+    uint32_t step; /* The job's step, or under DiLoCo its round. */
+    /* Identifies the shard or replica within the step. GM_FAULTS_WHOLE stands for the whole
+       step. */
+    uint64_t part;
     struct gm_hash root;
     uint64_t moment;
 };
@@ -197,17 +215,18 @@ struct gm_faults_posting {
     struct gm_posting_token token;
 };
 
-/* From `first` on, the broker continued from its state at `from`. */
+/* A rollback by a restore or failover: from event number `first` on, the broker continued from its
+   state at event `from`. */
 struct gm_faults_branch {
     uint64_t first, from;
-    bool forks; /* it continued without the ledger's newer entries, too */
+    bool forks; /* The ledger's newer entries were lost as well. */
     bool lacks_blobs;
 };
 
 struct gm_faults {
     struct gm_sim *sim;
     struct gm_sim_broker *at;
-    uint64_t *counts; /* by enum gm_faults_event */
+    uint64_t *counts; /* The coverage counters, indexed by enum gm_faults_event. */
     struct gm_log log;
     struct gm_faults_disk disk;
 
@@ -222,14 +241,15 @@ struct gm_faults {
     struct gm_faults_note notes[GM_FAULTS_NOTES_MAX];
     struct gm_faults_signature signatures[GM_FAULTS_NOTES_MAX];
     size_t signature_count;
-    struct gm_faults_posting *postings; /* as they were committed */
+    struct gm_faults_posting *postings; /* The ledger's postings, in the order of their commits. */
     size_t branch_count, lease_count, note_count, posting_count, posting_capacity;
     struct gm_faults_standing {
         uint64_t trust, dropped;
         double weight;
-    } standings[GM_SIM_MACHINES_MAX]; /* after the last event... */
-    uint32_t standings_life;          /* ...of this start of the broker */
-    uint64_t forked_nano;             /* in transfers that the final ledger lacks */
+    } standings[GM_SIM_MACHINES_MAX]; /* Each key's reputation after the broker's last event. */
+    uint32_t standings_life; /* The broker's restart count when `standings` was recorded. */
+    /* The total of the transfers between partitions that the final ledger lacks. */
+    uint64_t forked_nano;
 };
 
 #define GM_FAULTS_CHECK(faults, holds, format, ...)                                                \
@@ -244,55 +264,64 @@ static inline uint64_t gm_faults_random_below(struct gm_faults *faults, uint64_t
 /* ---- the server's storage (faults_disk.c) ---- */
 char *gm_faults_path(const struct gm_faults *faults, const char *name,
                      char out[static GM_FAULTS_PATH_SIZE]);
-/* Kills the broker if it runs, and starts it. The simulator calls the first after a crash. */
+/* Both kill the broker if it runs, and start it. The simulator calls gm_faults_open() after a
+   crash, while gm_faults_start() is a deliberate restart. */
 void gm_faults_open(struct gm_faults *faults);
 void gm_faults_start(struct gm_faults *faults);
-/* Stops it in order: ledger.db and the public log are complete. */
+/* Stops the broker cleanly, so that ledger.db and the transparency log are complete. */
 void gm_faults_stop(struct gm_faults *faults);
 void gm_faults_commit_record(struct gm_faults *faults);
-/* Hands the newest transactions to the thread of ledger.db. */
+/* Passes the pending transactions to the thread that writes ledger.db. */
 void gm_faults_ledger_write(struct gm_faults *faults);
 void gm_faults_ledger_lose(struct gm_faults *faults);
 void gm_faults_backup(struct gm_faults *faults);
 void gm_faults_restore(struct gm_faults *faults, size_t backup);
-/* The database's replica receives nothing from now on. */
+/* Makes the database's replica lag: it receives nothing from now on. */
 void gm_faults_lag_begin(struct gm_faults *faults);
-/* The rows of the table in docs/reference/broker.md, "PostgreSQL failover". */
+/* What happens to the active broker in a database failover. These are the rows of the table under
+   "PostgreSQL failover" in docs/reference/broker.md. */
 enum gm_faults_failover {
     GM_FAULTS_SURVIVES,
     GM_FAULTS_DIVERGES,
     GM_FAULTS_DIES,
-    GM_FAULTS_STANDBY, /* until gm_faults_standby_end */
+    GM_FAULTS_STANDBY, /* The standby broker takes over, until gm_faults_standby_end(). */
 };
-/* The replica is promoted. Blobs that only it names are missing until gm_faults_blobs_return. */
+/* Promotes the database's replica. Blobs that only the replica refers to are missing until
+   gm_faults_blobs_return() is called. */
 void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how);
 void gm_faults_blobs_return(struct gm_faults *faults);
 void gm_faults_standby_end(struct gm_faults *faults);
 void gm_faults_disk_fini(struct gm_faults *faults);
 
 /* ---- the operator and the buyers (faults_clients.c) ---- */
-/* NULL: the broker does not know the job. */
+/* Asks the broker for the job's status. Returns NULL if the broker does not know the job. */
 const struct gm_msg_job_info *gm_faults_status(struct gm_faults *faults,
                                                const struct gm_faults_job *job);
-/* Buyers get their credits at the first partition, wherever their jobs run. */
+/* Sets up a partition's buyers. They get their credits at the partition `first`, wherever their
+   jobs run. */
 void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *first);
-/* A credit, debit or bond; or a command that was answered long ago, once more. */
+/* Issues a random credit, debit or stake command, or repeats a command that was answered long
+   ago. */
 void gm_faults_money_command_add(struct gm_faults *faults);
-/* Buyers look at their jobs and act, and everybody repeats what has no answer yet. */
+/* Buyers poll their jobs and react, and every client retries its unanswered commands. */
 void gm_faults_clients_act(struct gm_faults *faults);
 bool gm_faults_clients_finished(const struct gm_faults *faults);
 
-/* ---- the oracle (faults_oracle.c, faults_ledger.c) ---- */
+/* ---- the test oracle (faults_oracle.c, faults_ledger.c) ---- */
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event);
-/* Nobody can reach the broker for so long from now on, which makes no worker late. */
+/* Notes that the broker is unreachable for the next `away_ms`, which must not make any worker
+   late. */
 void gm_faults_absence_note(struct gm_faults *faults, uint64_t away_ms);
 void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks);
 bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later);
-/* Whether the broker's state descends from that moment. */
+/* Returns whether the broker's present state descends from its state at event number `moment`, so
+   that no rollback has undone that event. */
 bool gm_faults_moment_survives(const struct gm_faults *faults, uint64_t moment);
-/* Whether what was posted at that moment was left behind by a standby. */
+/* Returns whether the ledger postings of event number `moment` were lost when a standby took
+   over. */
 bool gm_faults_lost_in_fork(const struct gm_faults *faults, uint64_t moment);
-/* A request that is repeated after a restore makes a second lease with the same id. */
+/* Finds a lease by its id as of event number `moment`. A request that is repeated after a restore
+   creates a second lease with the same id. */
 struct gm_faults_lease *gm_faults_lease_find(struct gm_faults *faults, const uint8_t *id,
                                              uint64_t moment);
 const struct gm_sim_job *gm_faults_job_of(const struct gm_faults *faults,
@@ -301,21 +330,24 @@ uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_si
                               uint32_t step, bool decodes);
 struct gm_faults_job *gm_faults_job_find(struct gm_faults *faults, const uint8_t *id);
 void gm_faults_weights_check(struct gm_faults *faults);
-/* Ends the day and stops the broker. Afterwards `postings` are those of the final ledger. Returns
-   the credits that it has sent to other partitions, less those that came. */
+/* Ends the ledger's day, stops the broker and checks the ledger. Afterwards `postings` are those of
+   the final ledger. Returns the nano-credits sent to other partitions, minus those received. */
 int64_t gm_faults_ledger_check(struct gm_faults *faults);
 void gm_faults_pay_check(struct gm_faults *faults);
 void gm_faults_cost_check(struct gm_faults *faults);
-/* The first four of SECURITY.md, as far as the checks above have not covered them. */
+/* Checks the first four invariants of SECURITY.md, as far as the checks above do not cover them. */
 void gm_faults_invariants_check(struct gm_faults *faults);
-/* The fifth (faults_reports.c). It asks the broker nothing, so `info` stays valid. */
+/* Checks the fifth invariant of SECURITY.md, that no report overstates the verification
+   (faults_reports.c). It sends the broker no request, so `info` stays valid. */
 void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,
                             const struct gm_msg_job_info *info);
-/* Whether two keys that are not banned have signed the same lie in this job. */
+/* Returns whether two keys that are not banned have signed the same forged result in this job. */
 bool gm_faults_lie_is_seconded(const struct gm_faults *faults, size_t job);
-/* After every event: no honest key has lost trust or weight through another one. */
+/* Checks after every event that no honest worker has lost trust or verified work because of
+   another. */
 void gm_faults_trust_check(struct gm_faults *faults);
-/* The last moment of such a note, in the surviving history or in any; 0: there is none. */
+/* Returns the event number of the lease's last note of this kind, or 0 if it has none. With
+   `surviving`, notes that a rollback has undone are ignored. */
 uint64_t gm_faults_note_moment(const struct gm_faults *faults, const struct gm_faults_lease *lease,
                                enum gm_faults_note_kind kind, bool surviving);
 

@@ -1,5 +1,5 @@
-/* The operator and the buyers. They know what the broker answers and nothing else, and they repeat
-   a command with the same id until they hear an answer. */
+/* Simulates the operator and the buyers. They know only what the broker replies, and retry a
+   command with the same id until they get a reply. */
 #include <string.h>
 
 #include "faults.h"
@@ -31,8 +31,8 @@ static struct gm_message *command_add(struct gm_faults *faults, const struct gm_
     return &command->message;
 }
 
-/* The oracle finds a command's postings by their amount, so the newest command's number is in it.
- */
+/* Encodes the newest command's number in an amount, so that the test oracle can recognize the
+   command's ledger postings. */
 static uint64_t amount_mark(const struct gm_faults *faults, uint64_t nano)
 {
     return (nano / GM_FAULTS_COMMANDS_MAX + 1) * GM_FAULTS_COMMANDS_MAX + faults->command_count;
@@ -69,12 +69,13 @@ static void command_try(struct gm_faults *faults, struct gm_faults_command *comm
                     gm_simulate_stage(sim->at, sender, &sim->market.jobs[command->buyer], &err));
     GM_SIM_MUST(sim, gm_simulate_request_try(sim->at, sender, &command->message, &reply, &err));
     command->unheard = reply == NULL || gm_sim_chance(sim, faults->reply_loss_ppm);
-    /* Busy: its credits are on their way from another partition. */
+    /* GM_BUSY means that the credits are still coming from another partition, so retry later. */
     if (command->unheard ||
         (!booked && reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_BUSY))
         return;
     command->pending = false;
-    /* A job that a restore has lost cannot be cancelled, and its submit may say that it is gone. */
+    /* After a restore has lost a job, cancelling it fails, and repeating its submission may fail
+       too. */
     const bool lost =
         (type == GM_MESSAGE_SUBMIT || type == GM_MESSAGE_CANCEL) && faults->branch_count > 0;
     GM_FAULTS_CHECK(faults, !booked || lost || reply->type != GM_MESSAGE_ERROR,
@@ -106,14 +107,14 @@ void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *fi
             faults->buyers[i] = first->buyers[i];
     }
     credit_add(faults, &faults->sim->market.key, FUNDS_NANO,
-               false); /* for the refunds after a restore */
+               false); /* The operator needs funds to refund buyers after a restore. */
     for (size_t i = 0; i < faults->command_count; i++) {
         while (faults->commands[i].pending)
             command_try(faults, &faults->commands[i]);
     }
 }
 
-/* The same id with another amount books nothing. */
+/* Checks that reusing a command's id with another amount books nothing. */
 static void id_reuse_check(struct gm_faults *faults, const struct gm_faults_command *command)
 {
     struct gm_message other = command->message;
@@ -157,7 +158,7 @@ void gm_faults_money_command_add(struct gm_faults *faults)
 
 /* ---- buyers ---- */
 
-/* Between half and twice of what the job is said to cost. */
+/* Returns a random budget between half and twice the job's estimated cost. */
 static uint64_t budget_draw(struct gm_faults *faults, size_t buyer)
 {
     const struct gm_lab *lab = &faults->sim->options.labs[buyer];
@@ -227,7 +228,8 @@ static void running_job_manage(struct gm_faults *faults, struct gm_faults_job *j
     }
 }
 
-/* A feed that is repeated is taken only if the job has it, or is where it was when it was made. */
+/* Sends a step's data to a fed job. The broker accepts a repeated feed only if the job already has
+   it, or is still where it was when the feed was made. */
 static void feed_send(struct gm_faults *faults, const struct gm_faults_job *job,
                       const struct gm_message *feed)
 {
@@ -242,7 +244,7 @@ static void feed_send(struct gm_faults *faults, const struct gm_faults_job *job,
                     (const char *)reply->error.text.data);
 }
 
-/* In place of the feed for this step, as after an evaluation that shows no gain. */
+/* Ends a fed job instead of sending this step's data, as early stopping would. */
 static void job_stop(struct gm_faults *faults, const struct gm_faults_job *job, uint64_t step)
 {
     struct gm_message ask = {.type = GM_MESSAGE_FEEDS_ASK, .feeds_ask.step = UINT64_MAX};
@@ -255,7 +257,8 @@ static void job_stop(struct gm_faults *faults, const struct gm_faults_job *job, 
     feed_send(faults, job, &halt);
 }
 
-/* Its buyer dies now and then, for up to two minutes, and old feeds arrive once more. */
+/* Sends a fed job its next step's data. Now and then the buyer crashes for up to two minutes, or an
+   old feed is delivered again. */
 static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
 {
     struct gm_sim *sim = faults->sim;
@@ -297,8 +300,8 @@ static bool is_waiting(const struct gm_faults *faults, size_t buyer)
     return false;
 }
 
-/* A buyer wants the weights once. It submits a lost job again, and cancels a second one that a
-   later restore brings back. */
+/* A buyer wants its job to run exactly once. It resubmits a job that was lost, and cancels the
+   duplicate if a later restore brings the first one back. */
 static void buyer_act(struct gm_faults *faults, size_t index)
 {
     struct gm_faults_buyer *buyer = &faults->buyers[index];

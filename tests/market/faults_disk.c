@@ -1,6 +1,7 @@
-/* The broker's folder under simulation. SQLite, ledger.db, the public log, loading, backup, restore
-   and the repair of a fork are the server's own code. Blobs stay a set of names, as simulated
-   results have no bytes, and a copy of state.db stands in for PostgreSQL's replica. */
+/* The storage of a simulated broker. SQLite, ledger.db, the transparency log, loading, backup,
+   restore and the repair of a forked ledger all use the real server's code. Blobs are only a set of
+   hashes, since simulated results have no bytes, and a copy of state.db plays PostgreSQL's
+   replica. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -82,7 +83,7 @@ void gm_faults_start(struct gm_faults *faults)
     MUST(faults, gm_simulate_broker_start(faults->at, &err));
 }
 
-/* The steps of gm_broker_runner_new that need no port and no thread. */
+/* Repeats those steps of gm_broker_runner_new() that need no port and no thread. */
 void gm_faults_open(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
@@ -111,7 +112,8 @@ void gm_faults_open(struct gm_faults *faults)
         .folder = faults->disk.broker_folder,
         .log_folder = gm_faults_path(faults, faults->disk.standby ? "standby" : "log",
                                      faults->disk.log_folder),
-        /* Nothing connects to it: it says that the store has replicas, so that forks are sought. */
+        /* Nothing connects to this URL. It only tells the broker that its store is replicated, so
+           that it looks for a forked ledger. */
         .store_url = faults->disk.replica.moment != 0 ? "postgres:///simulated" : NULL,
         .log = &faults->log};
     MUST(faults, gm_broker_runner_load(runner, &err));
@@ -137,8 +139,9 @@ void gm_faults_commit_record(struct gm_faults *faults)
     disk->lag_count++;
 }
 
-/* The thread writes by the real clock, and all that it has when it is closed. Holding transactions
-   back until here makes what a crash takes from it a matter of the seed. */
+/* The thread that writes ledger.db runs on the real clock, and flushes everything when it is
+   closed. Withholding transactions from it until this call lets the seed decide which ones a crash
+   loses. */
 void gm_faults_ledger_write(struct gm_faults *faults)
 {
     struct gm_faults_disk *disk = &faults->disk;
@@ -193,7 +196,8 @@ void gm_faults_backup(struct gm_faults *faults)
     faults->counts[GM_FAULTS_BACKUP]++;
 }
 
-/* The rehearsal of `broker check`, which must not call damaged what starts. */
+/* Runs the trial start of `gradmill broker check`, which must not report damage in a folder from
+   which a broker can start. */
 static void trial_start_check(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
@@ -254,7 +258,7 @@ static void replica_promote(struct gm_faults *faults)
                  0);
 }
 
-/* The broker lives on, and its connection leads to the replica now. */
+/* Reconnects the running broker to the promoted replica. */
 static void store_switch(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
@@ -330,8 +334,8 @@ void gm_faults_standby_end(struct gm_faults *faults)
         gm_faults_stop(faults);
         gm_tree_remove(gm_faults_path(faults, "standby", path));
         faults->disk.standby = false;
-        /* Its ledger is ahead of the store, so it repairs that as after a restore, and voids the
-           running segments. No history is lost. */
+        /* The first broker's ledger is ahead of the store, so it repairs the store as after a
+           restore, and voids the running segments. No history is lost. */
         gm_faults_branch(faults, faults->sim->figures.decisions, false);
         gm_faults_start(faults);
     }

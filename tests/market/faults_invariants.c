@@ -1,6 +1,6 @@
-/* The first four invariants of SECURITY.md. That honest work is paid is the matter of
-   faults_oracle.c, that honest escrow stays that of check.c, and test_adversary.c measures delays
-   and gains. */
+/* Checks the first four invariants of SECURITY.md. Other files check that honest work is paid
+   (faults_oracle.c) and that honest workers keep their escrow (check.c), and test_adversary.c
+   measures what cheaters can delay and gain. */
 #include <string.h>
 
 #include "broker/state/table.h"
@@ -9,7 +9,8 @@
 
 /* ---- 1. An honest key loses nothing through what other keys say ---- */
 
-/* A key loses its trust if it drops a lease while it owes an audit. */
+/* The one legitimate way for an honest key to lose trust is to drop a lease with an audit
+   unanswered. */
 void gm_faults_trust_check(struct gm_faults *faults)
 {
     const struct gm_market_sim *market = &faults->sim->market;
@@ -34,7 +35,8 @@ void gm_faults_trust_check(struct gm_faults *faults)
 
 /* ---- 2. A buyer pays for every correct step whose state it can obtain ---- */
 
-/* A liar's pay may have gone back, and a restore may have lost a step's lease but not its pay. */
+/* Returns whether somebody was paid for the step, or did not have to be. A cheater's pay may have
+   been taken back, and a restore may have lost a step's lease but not its pay. */
 static bool is_step_paid(const struct gm_faults *faults, size_t job, uint32_t step)
 {
     for (const struct gm_faults_lease *lease = faults->leases;
@@ -75,7 +77,8 @@ static bool has_accomplice(const struct gm_faults *faults, const struct gm_fault
     return false;
 }
 
-/* No first worker has delivered the twin's last step, so the job has ended early. */
+/* A twin is a second worker that repeats a segment's steps. Returns whether it was paid without a
+   comparison, because the job ended before any first worker delivered the twin's last step. */
 static bool is_paid_uncompared(const struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
     const uint32_t last = twin->step + twin->step_count - 1;
@@ -97,7 +100,7 @@ static bool is_paid_uncompared(const struct gm_faults *faults, const struct gm_f
     return true;
 }
 
-/* The bound is one twin for each job. */
+/* Checks that at most one twin per job was paid without its result being compared. */
 static void uncompared_pay_check(struct gm_faults *faults, size_t job, uint64_t stored_steps)
 {
     uint64_t count = 0;
@@ -109,8 +112,9 @@ static void uncompared_pay_check(struct gm_faults *faults, size_t job, uint64_t 
     GM_FAULTS_CHECK(faults, count <= 1, "pay: job %zu has paid several twins on their word", job);
 }
 
-/* A twin can skip a backward pass only for a root that it learns, and leases alone tell roots. The
-   bound is one for each run that has ended within its steps. */
+/* A twin, which repeats another worker's steps, can skip a backward pass only if it learns the
+   resulting state's hash, and only leases reveal such hashes. Checks that it learns at most one for
+   each run that ended within its steps. */
 static void revealed_roots_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
     const uint64_t attested = gm_faults_note_moment(faults, twin, GM_FAULTS_ATTESTED, false);
@@ -125,7 +129,8 @@ static void revealed_roots_check(struct gm_faults *faults, const struct gm_fault
     }
 }
 
-/* Nobody audits a twin, so nothing but the comparison keeps it from inventing its roots. */
+/* A twin, which repeats another worker's steps, is not audited. Only the comparison of both results
+   keeps it from inventing its hashes. */
 static void twin_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
     faults->counts[GM_FAULTS_PAID_TWIN] += !twin->holder->liar;
@@ -144,7 +149,8 @@ void gm_faults_invariants_check(struct gm_faults *faults)
         const struct gm_msg_job_info *info = gm_faults_status(faults, &faults->jobs[i]);
         if (info == NULL)
             continue;
-        /* 3. No job of these markets diverges, and each has ended within the test's limit. */
+        /* Invariant 3: no job of these markets diverges, so each must be done or cancelled by
+           now. */
         GM_FAULTS_CHECK(faults, info->state == GM_JOB_DONE || faults->jobs[i].cancelled != 0,
                         "progress: job %zu has ended in state %d", i, (int)info->state);
         GM_FAULTS_CHECK(faults, info->disputes == 0, "progress: job %zu is still in dispute", i);

@@ -1,5 +1,5 @@
-/* The final ledger, held against what was committed on the way, the commands that were answered,
-   the balances that the broker tells, ledger.db and the public log. */
+/* Compares the final ledger with the postings committed during the run, the commands that were
+   answered, the balances that the broker reports, ledger.db and the transparency log. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -71,7 +71,7 @@ static int64_t transfer_nano(const struct gm_posting_token *posting)
                                                                  : 0;
 }
 
-/* No posting that was committed is gone, unless a standby went on without it. */
+/* Checks that no committed posting is missing, unless a standby broker continued without it. */
 static void committed_check(struct reading *reading)
 {
     struct gm_faults *faults = reading->faults;
@@ -108,8 +108,8 @@ static size_t bookings_count(const struct reading *reading, enum gm_posting_kind
     return count;
 }
 
-/* A command that the broker agreed to is booked once, and any other never. Of those that a standby
-   went on without, only credits and debits are posted again. */
+/* Checks that each command that the broker accepted is booked once, and any other never. Of the
+   commands lost in a failover to the standby, only credits and debits are posted again. */
 static int64_t commands_check(struct reading *reading)
 {
     struct gm_faults *faults = reading->faults;
@@ -156,7 +156,7 @@ static int64_t commands_check(struct reading *reading)
     return sent_nano;
 }
 
-/* What `gradmill account` would print. */
+/* Checks the balances that the broker reports for a key, as `gradmill account` would print them. */
 static void reported_balance_check(struct reading *reading, const struct gm_key *key,
                                    const struct gm_msg_account *told)
 {
@@ -213,7 +213,8 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
     return gm_tlog_books_add(&reading->books, &reading->leaf, err);
 }
 
-/* As anybody can: the log's hashes, its rules, and the balances at the end of its last day. */
+/* Verifies the transparency log as any outsider could: its hashes, its rules, and the balances at
+   the end of its last day. */
 static void transparency_log_check(struct reading *reading)
 {
     char folder[GM_FAULTS_PATH_SIZE], name[GM_ACCOUNT_CHARS];
@@ -282,10 +283,12 @@ int64_t gm_faults_ledger_check(struct gm_faults *faults)
         keys[key_count++] = &faults->buyers[i].key;
     for (size_t i = 0; i < sim->market.machine_count; i++)
         keys[key_count++] = &sim->market.machines[i].key;
-    /* Asking may release pay, whose fee the operator gets, so the operator asks last. */
+    /* An account query may release escrowed pay, which earns the operator a fee, so the operator's
+       query comes last. */
     for (size_t i = key_count; i-- > 0;)
         told[i] = gm_sim_ask(faults->sim, keys[i], &ask)->account;
-    sim->market.unix_shift_ms += GM_DAY_MS; /* the public log tells balances when a day ends */
+    /* The transparency log publishes balances only at the end of a day. */
+    sim->market.unix_shift_ms += GM_DAY_MS;
     GM_SIM_MUST(sim, gm_simulate_broker_event(
                          sim->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
 

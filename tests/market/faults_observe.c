@@ -1,5 +1,5 @@
-/* Notes what workers and buyers have exchanged with the broker, and which of it restores have
- * undone. */
+/* Records for the test oracle what workers and buyers have exchanged with the broker, and which of
+   it restores have undone. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +12,7 @@
 #include "trust/token/attestation.h"
 #include "trust/token/token_lease.h"
 
-/* ---- histories ---- */
+/* ---- rollbacks by restores and failovers ---- */
 
 void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks)
 {
@@ -47,7 +47,7 @@ bool gm_faults_lost_in_fork(const struct gm_faults *faults, uint64_t moment)
     return false;
 }
 
-/* ---- observation ---- */
+/* ---- recording messages ---- */
 
 struct gm_faults_job *gm_faults_job_find(struct gm_faults *faults, const uint8_t *id)
 {
@@ -90,7 +90,9 @@ static void task_observe(const struct gm_faults *faults, struct gm_bytes encodin
         if (task.inputs[i].kind == GM_TASK_INPUT_SLICE)
             lease->position = task.inputs[i].slice.position;
     }
-    if (task.sum.part != GM_SECAGG_NONE) /* a stand-in reads no data */
+    /* A secure-aggregation task that stands in for an absent site reads no data, so the phase and
+       the site identify these tasks. */
+    if (task.sum.part != GM_SECAGG_NONE)
         lease->position = (uint64_t)task.sum.part << 32 | task.sum.own;
     gm_task_fini(&task);
 }
@@ -152,7 +154,8 @@ uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_si
     struct gm_feed feed = gm_simulate_feed_make(&faults->sim->market, job, step, 0);
     const struct gm_hash honest = gm_simulate_answers_hash(job, step, 0);
     uint8_t lengths[GM_SIM_LENGTHS_BYTES];
-    /* Lengthened answers that no replay finds are paid, but never above the price of the limit. */
+    /* Inflated answer lengths that no replay detects are paid, but never more than the token limit
+       would cost. */
     if (faults->sim->options.misconduct != GM_LENGTHENS_ANSWERS)
         gm_simulate_lengths_make(&faults->sim->market, job, step, &honest, &feed, lengths);
     return job->recipe.fed ? gm_feed_flops(&job->cost.fed, &feed, decodes)
@@ -167,7 +170,7 @@ static void signature_add(struct gm_faults *faults, const struct gm_faults_lease
         (size_t)(lease - faults->leases), step, part, root, faults->sim->figures.decisions};
 }
 
-/* A replica of DiLoCo counts with its last step. */
+/* Records a committed step's signed result. A DiLoCo replica counts only with its last step. */
 static void step_observe(struct gm_faults *faults, const struct gm_faults_lease *lease,
                          uint32_t step, struct gm_hash root)
 {
@@ -180,7 +183,7 @@ static void step_observe(struct gm_faults *faults, const struct gm_faults_lease 
     }
 }
 
-/* A segment is worth the steps that the broker has taken from its worker. */
+/* Records a segment's commit. Only the steps that the broker accepted count towards its pay. */
 static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lease,
                            const struct gm_msg_commit *said, const struct gm_msg_committed *taken)
 {
@@ -250,7 +253,8 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
     if (lease == NULL)
         return;
     const uint64_t verdict = reply->type == GM_MESSAGE_VERDICT ? reply->verdict.state : 0;
-    /* A question about a verdict gets the same error while the lease is still open. */
+    /* GM_STALE means that the lease is over, except for a verdict query, which also gets it while
+       the lease is open. */
     const bool stale = reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_STALE &&
                        request->type != GM_MESSAGE_VERDICT_ASK;
     const bool over = stale ||
@@ -258,7 +262,7 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
                       verdict == GM_VERDICT_VOID || verdict == GM_VERDICT_REJECTED;
     lease->late |= request->type == GM_MESSAGE_RELEASE || sim->market.now_ms >= lease->due_ms ||
                    sim->market.now_ms - lease->heard_ms > gm_broker_silence_ms(&sim->at->config);
-    /* The network can repeat a request after its process was killed. */
+    /* The network can deliver a request again after the worker that sent it was killed. */
     lease->late |= lease->life != lease->holder->hands[0].life;
     if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST ||
         request->type == GM_MESSAGE_COMMIT)
@@ -285,7 +289,8 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
         note_add(faults, GM_FAULTS_REFUSED, lease);
 }
 
-/* A submission that only brings a paused job its files: docs/reference/broker.md, Missing blobs. */
+/* Returns whether the warning says that a submission only re-uploaded a paused job's files
+   (docs/reference/broker.md, "Missing blobs"). */
 static bool says_unbooked(struct gm_bytes warning)
 {
     char text[GM_WIRE_TEXT_MAX + 1] = "";
@@ -354,11 +359,13 @@ static void posting_observe(struct gm_faults *faults, struct gm_bytes token)
     struct gm_faults_posting *posting = &faults->postings[faults->posting_count++];
     *posting = (struct gm_faults_posting){.hash = gm_sha256(&token, 1),
                                           .moment = faults->sim->figures.decisions};
-    if (faults->sim->options.partition_count > 0) /* a fork may lose a transfer */
+    /* Decode the posting now, since a forked ledger may lose a transfer between partitions. */
+    if (faults->sim->options.partition_count > 0)
         cr_assert_eq(gm_posting_token_open(&posting->token, token, NULL), GM_OK);
 }
 
-/* Equal logs of a seed show that a change of the code has stored the same bytes. */
+/* Logs a hash of the stored entries. Comparing one seed's logs then shows whether a code change has
+   altered what the broker stores. */
 static void entries_log(const struct gm_faults *faults, const struct gm_broker_out *out)
 {
     struct gm_blake3 hasher;

@@ -1,5 +1,5 @@
-/* What workers and buyers are owed, worked out from the messages that they exchanged with the
-   broker and from the ledger's postings. */
+/* The oracle of the fault-injection test. It works out what workers and buyers are owed, from their
+   messages to and from the broker and from the ledger's postings. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,8 +22,8 @@ uint64_t gm_faults_note_moment(const struct gm_faults *faults, const struct gm_f
 
 /* ---- weights ---- */
 
-/* The last moment at which the ledger says that this liar, or with NULL any, was found out; 0: it
-   never does. */
+/* Returns the event number at which the ledger last slashed this cheater, or any if `liar` is NULL.
+   Returns 0 if it never did. */
 static uint64_t last_slash_moment(const struct gm_faults *faults, const struct gm_machine *liar)
 {
     for (size_t i = faults->posting_count; i-- > 0;) {
@@ -44,7 +44,8 @@ static bool is_delivered_lie(const struct gm_faults *faults, const struct gm_fau
            (note->kind == GM_FAULTS_DELIVERED || note->kind == GM_FAULTS_ACCEPTED);
 }
 
-/* An honest key was summoned to a dispute about it. A restore must not forget that. */
+/* Returns whether an honest worker was called into a dispute about this forged result. A restore
+   must not forget such a dispute. */
 static bool was_contested(const struct gm_faults *faults, const struct gm_faults_lease *lie)
 {
     const uint64_t attested = gm_faults_note_moment(faults, lie, GM_FAULTS_ATTESTED, true);
@@ -72,7 +73,7 @@ static bool has_unfound_lie(const struct gm_faults *faults, size_t job)
     return false;
 }
 
-/* The last moment at which a lie was delivered in full to this job; 0: none was. */
+/* Returns the event number at which a forged result was last fully delivered to this job, or 0. */
 static uint64_t last_lie_moment(const struct gm_faults *faults, size_t job)
 {
     for (size_t i = faults->note_count; i-- > 0;) {
@@ -116,7 +117,8 @@ static void weights_compare(struct gm_faults *faults, size_t index)
     memcpy(ask.state_ask.job, job->id, GM_ID_BYTES);
     const bool done = gm_faults_status(faults, job)->state == GM_JOB_DONE;
     const struct gm_message *reply = gm_sim_ask(faults->sim, &faults->buyers[job->buyer].key, &ask);
-    if (!done && reply->type == GM_MESSAGE_ERROR) /* cancelled before it had weights */
+    /* The job was cancelled before it had any weights. */
+    if (!done && reply->type == GM_MESSAGE_ERROR)
         return;
     const struct gm_msg_state_info *state = &reply->state_info;
     const uint32_t stop = faults->buyers[job->buyer].stop_step;
@@ -128,7 +130,7 @@ static void weights_compare(struct gm_faults *faults, size_t index)
     struct gm_hash *alone = calloc(lab->recipe.state_count, sizeof *alone);
     if (lab->recipe.site_count == 0)
         gm_lab_alone(lab, (uint32_t)state->step, alone);
-    else /* its weights depend on which sites took part, and none of them lies */
+    else /* A federated job's weights depend on which sites took part, and no site cheats. */
         memcpy(alone, state->roots.data, lab->recipe.state_count * sizeof *alone);
     faults->counts[GM_FAULTS_CLEAN_FEDERATED] += lab->recipe.site_count != 0 && done;
     const struct gm_bytes expected = {alone->bytes, lab->recipe.state_count * sizeof *alone};
@@ -144,13 +146,14 @@ static void weights_compare(struct gm_faults *faults, size_t index)
         answers_compare(faults, index, (uint32_t)state->step);
 }
 
-/* Marking every job would pass the comparison. */
+/* Checks that a job with doubtful steps had a reason to be marked. Such jobs skip the comparison of
+   weights, so a broker that marked every job would otherwise pass. */
 static void doubtful_mark_check(struct gm_faults *faults, size_t job, bool suspected)
 {
     bool touched = false;
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
-        /* A replay that differs is reason enough, before anybody is convicted. */
+        /* A replay with a different result justifies the mark, even before anybody is convicted. */
         suspected |= lease->job == job && lease->purpose != 0 &&
                      (lease->lied || (lease->claims_nan && lease->holder->liar));
         touched |= lease->job == job && lease->holder->liar &&
@@ -161,8 +164,8 @@ static void doubtful_mark_check(struct gm_faults *faults, size_t job, bool suspe
     faults->counts[GM_FAULTS_MARKED]++;
 }
 
-/* A lie that nobody found excuses the job that it was told in, and no other. That job must say
-   that it has steps of one key, unless its keys have one owner. */
+/* An undetected forgery excuses wrong weights in its own job only. That job must report steps that
+   only one key computed, unless both keys belong to one cheater. */
 void gm_faults_weights_check(struct gm_faults *faults)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_BROKER_ASK};
@@ -210,7 +213,8 @@ static bool was_restored(const struct gm_faults *faults, uint64_t since, uint64_
     return false;
 }
 
-/* Its worker began it from a state of its own, and never delivered that. */
+/* Returns whether the worker began this segment from the state of its own previous one, which it
+   never uploaded. */
 static bool follows_undelivered(const struct gm_faults *faults, const struct gm_faults_lease *lease)
 {
     for (const struct gm_faults_lease *before = lease;
@@ -225,7 +229,7 @@ static bool follows_undelivered(const struct gm_faults *faults, const struct gm_
     return false;
 }
 
-/* An honest worker's lease has no pay. These are the only reasons for which it may have none. */
+/* Checks that an honest worker's unpaid lease has one of the permitted reasons. */
 static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease *lease)
 {
     const size_t index = (size_t)(lease - faults->leases);
@@ -238,10 +242,11 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
     }
     GM_FAULTS_CHECK(faults, accepted == 0, "pay: lease %zu was accepted and is not paid", index);
     if (lease->purpose == GM_SEGMENT_TRAIN && lease->taint != 0 && lease->zeros_count >= 2) {
-        faults->counts[GM_FAULTS_UNPAID_ZEROS]++; /* SECURITY.md, the first invariant */
+        /* This is the exception to the first invariant of SECURITY.md. */
+        faults->counts[GM_FAULTS_UNPAID_ZEROS]++;
         return;
     }
-    if (follows_undelivered(faults, lease)) { /* SECURITY.md, the second invariant */
+    if (follows_undelivered(faults, lease)) { /* The second invariant of SECURITY.md allows this. */
         faults->counts[GM_FAULTS_UNPAID_FOLLOWER]++;
         return;
     }
@@ -251,17 +256,18 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
     GM_FAULTS_CHECK(faults, !delivered || was_restored(faults, lease->granted, voided, true),
                     "pay: lease %zu was delivered in time and is not paid%s", index,
                     faults->jobs[lease->job].cancelled != 0 ? ", and its job was cancelled" : "");
-    /* A worker whose audit had passed before the failover does not ask again, so it hears of no
-       refusal: docs/reference/broker.md, Missing blobs. */
+    /* A worker whose audit had passed before the failover does not ask again, so it never hears the
+       refusal (docs/reference/broker.md, "Missing blobs"). */
     if (delivered && refused == 0) {
         faults->counts[GM_FAULTS_UNPAID_UNTOLD]++;
         return;
     }
-    /* A result without a verdict is in the state alone, so it is lost with it. */
+    /* A result without a verdict is not in the ledger yet, so a restore loses it with the broker's
+       state. */
     if (gm_faults_note_moment(faults, lease, GM_FAULTS_DELIVERED, false) != 0 ||
         (refused != 0 && was_restored(faults, lease->granted, refused, false)))
         faults->counts[GM_FAULTS_UNPAID_LOST]++;
-    else /* else its worker never finished it */
+    else /* The only reason left is that the worker never finished the lease. */
         GM_FAULTS_CHECK(faults, refused == 0, "pay: lease %zu was in time and was turned away",
                         index);
 }
@@ -280,7 +286,8 @@ void gm_faults_pay_check(struct gm_faults *faults)
         lease->paid = faults->postings[i].moment;
         const struct gm_account held =
             gm_account_make(GM_ACCOUNT_HELD, lease->holder->key.public_key.bytes);
-        /* Fractions of a nano-credit are carried over. */
+        /* The pay may be one nano-credit more, because fractions are carried over from earlier
+           leases. */
         GM_FAULTS_CHECK(faults,
                         gm_account_compare(&posting->moves[0].to, &held) == 0 &&
                             posting->moves[0].nano - lease_nano(lease, lease->price) <= 1,
@@ -288,7 +295,7 @@ void gm_faults_pay_check(struct gm_faults *faults)
     }
     for (size_t i = 0; !faults->sim->options.pool && i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
-        /* Sites train for their own sake, and a rerun in a dispute is paid only to its winner. */
+        /* Federated sites are not paid, and a rerun in a dispute is paid only to its winner. */
         if (lease->holder->trusted || lease->holder->liar ||
             gm_faults_job_of(faults, lease)->recipe.site_count != 0 ||
             lease->purpose == GM_SEGMENT_DISPUTE)
@@ -311,8 +318,8 @@ static bool is_same_task(const struct gm_faults_lease *a, const struct gm_faults
            gm_hash_equal(&a->program, &b->program);
 }
 
-/* What it may cost to do this task once, of the work that was really done: its result, a replica by
-   another key, and one result or replay by a trusted worker. */
+/* Returns the most that doing this task once may cost, counting only runs that really happened: its
+   result, a repetition by another key, and one result or replay by a trusted worker. */
 static uint64_t once_nano(const struct gm_faults *faults, const bool *counts,
                           const struct gm_faults_lease *task)
 {
@@ -333,7 +340,8 @@ static uint64_t once_nano(const struct gm_faults *faults, const bool *counts,
            (first == NULL ? 0 : lease_nano(first, price) + 1) * (second == NULL ? 1 : 2);
 }
 
-/* The same of the steps that segments have committed. */
+/* Returns the most that the steps committed in the job's segments may cost, if each is done
+   once. */
 static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *counts, size_t job)
 {
     const struct gm_sim_job *own = &faults->sim->market.jobs[faults->jobs[job].buyer];
@@ -351,7 +359,8 @@ static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *coun
             first = first == SIZE_MAX && !lease->holder->trusted ? lease->key : first;
             second |= !lease->holder->trusted && lease->key != first;
         }
-        /* A trusted twin whose first worker is lost may take that one's place, too. */
+        /* If the first worker is lost, the trusted worker that was repeating its steps may also
+           take its place. */
         const int runs = house + (first != SIZE_MAX) + second;
         sum += (lease_nano(&one, faults->sim->options.price) + 1) *
                (uint64_t)(runs + (runs == 1 && twin));
@@ -359,8 +368,8 @@ static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *coun
     return sum;
 }
 
-/* Each task of each step once, however often restores, bans and stragglers had it repeated. A buyer
- * who has asked for a recheck pays for all work from then on. */
+/* Returns the job's cost with each task counted once, however often restores, bans and stragglers
+   had it repeated. A buyer who has asked for a recheck pays for all work from then on. */
 static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
 {
     static bool counts[GM_FAULTS_LEASES_MAX], seen[GM_FAULTS_LEASES_MAX];
@@ -390,9 +399,10 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
     return sum;
 }
 
-/* A replica is paid even if the result that it checks is dropped at a ban, and the result that
-   takes its place may get a replica of its own: docs/reference/billing.md, What is paid. So is
-   the winner's rerun in a dispute: docs/internals/segments.md. */
+/* Returns the extra cost that a cheater may cause. A second key's repetition is paid even if the
+   result that it checks is dropped at a ban, and the replacement may be repeated too
+   (docs/reference/billing.md, "What is paid"). The winner's rerun in a dispute is also paid
+   (docs/internals/segments.md). */
 static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
 {
     const uint64_t caught = last_slash_moment(faults, NULL);
@@ -414,8 +424,8 @@ static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
     return sum;
 }
 
-/* "--redo does not limit the first three disputes": docs/reference/billing.md. Each has a segment
-   or a round computed again, under two keys. */
+/* Returns the extra cost allowed for disputes, since "--redo does not limit the first three
+   disputes" (docs/reference/billing.md). Each has two keys recompute a segment or a round. */
 static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64_t once_nano)
 {
     const struct gm_recipe *recipe = &faults->sim->market.jobs[faults->jobs[job].buyer].recipe;
@@ -427,7 +437,8 @@ static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64
             continue;
         count++;
         most = gm_u64_max(most, lease_nano(lease, lease->price) + 1);
-        /* A false second run stops at the difference, but the whole segment is computed again. */
+        /* A cheater's second run stops at the first difference, but the whole segment is
+           recomputed. */
         for (size_t j = 0; lease->purpose == GM_SEGMENT_REPLAY && j < faults->lease_count; j++) {
             const struct gm_faults_lease *segment = &faults->leases[j];
             if (segment->job == job && segment->purpose == GM_SEGMENT_TRAIN &&
@@ -438,8 +449,9 @@ static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64
     return gm_u64_min(count, 3) * 2 * most;
 }
 
-/* A twin whose first worker was lost is paid, although another key may have to confirm the next
-   one: SECURITY.md, the second invariant. */
+/* Returns the pay of twins, which repeat another worker's steps, whose first worker was lost. They
+   are paid although another key may have to confirm the next run (SECURITY.md, second
+   invariant). */
 static uint64_t orphan_twins_nano(const struct gm_faults *faults, size_t job)
 {
     const struct gm_faults_lease *end = faults->leases + faults->lease_count;
@@ -459,7 +471,7 @@ static uint64_t orphan_twins_nano(const struct gm_faults *faults, size_t job)
     return sum;
 }
 
-/* What the buyer chose to give to the job. */
+/* Returns the total budget that the buyer has given the job. */
 static uint64_t budget_given_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
 {
     uint64_t sum = 0;
@@ -472,7 +484,7 @@ static uint64_t budget_given_nano(const struct gm_faults *faults, const struct g
     return sum;
 }
 
-/* What has left the buyer's account because of the job, and has not come back. */
+/* Returns what the job has taken from the buyer's account, net of refunds. */
 static int64_t cost_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
 {
     const struct gm_account own =
@@ -490,7 +502,7 @@ static int64_t cost_nano(const struct gm_faults *faults, const struct gm_faults_
     return sum;
 }
 
-/* The pay for honest segments that no restore has taken from the job, less what liars' stakes have
+/* Returns the pay for honest segments that no restore has undone, minus what cheaters' stakes have
    paid in the buyer's place. */
 static int64_t surviving_pay_nano(struct gm_faults *faults, size_t job)
 {

@@ -1,5 +1,6 @@
-/* The fifth invariant: no report claims more checking than took place. Every status that a buyer
-   gets is held against the results that keys have signed in the surviving history. */
+/* Checks the fifth invariant of SECURITY.md: no report claims more verification than took place.
+   Every status that a buyer gets is compared with the signed results that no rollback has
+   undone. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -37,7 +38,8 @@ static enum backing verification_level_of(const struct gm_faults *faults,
     return ONE_KEY;
 }
 
-/* Whether the whole step, or each of its parts, has at least this backing. */
+/* Returns whether the whole step, or each of its shards, was verified at least to the level
+   `least`. */
 static bool is_step_verified(const struct gm_faults *faults, size_t job, uint32_t step,
                              enum backing least)
 {
@@ -69,7 +71,8 @@ void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,
              backed = 0;
     if (faults->sim->market.jobs[job->buyer].recipe.site_count != 0)
         return;
-    /* An older client takes every step for checked that is neither single nor doubtful. */
+    /* The counts must add up, since an older client assumes that a step is verified unless it
+       counts as single-key or doubtful. */
     GM_FAULTS_CHECK(faults,
                     checked + info->single_steps <= info->stored_steps &&
                         checked + info->single_steps + info->doubtful_steps >= info->stored_steps,

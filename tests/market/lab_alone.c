@@ -1,4 +1,5 @@
-/* A lab's job without a broker: the results that it has alone. */
+/* Computes the fake results of a test job (a "lab") without a broker, as the reference for
+   simulated markets. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -9,7 +10,7 @@
 struct results {
     struct gm_hash *roots;
     size_t count;
-    struct gm_hash task; /* that gave them */
+    struct gm_hash task; /* The hash of the task that produced these outputs. */
 };
 
 static struct results fake_task_run(const struct gm_lab *lab, struct gm_task_id id,
@@ -50,7 +51,8 @@ static struct results replica_run(const struct gm_lab *lab, struct gm_task_id id
     return results;
 }
 
-/* `inputs`, and after them what a reduction or an update adds up, by recursion over the tree. */
+/* Runs a reduce or update task on `inputs` followed by its operands, which are computed by
+   recursion over the reduction tree. */
 static struct results reduction_run(const struct gm_lab *lab, struct gm_task_id id,
                                     const struct results *params, struct results inputs)
 {
@@ -86,7 +88,8 @@ static struct gm_hash step_run(const struct gm_lab *lab, uint32_t step, struct g
 void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out)
 {
     const struct gm_recipe *recipe = &lab->recipe;
-    if (recipe->fed == GM_FED_PROMPTS || (recipe->fed && step == 1)) /* nothing was trained */
+    /* No weights have been trained yet in these cases. */
+    if (recipe->fed == GM_FED_PROMPTS || (recipe->fed && step == 1))
         step = 0;
     if (step > 0 && !gm_diloco_is_outer(recipe)) {
         const struct gm_hash seed = gm_fake_state_seed(&lab->recipe_root, step - 1);

@@ -1,4 +1,5 @@
-/* Labs for DiLoCo and fed jobs, whose recipes are composed from a job file as `submit` does it. */
+/* Builds DiLoCo and fed test jobs ("labs") for simulated markets, composing their recipes from a
+   job file as `submit` does. */
 #include "gm_test.h"
 
 #include <stdio.h>

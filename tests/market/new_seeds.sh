@@ -1,6 +1,7 @@
 #!/bin/sh
-# Runs a simulator on seeds that are drawn from the commit, so that every commit meets new markets and
-# a failure can be repeated: new_seeds.sh PROGRAM COUNT. A tree without git begins at seed 1.
+# new_seeds.sh PROGRAM COUNT: runs a simulation test on COUNT seeds that derive from the Git commit,
+# so that every commit tries new cases and a failure can be reproduced. Without Git, the seeds begin
+# at 1.
 set -eu
 commit=$(git -C "$(dirname "$0")" rev-parse HEAD 2>/dev/null || echo 0)
 first=$((0x$(printf %.7s "$commit") * $2 + 1))

@@ -1,4 +1,5 @@
-/* The pool of `gradmill up`: its configuration, its cards that come and go, and its laptop. */
+/* Simulates the private pool of `gradmill up`: its configuration, GPUs that come and go, and a
+   broker on a laptop that sleeps. */
 #include "broker/defaults.h"
 #include "sim_state.h"
 
@@ -63,8 +64,9 @@ void gm_sim_pool_disturb(struct gm_sim *sim)
     }
 }
 
-/* A stopped process finds its requests in the queue. A laptop loses them, takes its trusted workers
-   along, and needs a while for its network. */
+/* Suspends the broker for a random time. A stopped process finds its requests queued afterwards. A
+   sleeping laptop loses them, suspends its trusted workers too, and needs a while to get its
+   network back. */
 uint64_t gm_sim_broker_suspend(struct gm_sim *sim)
 {
     static const uint64_t lengths_ms[] = {9000, 140000, 9000, 30000, 140000, HOUR_MS};
@@ -79,7 +81,8 @@ uint64_t gm_sim_broker_suspend(struct gm_sim *sim)
     return sim->at->online_ms - market->now_ms;
 }
 
-/* The broker runs on, and its pool notices the cut when the hosts have missed some beats. */
+/* Cuts the SSH tunnels for a random time. The broker keeps running, and its pool notices the cut
+   after the hosts have missed some heartbeats. */
 uint64_t gm_sim_tunnel_cut(struct gm_sim *sim)
 {
     enum { NOTICE_MS = 2600 };

@@ -1,5 +1,5 @@
-/* Credits under simulation: a requester with plenty, jobs with too little, and what the ledger must
-   keep to after every event. */
+/* Handles credits in simulated markets: it gives the buyer plenty and jobs too little, and checks
+   the ledger's invariants after every event. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -37,11 +37,11 @@ void gm_sim_top_up(struct gm_sim *sim, size_t lab)
     message.budget.nano =
         gm_broker_need_nano(sim->at->broker, job, GM_TASK_GRADIENT) * (2 + gm_sim_random(sim) % 20);
     message.budget.price_max = GM_AS_IT_IS;
-    message.budget.redo_ppm = GM_PPM; /* whatever it takes */
+    message.budget.redo_ppm = GM_PPM; /* The buyer allows the maximum of recomputation. */
     ask(sim, &sim->market.requester, &message);
 }
 
-/* A key may have nothing, and the broker refuse any of these. */
+/* Stakes or unstakes a random amount. The key may not have that much, so the broker may refuse. */
 static void bond_try(struct gm_sim *sim, const struct gm_key *key)
 {
     struct gm_message message = {.type = GM_MESSAGE_BOND, .bond = {.out = gm_sim_random(sim) % 2}};
@@ -116,7 +116,8 @@ static void accounts_check(struct gm_sim *sim)
     GM_SIM_CHECK(sim, change == 0, "the day's changes do not add up to 0");
 }
 
-/* What is held of a key's pay, in its lots, its purse and its account. */
+/* Checks that a worker's escrowed pay is the same in its daily lots, its own record and its ledger
+   account. */
 static void escrow_check(struct gm_sim *sim, const struct gm_broker_worker *worker)
 {
     uint64_t lots = 0;

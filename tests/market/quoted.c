@@ -1,10 +1,12 @@
-/* Quotes a job, runs it in the simulated market, and prints both as a row of a table:
+/* Gets a price quote for a job, runs the job in the simulated market, and prints both as a table
+   row:
+
      quoted JOB WORKERS GFLOPS UP_MBIT HOUSE_GFLOPS HOUSE_GIB auto|always|never SEEDS [TIME]
-   The workers are new, equal, and have 24 GiB. WORKERS may be "2x4", for four cards each. It fails
-   if the quote is more than a tenth from the median cost, if a run costs more than the suggested
-   budget, or if the mode is not the broker's. With TIME, the quoted duration must also be within so
-   many percent of the median.
- */
+
+   The workers are new, identical, and have 24 GiB. WORKERS may be "2x4", for two with four GPUs
+   each, and HOUSE is the trusted worker. The program fails if the quote is more than a tenth off
+   the median cost, if a run exceeds the suggested budget, or if the quote's mode is not the
+   broker's. With TIME, the quoted duration must also be within that many percent of the median. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,7 +75,8 @@ static enum gm_status quote_compare(char **argv, const struct gm_composed *compo
     GM_TRY(gm_simulate_market(&options, &market, err));
     GM_TRY(
         gm_estimate_job_make(given.recipe, given.programs, 0, GM_AUDIT_SAMPLES_DEFAULT, &job, err));
-    const struct gm_estimate quote = gm_estimate_make(&job, &market, UINT64_MAX); /* as simulated */
+    /* The budget is unlimited, as in the simulated runs. */
+    const struct gm_estimate quote = gm_estimate_make(&job, &market, UINT64_MAX);
     for (size_t i = 0; i < count; i++) {
         struct gm_simulated ran;
         options.seed = i + 1;

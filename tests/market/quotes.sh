@@ -1,6 +1,7 @@
 #!/bin/sh
-# Quotes against the simulated market, as a table: quotes.sh QUOTED [all]. With "all" there are more seeds, and longer
-# and larger jobs: the table of bench/results/market.md.
+# quotes.sh QUOTED [all]: prints a table that compares price quotes with the costs in the simulated
+# market. "all" adds seeds and longer and larger jobs, and gives the table of
+# bench/results/market.md.
 set -eu
 quoted=$1 all=${2:-}
 seeds=1

@@ -28,7 +28,8 @@ struct telling {
     uint64_t decisions;
     struct gm_store *backup;
     struct gm_blob_table backup_blobs;
-    struct gm_hash states[ROUNDS_WATCHED]; /* as last seen; zeros: not yet */
+    /* Each round's state hash as last seen, or zeros if the round has not been seen yet. */
+    struct gm_hash states[ROUNDS_WATCHED];
     bool begun, struck, replaced, reopened;
 };
 
@@ -48,7 +49,8 @@ static enum gm_status backup_make(struct telling *telling, const struct gm_marke
     return gm_store_range(sim->brokers->store, &from, &to, entry_copy, telling->backup, err);
 }
 
-/* The ledger comes back whole, as from its replica. */
+/* Restores the backup, but keeps the complete ledger, as a real restore gets it from the ledger's
+   replica. */
 static enum gm_status backup_restore(struct telling *telling, struct gm_market_sim *sim,
                                      struct gm_error *err)
 {
@@ -63,7 +65,7 @@ static enum gm_status backup_restore(struct telling *telling, struct gm_market_s
     return gm_simulate_broker_start(sim->brokers, err);
 }
 
-/* ---- what happens ---- */
+/* ---- injecting faults and recording the outcome ---- */
 
 static enum gm_status buyer_send(struct gm_market_sim *sim, const struct gm_message *message,
                                  struct gm_error *err)
@@ -154,7 +156,8 @@ static void machines_configure(const struct gm_rounds_story *story, struct gm_ma
     }
 }
 
-/* Every honest evaluation gives a loss of 1. */
+/* Counts the job's missing, forged and stale validation losses. Every honest simulated evaluation
+   gives a loss of 1. */
 static void losses_note(struct telling *telling, const struct gm_broker_job *job)
 {
     struct gm_rounds_end *end = &telling->end;
@@ -268,7 +271,7 @@ static void line_print(uint64_t at_ms, size_t machine, const char *text)
     (void)fprintf(stderr, "%9.3f %2zu: %s\n", (double)at_ms / 1000, machine, text);
 }
 
-/* ---- the story ---- */
+/* ---- setting up and running a scenario ---- */
 
 static struct gm_simulate_options options_make(struct telling *telling, const struct gm_lab *lab)
 {
@@ -303,7 +306,7 @@ static struct gm_simulate_options options_make(struct telling *telling, const st
         .loss_ppm = story->stormy ? 20000 : 0,
         .stay_ms = story->stormy ? 240000 : 0,
         .trouble_ms = story->stormy ? 120000 : 0,
-        .price = GM_COST_UNIT, /* an operation costs a nano-credit */
+        .price = GM_COST_UNIT, /* At this price, one operation costs one nano-credit. */
         .limit_ms = story->limit_ms == 0 ? LIMIT_MS : story->limit_ms,
         .tell = getenv("GM_MARKETS_LOG") != NULL ? line_print : NULL,
         .watch = scenario_watch,

@@ -1,6 +1,7 @@
-/* Stories of a DiLoCo job in the simulated market (simulate/simulate.h). The broker holds every
-   step to its invariants, its state is compared with its store now and then, and the books must
-   balance at the end. GM_MARKETS_LOG=1 prints what the broker and the workers log. */
+/* Runs test scenarios ("stories") of a DiLoCo job in the simulated market (simulate/simulate.h).
+   The broker checks its invariants after every event, its state is compared with its store now and
+   then, and the ledger must balance at the end. GM_MARKETS_LOG=1 prints the logs of the broker and
+   the workers. */
 #ifndef GM_MARKET_ROUNDS_H
 #define GM_MARKET_ROUNDS_H
 
@@ -12,63 +13,78 @@ enum { GM_ROUNDS_WORKERS_MAX = 12, GM_ROUNDS_STEP_MS = 2000 };
 struct gm_rounds_worker {
     bool liar;
     enum gm_misconduct misconduct;
-    uint32_t slow_times; /* 0: as fast as the others */
-    bool boasts;         /* its benchmark does not show that */
-    bool old;            /* it lacks GM_FEATURE_DILOCO, or in such a story version 3 */
+    /* How many times slower this worker is than the others, or 0 if it is as fast. */
+    uint32_t slow_times;
+    bool boasts; /* The worker's benchmark hides that it is slow. */
+    /* The worker lacks GM_FEATURE_DILOCO, or in a scenario with `version_3`, support for that
+       version. */
+    bool old;
 };
 
 enum gm_rounds_blow {
     GM_ROUNDS_CALM,
-    GM_ROUNDS_KILL,    /* the first worker, which starts again at once */
-    GM_ROUNDS_SILENCE, /* the first worker is gone for good */
+    GM_ROUNDS_KILL,    /* The first worker is killed, and restarts at once. */
+    GM_ROUNDS_SILENCE, /* The first worker disappears for good. */
     GM_ROUNDS_KILL_HOUSE,
     GM_ROUNDS_CRASH,
-    GM_ROUNDS_RESTORE, /* of a backup from two thirds of that time */
+    /* The broker is restored from a backup taken two thirds of the way to the fault. */
+    GM_ROUNDS_RESTORE,
     GM_ROUNDS_CANCEL,
-    GM_ROUNDS_INTERRUPT, /* the job is cancelled, and its buyer then pays for a recheck */
-    GM_ROUNDS_ABSCOND, /* the first worker goes for good, and the buyer rechecks what it disputes */
+    GM_ROUNDS_INTERRUPT, /* The job is cancelled, and its buyer then pays for a recheck. */
+    /* The first worker disappears for good, and the buyer has the rounds that it disputes
+       rechecked. */
+    GM_ROUNDS_ABSCOND,
 };
 
-/* When the blow falls, once `blow_event` has passed. */
+/* The condition on which the scenario's fault is injected, once `blow_event` has passed. */
 enum gm_rounds_moment {
     GM_ROUNDS_AT_ONCE,
-    GM_ROUNDS_IN_CONTEST,     /* the first worker's replay has contradicted an evaluation */
-    GM_ROUNDS_AT_CLAIM,       /* an established key has claimed NaN */
-    GM_ROUNDS_AT_REPLACEMENT, /* a recheck has just given a round other weights */
+    GM_ROUNDS_IN_CONTEST,     /* The first worker's replay has contradicted an evaluation. */
+    GM_ROUNDS_AT_CLAIM,       /* A worker with an established key has reported NaN. */
+    GM_ROUNDS_AT_REPLACEMENT, /* A recheck has just replaced a round's weights. */
 };
 
-/* Zeros stand for 4 replicas, 6 inner steps, 22 steps, and 5 honest workers with new keys. */
+/* A test scenario. Fields that are zero default to 4 replicas, 6 inner steps, 22 steps, and 5
+   honest workers with new keys. */
 struct gm_rounds_story {
     uint64_t seed;
     uint32_t replicas, inner_steps, steps, worker_count;
-    const char *train, *verify; /* further fields of these sections, those of `train` with commas */
+    /* Extra JSON fields for these sections of the job file. Those for `train` end with a comma. */
+    const char *train, *verify;
     bool evaluates;
-    bool version_3;  /* an evaluation has a task for each shard */
-    bool wide;       /* as in struct gm_lab_rounds */
-    bool able_house; /* the trusted worker is as fast as the others; else it only takes outer steps
-                      */
+    bool version_3; /* The job has version 3, in which an evaluation has one task per shard. */
+    bool wide;      /* as in struct gm_lab_rounds */
+    /* The trusted worker can train as fast as the others. Otherwise it runs only DiLoCo's outer
+       steps. */
+    bool able_house;
     struct gm_rounds_worker workers[GM_ROUNDS_WORKERS_MAX];
-    uint32_t forged_ppm; /* 0: all steps */
-    uint32_t diverges;   /* + 1: the step of the inner recipe that does */
+    uint32_t forged_ppm; /* The share of steps that a cheater forges. 0 means all. */
+    /* One more than the number of the inner step that diverges, or 0 if none does. */
+    uint32_t diverges;
     enum gm_rounds_blow blow;
     enum gm_rounds_moment moment;
-    uint64_t blow_event; /* after so many of the broker's decisions that changed its store */
-    uint64_t budget_nano, refill_nano; /* the second is added whenever the job waits for it */
-    bool stormy;                       /* workers and the broker die, and messages are lost */
-    uint32_t neighbour;                /* another buyer's job: 1 an ordinary one, 2 the same */
-    uint64_t limit_ms;                 /* 0: four hours */
+    uint64_t blow_event; /* The fault comes after this many broker events that changed the store. */
+    /* The job's budget, and the amount that is added whenever the job runs out. */
+    uint64_t budget_nano, refill_nano;
+    bool stormy; /* Workers and the broker crash at random, and messages are lost. */
+    /* Adds another buyer's job: 1 for an ordinary job, or 2 for the same DiLoCo job. */
+    uint32_t neighbour;
+    uint64_t limit_ms; /* The limit of simulated time. 0 means four hours. */
 };
 
 struct gm_rounds_end {
     enum gm_job_state state;
     uint32_t round, doubtful_rounds, refills;
-    uint32_t disputed_before, disputed_after; /* rounds, when that recheck begins and ends */
-    bool right; /* its newest state is the one that it has alone after so many rounds */
-    uint32_t losses_missing, losses_forged; /* validation losses, up to its newest round */
-    uint32_t losses_stale; /* that stayed on record when their weights were replaced */
-    bool overtook; /* an outer step has ended before the evaluation of the round before it */
+    /* The numbers of disputed rounds before and after the recheck of GM_ROUNDS_ABSCOND. */
+    uint32_t disputed_before, disputed_after;
+    bool right; /* The job's newest state equals that of a local run after as many rounds. */
+    /* How many validation losses, up to the newest round, are missing or forged. */
+    uint32_t losses_missing, losses_forged;
+    /* How many validation losses stayed on record after their weights were replaced. */
+    uint32_t losses_stale;
+    bool overtook; /* An outer step finished before the previous round's evaluation did. */
     struct gm_hash hash;
-    uint64_t trained_ms; /* when it reached its last round */
+    uint64_t trained_ms; /* The simulated time at which the job reached its last round. */
     uint64_t ms, events, spent_nano, given_nano, rewinds;
     uint64_t replica_flops;
     uint64_t stall_alarms;
@@ -76,10 +92,11 @@ struct gm_rounds_end {
     struct gm_estimate quote;      /* only of a wide job */
     uint64_t replayed, unreplayed; /* inner steps */
     uint64_t update_bytes, weights_bytes, up_bytes, down_bytes;
-    double progress[2]; /* of the job and its neighbour, in operations */
+    /* The progress of the job and of the other buyer's job, in floating-point operations. */
+    double progress[2];
     struct gm_rounds_pay {
         bool banned;
-        uint64_t earned_flops; /* its pay: an operation costs a nano-credit */
+        uint64_t earned_flops; /* The worker's pay, at a price of one nano-credit per operation. */
         uint64_t honest_flops;
     } workers[GM_ROUNDS_WORKERS_MAX];
 };
@@ -88,7 +105,7 @@ struct gm_rounds_end gm_rounds_story_run(const struct gm_rounds_story *story);
 /* Asserts that the job is done with the right weights, that no honest key is banned, and that
    nobody has earned more than their honest work. */
 void gm_rounds_expect_done(const struct gm_rounds_story *story, const struct gm_rounds_end *end);
-/* Both. */
+/* Runs the scenario, and checks its outcome with gm_rounds_expect_done(). */
 struct gm_rounds_end gm_rounds_run_to_done(const struct gm_rounds_story *story);
 
 #endif

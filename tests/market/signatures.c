@@ -1,7 +1,7 @@
-/* Every party of a simulated market lives in one process, which would spend half of its time on
-   verifying signatures that it has just made. The linker puts these functions before libsodium's.
-   They remember which triples of key, message and signature are valid; any other, such as a forged
-   or damaged one, is verified by libsodium. */
+/* A cache of signature checks. All parties of a simulated market live in one process, which would
+   otherwise spend half its time verifying signatures that it has just made. The linker wraps
+   libsodium's functions with these, which remember valid triples of key, message and signature. Any
+   other triple, such as a forged or damaged one, is still verified by libsodium. */
 #include <string.h>
 
 #include "trust/blake3/blake3.h"
@@ -41,7 +41,8 @@ int __wrap_crypto_sign_detached(uint8_t *signature, unsigned long long *signatur
                                 const uint8_t *message, unsigned long long size_bytes,
                                 const uint8_t *secret)
 {
-    /* libsodium's secret key ends with the public one. A wiped key makes no valid signature. */
+    /* libsodium's secret key ends with the public key. A wiped key's signature is invalid, so it is
+       not cached. */
     static const uint8_t wiped[GM_KEY_SIZE];
     const uint8_t *key = secret + GM_KEY_SECRET_SIZE - GM_KEY_SIZE;
     const int code =

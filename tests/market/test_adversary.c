@@ -1,4 +1,5 @@
-/* What an adversary with many keys can delay, corrupt and earn (docs/internals/segments.md). */
+/* Measures how much an adversary with many keys can delay jobs, corrupt them and earn
+   (docs/internals/segments.md). */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -39,14 +40,15 @@ static struct gm_sim_options market_options_make(struct gm_lab *lab, uint64_t se
     return options;
 }
 
-/* All keys are connected when the job comes, and no trusted worker can run it. Those with weight
-   are established. */
+/* Opens a simulated market in which all workers are connected when the job arrives, and no trusted
+   worker can run it. Keys with a nonzero weight of verified work start out as established. */
 static struct gm_sim *market_open(const struct gm_sim_options *options, double honest_weight,
                                   double liars_weight)
 {
     struct gm_sim *sim = gm_sim_new(options);
     struct gm_broker *broker = sim->at->broker;
-    broker->config.draws_evenly = false; /* these bounds are promised only for the weighted draw */
+    /* The tested bounds hold only if second keys are drawn by their verified work. */
+    broker->config.draws_evenly = false;
     sim->market.machines->segment_bytes = 0;
     gm_simulate_workers_stop(&sim->market, 0);
     GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, 0, &err));
@@ -88,7 +90,7 @@ static uint64_t job_duration_ms(enum gm_misconduct how, size_t liars, uint32_t r
     lab_make(&lab, 24, replicate_ppm);
     struct gm_sim_options options = market_options_make(&lab, 1 + liars, 2, liars);
     options.misconduct = how;
-    options.boast = 8; /* so that they are asked first */
+    options.boast = 8; /* The cheaters overstate their speed, so that they get the work first. */
     options.catch_ppm = GM_PPM;
     options.shuns_disputes = true;
     struct gm_sim *sim = market_open(&options, 1, 0);
@@ -101,7 +103,7 @@ static uint64_t job_duration_ms(enum gm_misconduct how, size_t liars, uint32_t r
     return ms;
 }
 
-/* Transfers take no time here, and the bound is that of docs/internals/segments.md. */
+/* The bound on the delay is that of docs/internals/segments.md, with transfers taking no time. */
 Test(adversary, new_keys_delay_a_job_by_a_bound_whatever_their_number)
 {
     static const enum gm_misconduct hows[] = {GM_FORGES_STEPS, GM_CLAIMS_DIVERGENCE, GM_STALLS,
@@ -120,8 +122,9 @@ Test(adversary, new_keys_delay_a_job_by_a_bound_whatever_their_number)
 
 /* ---- corruption ---- */
 
-/* It forges every step where no audit finds it, and is given the job because it boasts. Its keys
-   leave whenever an honest key is drawn beside them, and return. */
+/* Returns whether the adversary corrupts a job. It overstates its speed to get the job, and forges
+   every step in a way that audits miss. Its keys disconnect whenever an honest key is drawn to
+   repeat their steps, and then return. */
 static bool is_job_corrupted(uint64_t seed, size_t liars)
 {
     struct gm_lab lab;
@@ -163,24 +166,26 @@ Test(adversary, a_tenth_of_the_weight_corrupts_at_most_15_percent_of_the_jobs)
     }
 }
 
-/* ---- gain ---- */
+/* ---- what cheating earns ---- */
 
-/* The promise is about a liar's mean earnings, and a liar can be lucky in one job. So each strategy
-   runs a fixed number of seeds, whatever their outcome. A change to the broker draws all jobs anew.
-   By Chernoff's bound on measured jobs, a sound broker then fails a strategy with a chance of about
-   1 in 10,000 at most. A liar who skips steps earns at most 0.74 of its work, in 40 measured jobs.
- */
+/* The guarantee is about a cheater's mean earnings, and a cheater can be lucky in one job. So each
+   strategy runs a fixed number of seeds, whatever their outcome. Any change to the broker redraws
+   all jobs, and by Chernoff's bound on measured jobs a correct broker then fails a strategy with a
+   chance of at most about 1 in 10,000. In 40 measured jobs, a cheater that skips steps earned at
+   most 0.74 of the value of its work. */
 enum { SKIPPING_SEEDS = 24 };
 
-/* In 1,500 measured jobs, the first strategy of either story earns 0.95 of its work, with a
-   deviation of up to 0.37 for one job, and the second at most 0.81, with 0.75. In 100 jobs, the
-   third earns at most 0.80, with 0.67. The others earn less or vary less. */
+/* Returns how many seeds a cheating strategy on a fed job needs, given its margin and variance. In
+   1,500 measured jobs of either test, strategy 0 earned 0.95 of the value of its work, with a
+   standard deviation of up to 0.37 per job, and strategy 1 at most 0.81, with 0.75. In 100 jobs,
+   strategy 2 earned at most 0.80, with 0.67. The others earn less or vary less. */
 static uint64_t fed_seed_count(uint32_t strategy)
 {
     return strategy == 0 ? 900 : strategy <= 2 ? 300 : 100;
 }
 
-/* Its forged steps cost it nothing, and an audit of one finds it. */
+/* Runs one job, and adds the cheaters' earnings to sums[0] and their real work to sums[1]. A forged
+   step costs a cheater nothing, and is caught if it is audited. */
 static void earnings_add(uint64_t seed, struct gm_sim_options options, uint64_t sums[static 2])
 {
     options.seed = seed;
@@ -194,7 +199,8 @@ static void earnings_add(uint64_t seed, struct gm_sim_options options, uint64_t 
     gm_sim_free(sim);
 }
 
-/* No audit finds its tokens. It is paid for decoding, which it skips. */
+/* This cheater makes up tokens, which no audit detects, and so is paid for decoding that it
+   skips. */
 Test(adversary, false_tokens_earn_no_more_than_the_work_that_is_done)
 {
     for (uint32_t strategy = 0; strategy < (gm_trials_few() ? 2 : 8); strategy++) {
@@ -216,7 +222,8 @@ Test(adversary, false_tokens_earn_no_more_than_the_work_that_is_done)
     }
 }
 
-/* It is paid by lengths that it makes up, and does only the checks and updates. */
+/* This cheater is paid by answer lengths that it makes up, and computes only the checks and
+   updates. */
 Test(adversary, lengthened_and_shortened_answers_earn_no_more_than_the_work_that_is_done)
 {
     for (uint32_t strategy = 0; strategy < (gm_trials_few() ? 2 : 8); strategy++) {
@@ -244,7 +251,7 @@ Test(adversary, established_keys_that_skip_steps_earn_no_more_than_they_compute)
 {
     for (uint32_t strategy = 0; strategy < 16; strategy++) {
         struct gm_lab lab;
-        uint64_t sums[2] = {0, 0}; /* earned, and computed */
+        uint64_t sums[2] = {0, 0}; /* What the cheaters earned, and what they really computed. */
         lab_make(&lab, 24, strategy & 1 ? GM_PPM : 0);
         struct gm_sim_options options = market_options_make(&lab, 0, 2, 3);
         options.colludes = strategy & 2;

@@ -1,4 +1,5 @@
-/* The advice on replicas, and the quote of a DiLoCo job, against simulated runs. */
+/* Compares the advice on how many DiLoCo replicas to use, and a DiLoCo job's quote, with simulated
+   runs. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -21,7 +22,7 @@ static struct gm_estimate_job job;
 static struct gm_estimate_market market;
 static struct gm_error err;
 
-/* Four cards behind slow links, for which a step takes a few seconds. */
+/* The market has four GPUs behind slow links, on which a step takes a few seconds. */
 static struct gm_simulate_options options = {.seed = 1,
                                              .worker_count = 4,
                                              .house_count = 1,

@@ -1,5 +1,5 @@
-/* What the broker calls odd over a quiet night, and when something is made to go wrong in the
-   middle of it. bench/detect prints the figures over more nights. */
+/* Tests the broker's anomaly alarms over a simulated night, both a quiet one and one with a fault
+   halfway through. bench/detect prints statistics over more nights. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -11,13 +11,16 @@ enum { NIGHT_MS = 2 * 3600000, HALF_MS = NIGHT_MS / 2, DAY_MS = 86400000 };
 
 struct night {
     const char *what;
-    enum gm_alarm_kind kind; /* that should tell of it; KINDS: there is nothing to tell */
+    /* The alarm that the fault should raise, or GM_ALARM_KINDS if there is no fault. */
+    enum gm_alarm_kind kind;
     uint64_t slow_from_ms;
     uint32_t loss_ppm, clock_ppm;
 };
 
 struct found {
-    unsigned nights, told, wolf; /* alarms before anything was wrong */
+    /* `told` counts the nights with an alarm after the fault, and `wolf` the false alarms before
+       it. */
+    unsigned nights, told, wolf;
     uint64_t passed_ms;
 };
 

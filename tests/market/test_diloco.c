@@ -1,5 +1,5 @@
-/* DiLoCo jobs through the real broker and workers (rounds.h). A seed of the random markets runs
-   again alone with GM_MARKETS=1 GM_MARKETS_FROM=SEED. */
+/* Runs DiLoCo jobs through the real broker and worker logic in a simulated market (rounds.h). To
+   repeat one seed of the random test, set GM_MARKETS=1 GM_MARKETS_FROM=SEED. */
 #include "gm_test.h"
 #include "gm_trials.h"
 
@@ -32,7 +32,7 @@ static uint64_t earned_flops(const struct gm_rounds_end *end)
     return sum;
 }
 
-/* ---- calm markets ---- */
+/* ---- markets without faults ---- */
 
 Test(diloco, any_number_of_workers_gives_one_hash)
 {
@@ -97,7 +97,8 @@ Test(diloco, a_second_job_gets_its_share)
     }
 }
 
-/* The old worker computes the other job's shards, and the trusted one is needed for its updates. */
+/* The worker is too old for DiLoCo and computes the other job's shards, whose updates need the
+   trusted worker. */
 Test(diloco, a_replica_does_not_keep_the_trusted_worker_from_other_jobs)
 {
     const struct gm_rounds_end end = gm_rounds_story_run(
@@ -134,7 +135,8 @@ Test(diloco, a_slow_card_does_not_set_the_pace)
     cr_assert_lt(gm_rounds_run_to_done(&story).ms, without.ms * 5 / 4);
 }
 
-/* Its loss of speed is not known beforehand, so it gets a replica, and is overtaken. */
+/* The first worker hides that it is slow, so it gets a replica, and another worker finishes that
+   first. */
 Test(diloco, the_loser_of_a_race_is_paid_for_its_compared_steps)
 {
     const struct gm_rounds_end end = gm_rounds_run_to_done(
@@ -163,7 +165,7 @@ Test(diloco, a_worker_that_stalls_or_withholds_is_overtaken_and_unpaid)
     }
 }
 
-/* ---- lies ---- */
+/* ---- cheating workers ---- */
 
 Test(diloco, a_forger_is_banned_and_earns_nothing)
 {
@@ -177,7 +179,7 @@ Test(diloco, a_forger_is_banned_and_earns_nothing)
     }
 }
 
-/* Only some of its updates are forged, so that rounds follow from them before it is found out. */
+/* The cheater forges only some updates, so that later rounds build on them before it is caught. */
 Test(diloco, a_ban_leads_to_the_right_weights_by_a_recheck)
 {
     uint32_t rechecked = 0;
@@ -246,8 +248,8 @@ Test(diloco, a_replica_that_diverges_ends_the_job_before_its_round)
 
 /* ---- validation losses ---- */
 
-/* The next round's replicas are in long before the stalled evaluation is given to another key. A
-   job that moved then would take no loss of that round with it. */
+/* The next round's replicas finish long before the stalled evaluation is reassigned. If the job
+   advanced and then moved to another broker, that round's validation loss would be lost. */
 Test(diloco, an_outer_step_waits_for_the_evaluation_before_it)
 {
     const struct gm_rounds_end end = gm_rounds_run_to_done(
@@ -257,8 +259,8 @@ Test(diloco, an_outer_step_waits_for_the_evaluation_before_it)
     cr_assert_eq(end.losses_missing, 0);
 }
 
-/* Under some seeds an audit finds the lie before a replay does, or the liar is the one to replay.
- */
+/* Several seeds are tried, since under some an audit finds the forgery before a replay does, or the
+   cheater is the one that replays. */
 Test(diloco, a_contested_evaluation_does_not_count_when_the_job_ends)
 {
     struct gm_rounds_story story = {.worker_count = 2,
@@ -278,7 +280,8 @@ Test(diloco, a_contested_evaluation_does_not_count_when_the_job_ends)
     cr_assert_gt(cancelled, 0);
 }
 
-/* Under some seeds the lie is found before it is in the weights, and nothing is replaced. */
+/* Several seeds are tried, since under some the forgery is caught before it reaches the weights,
+   and nothing is replaced. */
 Test(diloco, an_interrupted_recheck_evaluates_the_weights_that_it_has_replaced)
 {
     struct gm_rounds_story story =
@@ -295,9 +298,9 @@ Test(diloco, an_interrupted_recheck_evaluates_the_weights_that_it_has_replaced)
     cr_assert_eq(end.losses_missing, 0);
 }
 
-/* ---- blows at every stage ---- */
+/* ---- faults at every stage of a job ---- */
 
-/* GM_MARKETS is the number of stages. */
+/* Repeats a job with the fault injected at evenly spaced points. GM_MARKETS sets their number. */
 static void fault_stages_try(enum gm_rounds_blow blow)
 {
     struct gm_rounds_story story = {.seed = 1,
@@ -371,8 +374,8 @@ Test(diloco, a_job_waits_for_its_budget_and_goes_on_with_more)
     cr_assert_leq(refilled.spent_nano, cost_nano + cost_nano / 10);
 }
 
-/* A quarter of the cost ends before the first outer step. A little less than was spent until then
-   pays for the replicas, but not for the evaluation. */
+/* A budget of a quarter of the cost runs out before the first outer step. A little less than was
+   spent until then pays for the replicas, but not for the evaluation. */
 Test(diloco, a_job_asks_for_the_credits_of_its_first_evaluation)
 {
     struct gm_rounds_story story = {.seed = 1,
@@ -398,7 +401,7 @@ Test(diloco, replays_do_not_wait_for_a_round_that_the_budget_lacks)
     cr_assert_lt(gm_rounds_run_to_done(&story).ms, 600000);
 }
 
-/* ---- all at once ---- */
+/* ---- random combinations of all faults ---- */
 
 static uint32_t random_below(uint64_t *state, uint32_t bound)
 {
@@ -436,7 +439,8 @@ static struct gm_rounds_story story_draw(uint64_t seed)
     return story;
 }
 
-/* A forger that no audit or replay has found may have changed the weights. */
+/* Runs one random scenario. The weights may be wrong only if a cheater escaped all audits and
+   replays. */
 static void seed_run(uint64_t seed)
 {
     const struct gm_rounds_story story = story_draw(seed);
@@ -457,7 +461,8 @@ Test(diloco, random_markets_end_as_the_job_does_alone)
         seed_run(seed);
 }
 
-/* The outer step waits for credits, which are set aside for a replay on the trusted worker. */
+/* With this seed, the outer step waits for credits that are reserved for a replay on the trusted
+   worker. */
 Test(diloco, an_outer_step_without_credits_does_not_interrupt_replays)
 {
     seed_run(120);
@@ -473,7 +478,8 @@ Test(diloco, the_broker_restarts_with_replicas_under_way_and_a_recheck_due)
     seed_run(87);
 }
 
-/* A false claim of divergence sends one step of the neighbouring job into shards. */
+/* With this seed, a false report of NaN makes the broker run one step of the other job in
+   shards. */
 Test(diloco, shards_of_another_job_are_honest_work_too)
 {
     seed_run(229);

@@ -1,5 +1,5 @@
-/* Markets in which credits go everywhere that they can: after every event all of them are somewhere
-   (purse.c), and at the end some are everywhere. */
+/* Runs simulated markets with stakes, payouts and burnt fees. After each event the ledger must
+   balance (purse.c), and by the end credits must have reached each of these accounts. */
 #include "gm_test.h"
 
 #include "job/cost.h"

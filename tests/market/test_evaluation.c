@@ -1,5 +1,6 @@
-/* Evaluations of several tasks in a simulated market. Every task has a result of its own, so a loss
-   is right only if each was counted once, with the right weights. */
+/* Tests evaluations that are split into several tasks, in a simulated market. Every task has a
+   distinct result, so a loss is right only if each task was counted once, with the right
+   weights. */
 #include "gm_test.h"
 
 #include "kernels/dialect.h"
@@ -19,8 +20,9 @@ static const struct gm_lab_options usual = {
 };
 
 struct tally {
-    uint64_t crashes;       /* of the broker */
-    uint64_t provider_jobs; /* with segments that no trusted worker computed */
+    uint64_t crashes; /* The number of broker crashes. */
+    /* The number of jobs with segments that an untrusted worker computed. */
+    uint64_t provider_jobs;
 };
 
 static void losses_expect(const struct gm_sim_options *options, struct tally *tally)

@@ -1,6 +1,6 @@
-/* No restore, failover, lie, cancellation or retry costs an honest party (faults.h).
-
-   GM_MARKETS=1 GM_MARKETS_FROM=SEED runs one seed again, and GM_MARKETS_LOG=1 prints its story. */
+/* Checks in random simulated markets that no restore, failover, cheating, cancellation or retry
+   costs an honest party anything (faults.h). GM_MARKETS=1 GM_MARKETS_FROM=SEED repeats one seed,
+   and GM_MARKETS_LOG=1 prints its log. */
 #include <assert.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,37 +18,43 @@
 #include "job/cost.h"
 
 enum {
-    MIDNIGHT_MS = 6400 * 1000,  /* from the start of the simulated calendar */
-    LIMIT_MS = 3 * 3600 * 1000, /* a worker may take hours to upload a state */
-    CALM_FROM_MS = 120 * 1000,  /* every restart renews the deadlines, so restarts must end */
+    /* The time from the start of the simulated calendar to the first midnight. */
+    MIDNIGHT_MS = 6400 * 1000,
+    /* The time limit is long, since a worker may take hours to upload a state. */
+    LIMIT_MS = 3 * 3600 * 1000,
+    /* Crashes stop at this time, since each restart of the broker renews all deadlines. */
+    CALM_FROM_MS = 120 * 1000,
     QUIET_SECONDS = 3,
     SITES = 3,
-    GROUPS_EVERY = 7, /* seeds, of which two have keys with several devices */
-    POOL_EVERY = 11,  /* seeds, of which two are the pool of up unless they need more */
+    GROUPS_EVERY = 7, /* Two of every 7 seeds have workers with several devices. */
+    /* Two of every 11 seeds simulate the pool of `gradmill up`, unless they need more than a pool
+       offers. */
+    POOL_EVERY = 11,
     SPARE_SEEDS = 16,
-    LONG_RUN = 200, /* seeds, in which the rare events happen too */
+    LONG_RUN = 200, /* A run with this many seeds must also cover the rare events. */
 };
 
 enum lag { LAG_NONE, LAG_GROWS, LAG_PROMOTED };
 
 enum mode { SHARDS, SEGMENTS, DILOCO, FEDERATED, FED };
 
-/* What is still to happen at a partition. */
+/* One partition, with the restores and failovers that are still to hit it. */
 struct part {
     struct gm_faults faults;
     uint32_t restores, failovers;
     enum lag lag;
 };
 
-/* The same of the whole market. */
+/* One seed's scenario, with the faults that are still to hit the whole market. */
 struct story {
     struct gm_sim *sim;
     struct gm_story_hooks hooks;
     struct part parts[GM_SIM_PARTITIONS_MAX];
     size_t part_count;
     uint32_t cancels, suspensions;
-    bool third_waits;    /* the third job is submitted once the first has finished */
-    uint32_t subtle_for; /* lies that audits miss, before the liar tells one that they find */
+    bool third_waits; /* The third job is submitted only once the first has finished. */
+    /* How many forgeries that audits miss the cheater makes, before one that they catch. */
+    uint32_t subtle_for;
     enum gm_sim_lie blatant;
     uint32_t quiet_seconds;
 };
@@ -89,7 +95,7 @@ static void start(struct gm_sim *sim)
         faults->at = sim->at;
         sim->at->config.price_moves = false;
         if (!sim->options.pool)
-            sim->at->config.replay_first = 2; /* trust within a short job */
+            sim->at->config.replay_first = 2; /* Let workers earn trust within a short job. */
         sim->at->config.burn_ppm = sim->at->config.stake_ppm = 300000;
         sim->market.unix_shift_ms = MIDNIGHT_MS - (int64_t)(sim->options.seed * 7919 % 40000);
     }
@@ -103,7 +109,8 @@ static void stored(struct gm_sim *sim, const struct gm_broker_event *event)
     gm_faults_trust_check(faults_at(sim));
 }
 
-/* The replica falls behind, is promoted, and some time later the operator has tidied up. */
+/* Advances a database failover by one stage: the replica falls behind, it is promoted, and later
+   the operator cleans up. */
 static void failover_advance(struct part *part)
 {
     struct gm_faults *faults = &part->faults;
@@ -140,8 +147,8 @@ static void storage_disturb(struct part *part)
     }
 }
 
-/* The liar earns trust, then tells lies that no audit finds, and at last one that any audit does.
- */
+/* Advances the cheater's plan: it earns trust, then makes forgeries that no audit finds, and
+   finally one that any audit finds. */
 static void liar_advance(struct story *story)
 {
     uint32_t lies = 0;
@@ -168,7 +175,7 @@ static void buyers_advance(struct story *story)
     }
 }
 
-/* NULL: the partition is quiet. */
+/* Returns a description of what the partition is still waiting for, or NULL if it is idle. */
 static const char *busy_with(const struct part *part)
 {
     const struct gm_broker *broker = part->faults.at->broker;
@@ -226,7 +233,7 @@ static bool is_over(const struct gm_sim *sim)
     return story_of(sim)->quiet_seconds >= QUIET_SECONDS;
 }
 
-/* ---- seeds ---- */
+/* ---- drawing a scenario from a seed ---- */
 
 static uint32_t below(uint64_t *state, uint32_t bound)
 {
@@ -254,8 +261,8 @@ static void fed_draw(struct gm_lab *lab, uint64_t *state, size_t index)
     gm_lab_fed_init(lab, &job);
 }
 
-/* The first job has the market's mode. Beside a federated one the others run in shards, and beside
-   DiLoCo and fed jobs the last runs in segments. */
+/* Draws a random job. The first job has the market's mode. Beside a federated job the others run in
+   shards, and beside DiLoCo and fed jobs the last runs in segments. */
 static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mode mode)
 {
     static const char *const names[GM_FAULTS_BUYERS] = {"one", "two", "three"};
@@ -282,7 +289,7 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
         job.update_fanin = 1;
         job.sites = true;
         job.secure = below(state, 2) == 0;
-    } else if (job.seed % 4 == 0) { /* it may stop early */
+    } else if (job.seed % 4 == 0) { /* A quarter of these jobs may stop early. */
         job.evaluate_every = 1;
         job.patience = 2;
     }
@@ -305,7 +312,7 @@ static void liar_draw(struct story *story, uint64_t *state, struct gm_sim_option
                                           : (enum gm_sim_lie)below(state, GM_SIM_LIE_LARGE + 1);
 }
 
-/* It has several keys, which agree with each other's forgeries. */
+/* Gives the cheater several keys, which may confirm each other's forgeries. */
 static void adversary_draw(uint64_t *state, struct gm_sim_options *options)
 {
     const size_t more = 1 + below(state, 3);
@@ -361,9 +368,10 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     return options;
 }
 
-static char replay[2 * GM_FAULTS_PATH_SIZE]; /* empty: no market is under way */
+/* The text that says how to repeat the current seed. It is empty between seeds. */
+static char replay[2 * GM_FAULTS_PATH_SIZE];
 
-/* After a failed check, and after one of the broker's own assertions. */
+/* Prints how to repeat the current seed, after a failed check or an assertion in the broker. */
 static void replay_tell(void)
 {
     if (write(STDERR_FILENO, replay, strlen(replay)) >= 0)
@@ -461,7 +469,7 @@ static void market_try(uint64_t seed, uint64_t *counts)
         gm_lab_fini(&labs[i]);
 }
 
-/* The first event before `end` that has not happened, or `end`. */
+/* Returns the first kind of event below `end` that never occurred, or `end` if all did. */
 static size_t event_missing(const uint64_t *counts, size_t end)
 {
     size_t event = 0;
@@ -484,11 +492,13 @@ Test(market_faults, no_restore_lie_or_retry_costs_an_honest_party)
     const size_t due = count == 1         ? 0
                        : count < LONG_RUN ? GM_FAULTS_RESTORE_BRANCH
                                           : GM_FAULTS_UNPAID_LOST;
-    if (access("/dev/shm", W_OK) == 0) /* every transaction is synced */
+    /* Use a RAM disk if there is one, since the broker syncs every transaction. */
+    if (access("/dev/shm", W_OK) == 0)
         cr_assert_eq(setenv("TMPDIR", "/dev/shm", 1), 0);
     cr_assert_eq(atexit(replay_tell), 0);
     (void)signal(SIGABRT, crash_tell);
-    /* Any change to the broker changes what a seed draws, so a short run may need a few more. */
+    /* Any change to the broker changes what a seed does, so a short run may need a few extra seeds
+       to cover all events. */
     while (seed < end || (event_missing(counts, due) < due && seed < end + SPARE_SEEDS))
         market_try(seed++, counts);
     for (size_t i = 0; i < GM_FAULTS_EVENT_COUNT && count > 1; i++)

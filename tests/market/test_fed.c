@@ -1,5 +1,6 @@
-/* What a broker does with the feeds of a job, and while it waits for them. test_faults.c has these
-   jobs among restores, failovers and liars. */
+/* Tests how a broker handles "feeds", the data that a buyer supplies for each step of a running
+   job, and what it does while it waits for one. test_faults.c tests such jobs with restores,
+   failovers and cheaters. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -16,7 +17,8 @@ enum { LIMIT_MS = 3600 * 1000 };
 
 static struct gm_lab lab;
 
-/* Only its one provider can run segments. */
+/* Opens a simulated market with this job, in which only the one untrusted worker can run
+   segments. */
 static struct gm_sim *market_open(struct gm_lab_fed job)
 {
     gm_lab_fed_init(&lab, &job);
@@ -43,7 +45,7 @@ static void run_for(struct gm_sim *sim, uint64_t ms)
     (void)gm_sim_run(sim, gm_sim_now_ms(sim) + ms);
 }
 
-/* Waits until the job takes it. */
+/* Runs the market until the job is ready for its next feed, and returns that message unsent. */
 static struct gm_message feed_make(struct gm_sim *sim)
 {
     struct gm_message feed;
@@ -86,7 +88,8 @@ Test(fed, a_segment_that_waits_too_long_ends_and_is_paid_for_what_was_fed)
     run_for(sim, 25000);
     cr_assert_not_null(gm_broker_segment_tip(gm_sim_job(sim, 0)));
     cr_assert_eq(gm_sim_job(sim, 0)->step, 0);
-    run_for(sim, waits_ms + 15000); /* it has computed for less than the time before the wait */
+    /* The segment's computing time was less than `waits_ms`, so it has now waited too long. */
+    run_for(sim, waits_ms + 15000);
     cr_assert_null(gm_broker_segment_tip(gm_sim_job(sim, 0)));
     cr_assert_eq(gm_sim_job(sim, 0)->step, 2);
     run_for(sim, LIMIT_MS / 2);
@@ -119,7 +122,7 @@ Test(fed, a_feed_is_taken_once_in_its_turn_and_from_the_owner)
     struct gm_feed feeds[] = {right, right, right, {.shard_count = 0}};
     const enum gm_status statuses[] = {GM_NOT_FOUND, GM_NOT_FOUND, GM_INVALID, GM_INVALID};
     feeds[0].rows.bytes[0] ^= 1;
-    feeds[1].rollout_count--; /* its blob is too large then */
+    feeds[1].rollout_count--; /* With one rollout fewer, the feed's blob is too large. */
     feeds[2].shard_count = 4;
     for (size_t i = 0; i < sizeof feeds / sizeof *feeds; i++) {
         wrong = next;
@@ -178,7 +181,8 @@ Test(fed, a_worker_from_before_version_3_gets_no_job_that_is_paid_by_its_answers
     market_close(sim);
 }
 
-/* Returns the chance of a replay for a first step of generation, which survives a restart. */
+/* Returns the probability, in ppm, that a generation job's first step is replayed, and checks that
+   a restart of the broker does not change it. */
 static uint32_t replay_ppm_of(bool version_3, enum gm_misconduct misconduct, uint64_t *paid_flops)
 {
     struct gm_sim *sim = market_open(

@@ -1,4 +1,5 @@
-/* A key's equal devices on one segment (docs/internals/segments.md#groups). */
+/* Tests groups: a worker's identical devices that compute one segment of steps together
+   (docs/internals/segments.md#groups). */
 #include "gm_test.h"
 
 #include <math.h>
@@ -18,7 +19,7 @@
 
 enum { CARDS = 4, STEPS = 60, LIMIT_MS = 3600 * 1000, NONE = GM_GROUP_NO_LEAD };
 
-/* ---- the rules ---- */
+/* ---- the rules for a group's size ---- */
 
 Test(groups, a_job_takes_only_the_devices_that_shorten_its_steps)
 {
@@ -26,7 +27,8 @@ Test(groups, a_job_takes_only_the_devices_that_shorten_its_steps)
     const struct gm_group_step small = {.shard_count = 4, .shard_ms = 20, .copy_ms = 50};
     char advice[GM_WIRE_TEXT_MAX] = "";
     cr_assert_eq(gm_group_size(&large, 8, INFINITY), 8);
-    cr_assert_eq(gm_group_size(&large, 5, INFINITY), 4); /* five need four rounds too */
+    /* For 16 shards, five devices need four rounds, just as four do. */
+    cr_assert_eq(gm_group_size(&large, 5, INFINITY), 4);
     cr_assert_eq(gm_group_size(&large, 8, gm_group_speedup_max_with_twin(1, 2)), 2);
     cr_assert_eq(gm_group_size(&large, 8, gm_group_speedup_max_with_twin(1, 0)), 1);
     const struct gm_group_use use = gm_group_use_make(&(struct gm_recipe){0}, &small, 4, INFINITY);
@@ -69,11 +71,11 @@ Test(groups, a_hot_device_is_awaited_briefly_and_then_stays_out)
               !gm_group_breaks_note(&breaks, false, 308000));
 }
 
-/* ---- markets ---- */
+/* ---- groups in simulated markets ---- */
 
 struct story {
     uint32_t shards;
-    uint32_t cards[2]; /* of two established keys; 0: it is away */
+    uint32_t cards[2]; /* The GPU counts of two established workers. A worker with 0 is offline. */
     bool twins, old_broker;
     uint32_t claimed_devices;
 };
@@ -82,7 +84,7 @@ static struct gm_lab jobs[2];
 static struct seen {
     uint32_t devices_max;
     double pace_max;
-    char text[GM_WIRE_TEXT_MAX]; /* of the first job's last segment at work */
+    char text[GM_WIRE_TEXT_MAX]; /* The status text of the first job's last running segment. */
     uint64_t ms, earned;
     double weight;
 } seen;
@@ -127,7 +129,8 @@ static struct gm_sim *market_open(struct story story)
     options.check_every = 256;
     options.rebuild_every = 0;
     struct gm_sim *sim = gm_sim_new(&options);
-    sim->at->broker->config.segment_ms = LIMIT_MS; /* a pace is measured over 32 steps */
+    /* Allow long segments, since a worker's speed is measured over 32 steps. */
+    sim->at->broker->config.segment_ms = LIMIT_MS;
     for (size_t i = 0; i < sim->market.machine_count; i++)
         device_cast(sim, &story, i);
     while (sim->market.now_ms < 2000)
@@ -195,7 +198,8 @@ Test(groups, a_job_goes_to_a_group_and_takes_what_its_shards_and_its_twin_can_us
     run_to(sim, 2);
     cr_assert_eq(sim->market.group_steps, 0);
     for (size_t i = (size_t)2 * CARDS; i < 2 * CARDS + 2; i++) {
-        /* Most of this job's time is hashing, which a twin saves. */
+        /* Most of this job's time goes into hashing, which the second worker that repeats the steps
+           skips. */
         sim->market.machines[i].flops_per_s = sim->market.machines[i].claimed_flops_per_s;
         device_cast(sim, &(struct story){.cards = {CARDS, 2}}, i);
     }

@@ -1,7 +1,6 @@
-/* What the pool of `gradmill up` promises where nobody lies and nothing crashes, on random jobs.
-   test_faults.c runs such pools too, with all other faults and with looser oracles.
-
-   GM_MARKETS=1 GM_MARKETS_FROM=SEED runs one seed again, and GM_MARKETS_LOG=1 prints its story. */
+/* Tests the guarantees of the private pool of `gradmill up` on random jobs, without cheaters or
+   crashes. test_faults.c also runs such pools, with all other faults but looser checks.
+   GM_MARKETS=1 GM_MARKETS_FROM=SEED repeats one seed, and GM_MARKETS_LOG=1 prints its log. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -76,14 +75,15 @@ static void pool_close(struct gm_sim *sim, enum gm_job_state state)
     gm_lab_fini(&lab);
 }
 
-/* Lets a second pass; false: the job has ended. */
+/* Simulates one second. Returns false once the job has ended. */
 static bool runs(struct gm_sim *sim)
 {
     GM_SIM_CHECK(sim, sim->market.now_ms < LIMIT_MS, "the job does not end");
     return !gm_sim_run(sim, sim->market.now_ms + 1000);
 }
 
-/* A story returns whether it has met what it is about. */
+/* Runs a scenario for many seeds. The scenario returns whether its seed reached the situation that
+   it tests. */
 static void seeds_try(bool (*story)(uint64_t seed))
 {
     const uint64_t first = gm_sim_number("GM_MARKETS_FROM", 1);
@@ -96,8 +96,8 @@ static void seeds_try(bool (*story)(uint64_t seed))
 
 /* ---- cancelling ---- */
 
-/* The job keeps every step that was ever committed, so no broker could keep more. Returns whether
-   some of them were only on a card. */
+/* Cancels a job, and checks that it keeps every step that was ever committed, which is the most
+   that any broker could keep. Returns whether some of those steps were only on a worker's GPU. */
 static bool cancel_try(uint64_t seed, uint64_t price)
 {
     struct gm_sim *sim = pool_open((enum kind)(seed % KIND_COUNT), seed, price);
@@ -129,7 +129,7 @@ Test(pool, a_free_broker_keeps_every_step_that_a_paid_one_keeps)
     seeds_try(cancel_story);
 }
 
-/* ---- sleeping ---- */
+/* ---- a suspended or unreachable broker ---- */
 
 static bool card_is_at_work(const struct gm_broker *broker)
 {
@@ -147,7 +147,7 @@ static bool absence_story(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
     const struct gm_broker *broker = gm_sim_broker(sim);
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
     uint64_t sleeps = 0, trust = 0, progress = 0;
-    sim->options.pause_ppm = 0; /* a card that pauses gives its lease back */
+    sim->options.pause_ppm = 0; /* Turn pauses off, since a worker that pauses returns its lease. */
     while (runs(sim)) {
         uint64_t verified = 0;
         for (size_t i = 0; i < broker->worker_count; i++) {
@@ -185,9 +185,11 @@ Test(pool, no_worker_loses_anything_because_its_tunnel_was_cut)
     seeds_try(cut_story);
 }
 
-/* ---- the slow CPU ---- */
+/* ---- the pool's slow trusted CPU ---- */
 
-/* In shards, a new key has to wait for its replays. So does a step that checks a twin. */
+/* Returns whether a GPU is waiting for work and could take over the job. In shards, a new key must
+   first wait for its results to be replayed. No GPU counts during a step that checks a second
+   worker's run. */
 static bool card_is_ready(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < broker->parked_count && gm_broker_twin_at(job, job->step) == NULL; i++) {
@@ -233,7 +235,7 @@ Test(pool, no_ready_card_waits_for_the_slow_cpu)
 
 /* ---- the quote ---- */
 
-/* Plenty, or about what one kind of task needs. */
+/* Returns a random memory size: either plenty, or just about what one kind of task needs. */
 static uint64_t memory_draw(const struct gm_job_sizes *sizes)
 {
     const uint64_t bytes = sizes->memory[below(GM_TASK_PACK + 1)].least_bytes;

@@ -1,5 +1,5 @@
-/* Markets of every kind: what the other stories choose by hand is drawn here, all at once. The seed
-   that a failure names is tried again alone with GM_MARKETS=1 GM_MARKETS_FROM=SEED. */
+/* Runs random simulated markets, drawing all at once the settings that the other tests choose by
+   hand. To repeat the seed that a failure names, set GM_MARKETS=1 GM_MARKETS_FROM=SEED. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -14,7 +14,7 @@ static uint32_t below(uint64_t *state, uint32_t bound)
     return (uint32_t)(gm_draw_next(state) % bound);
 }
 
-/* Half of them have none of it. */
+/* Returns 0 half of the time, and otherwise a random number below `bound`. */
 static uint32_t maybe(uint64_t *state, uint32_t bound)
 {
     return below(state, 2) == 0 ? 0 : below(state, bound);
@@ -82,7 +82,7 @@ static struct gm_sim_options market_draw(struct gm_lab *labs, size_t count, uint
     return options;
 }
 
-/* The simulation's own checks (check.c) look at every step; here at how it ends. */
+/* Runs one seed and checks how its jobs end. The simulation itself (check.c) checks every event. */
 static void market_try(uint64_t seed)
 {
     static const char *const names[JOBS_MAX] = {"one", "two", "three"};
@@ -112,13 +112,14 @@ static uint64_t number_of(const char *variable, uint64_t otherwise)
     return value == NULL ? otherwise : strtoull(value, NULL, 10);
 }
 
-/* A step diverges, and the rest of the state before it has to be computed again. */
+/* With this seed a step diverges, and the missing part of the state before it must be
+   recomputed. */
 Test(market_random, a_job_that_diverges_on_a_state_that_is_not_whole_ends)
 {
     market_try(119);
 }
 
-/* The budget covers a reduce, but not the update that is queued before it. */
+/* With this seed the budget covers a reduce task, but not the update that is queued before it. */
 Test(market_random, a_job_that_can_pay_only_for_a_later_task_asks_for_credits)
 {
     market_try(36);

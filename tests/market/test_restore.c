@@ -1,5 +1,6 @@
-/* Paid markets whose broker is restored again and again, each time from any earlier backup, while
-   the ledger goes on. The simulation's own checks (check.c, purse.c) look at every step. */
+/* Tests simulated markets with payments whose broker is restored repeatedly, each time from any
+   earlier backup, while the ledger continues. The simulation itself (check.c, purse.c) checks every
+   event. */
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -18,7 +19,8 @@
 
 enum { JOBS = 2, BACKUPS = 6, HOUR_MS = 3600 * 1000 };
 
-static const uint64_t BUYER_NANO = INT64_MAX / 4; /* gm_sim_credit */
+/* This is what gm_sim_credit() gives the buyer. */
+static const uint64_t BUYER_NANO = INT64_MAX / 4;
 static const uint64_t OPERATOR_NANO = INT64_MAX / 8;
 
 static void run_for(struct gm_sim *sim, uint64_t most_ms)
@@ -39,15 +41,15 @@ static uint64_t buyer_paid(const struct gm_sim *sim)
                                               sim->at->broker, &sim->market.requester.public_key));
 }
 
-/* What the postings say of one job, in a market with one liar at most. */
+/* One job's totals according to the ledger's postings, in a market with at most one cheater. */
 struct tally {
     const struct gm_broker_id *job;
-    struct gm_account liar; /* its escrow */
-    uint64_t due;           /* from the buyer */
-    uint64_t held;          /* paid for work that the job holds */
+    struct gm_account liar; /* The cheater's escrow account. */
+    uint64_t due;           /* What the buyer should have paid. */
+    uint64_t held;          /* The pay for work that the job still has after all restores. */
     struct {
         uint64_t nano, issued_s;
-    } lost[256]; /* the liar's pay for lost work, since it last forfeited */
+    } lost[256]; /* The cheater's pay for work that restores lost, since it was last slashed. */
     size_t lost_count;
     bool forfeited;
 };
@@ -60,7 +62,7 @@ static bool is_lost(uint64_t number)
     return lost;
 }
 
-/* The part of a forfeit that was pay for lost work is not the buyer's. */
+/* Accounts for a slashing. The part that was pay for lost work does not belong to the buyer. */
 static void forfeit_add(struct tally *tally, const struct gm_posting_token *posting)
 {
     const uint64_t escrow_s = (uint64_t)GM_BROKER_HELD_DAYS * 24 * 3600;
@@ -109,8 +111,8 @@ static enum gm_status tally_add(void *ctx, const struct gm_entry *entry, struct 
     return GM_OK;
 }
 
-/* The buyer has paid for the work that its jobs hold, less what liars gave back for that work, and
-   neither pays for nor gains from any that was lost. */
+/* Checks that the buyer has paid for the work that its jobs still have, minus what cheaters gave
+   back for it, and neither pays for nor profits from work that was lost. */
 static void books_check(const struct gm_sim *sim)
 {
     const struct gm_entry_key from = {.kind = GM_ENTRY_LOG};
@@ -132,7 +134,7 @@ static void books_check(const struct gm_sim *sim)
                  (long long)(buyer_paid(sim) - due));
 }
 
-/* Whether the job must end in the right weights, as it stands in a broker that was just loaded. */
+/* Returns whether the job, as a freshly restored broker has it, must end with the right weights. */
 static bool is_clean(const struct gm_sim *sim, size_t job)
 {
     const size_t liar = sim->options.house_count + sim->options.worker_count - 1;
@@ -140,7 +142,8 @@ static bool is_clean(const struct gm_sim *sim, size_t job)
            (gm_sim_banned(sim, liar) && gm_sim_job(sim, job)->state == GM_JOB_RUNNING);
 }
 
-/* Without a count it has one job, which is not submitted yet. */
+/* Creates a simulated market with `count` jobs. If `count` is 0, it has one job that is not
+   submitted yet. */
 static struct gm_sim *market_new(struct gm_lab *labs, size_t count, uint64_t seed)
 {
     struct gm_sim_options options =
@@ -248,7 +251,8 @@ static bool is_unverified_in(const struct gm_broker_job *job, const struct gm_ke
     return false;
 }
 
-/* The job has built on the liar's results at the backup, and the ban comes later. */
+/* Calls `then` in a market whose backup has a job that built on a cheater's results, where the
+   cheater was banned only after that backup. */
 static void ban_after_backup(void (*then)(struct gm_sim *, const struct backup *,
                                           const struct gm_lab *, uint64_t seed))
 {
@@ -354,7 +358,8 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     labs_fini(labs);
 }
 
-/* Runs until the first job has a provider's result that is accepted or is being audited. */
+/* Runs until the first job has an untrusted worker's result that is accepted, or else under
+   audit. */
 static const struct gm_broker_task *result_await(struct gm_sim *sim, bool accepted)
 {
     for (;;) {
@@ -423,7 +428,7 @@ Test(market_restore, a_job_that_the_backup_lacks_costs_nothing_and_its_owner_is_
 {
     struct gm_lab labs[JOBS];
     labs_init(labs);
-    for (uint64_t seed = 1; seed <= 6; seed++) { /* 3 and 6 have a liar */
+    for (uint64_t seed = 1; seed <= 6; seed++) { /* Seeds 3 and 6 have a cheater. */
         struct gm_sim *sim = market_new(labs, 0, seed);
         const bool finishes = seed % 2 == 0;
         operator_fund(sim, OPERATOR_NANO);
@@ -456,7 +461,8 @@ Test(market_restore, a_job_that_the_backup_lacks_costs_nothing_and_its_owner_is_
     labs_fini(labs);
 }
 
-/* The short job ends first, so what the liar forfeits of it goes straight to its owner. */
+/* The short job ends first, so the cheater's slashed pay for it goes straight to the job's
+   owner. */
 Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
 {
     struct gm_lab labs[JOBS];
@@ -490,7 +496,8 @@ Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
     labs_fini(labs);
 }
 
-/* Neither command moves credits, so the ledger has no new posting. */
+/* Neither setting limits nor cancelling moves credits here, so the ledger has no new posting to
+   show them. */
 Test(market_restore, limits_and_a_cancel_outlive_a_restore)
 {
     struct gm_lab labs[JOBS];
@@ -534,7 +541,8 @@ Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
     labs_fini(labs);
 }
 
-/* A replica that lagged was promoted, and has paid the liar since. */
+/* A lagging database replica was promoted, so the ban is missing there, and the cheater has been
+   paid since. */
 Test(market_restore, a_ban_outlives_a_failover_that_forks_the_ledger)
 {
     struct gm_lab labs[JOBS];

@@ -1,5 +1,5 @@
-/* Fair share in the simulated market: one buyer runs a sweep of twelve jobs, another a single job.
- */
+/* Tests fair-share scheduling in the simulated market. One buyer runs a sweep of twelve jobs, and
+   another a single job. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -14,20 +14,21 @@
 enum { SWEEP = 12, MINUTE_MS = 60000, PATH_SIZE = 1024 };
 
 struct contest {
-    uint32_t sweep_samples, single_samples; /* of a shard */
+    /* The samples per shard in the sweep's jobs and in the single job. */
+    uint32_t sweep_samples, single_samples;
     uint32_t sweep_weight, single_weight;
     uint32_t workers;
-    double house_speed; /* beside a worker's */
+    double house_speed; /* The trusted worker's speed, relative to another worker's. */
     bool segments;
     uint64_t minutes, trouble_ms;
 };
 
-/* Of all jobs. */
-static uint32_t replay_ppm; /* 0: the default */
+/* These settings apply to all jobs. */
+static uint32_t replay_ppm; /* The share of results that are replayed, or 0 for the default. */
 static uint32_t shard_count = 4;
 static uint64_t seed = 1;
 static uint32_t step_count = 20000;
-static bool evaluated; /* after every step */
+static bool evaluated; /* The jobs are evaluated after every step. */
 
 struct entrant {
     struct gm_composed composed;
@@ -78,7 +79,8 @@ static void entrant_init(struct entrant *entrant, const char *folder, struct gm_
 
 static struct gm_simulate_options options_of(struct contest contest, double step_flops)
 {
-    const uint64_t flops_per_s = (uint64_t)(step_flops / 20); /* a shard takes about 5 s */
+    /* At this speed a shard takes about 5 s. */
+    const uint64_t flops_per_s = (uint64_t)(step_flops / 20);
     return (struct gm_simulate_options){
         .seed = seed,
         .worker_count = contest.workers,
@@ -99,13 +101,15 @@ static struct gm_simulate_options options_of(struct contest contest, double step
         .limit_ms = contest.minutes * MINUTE_MS};
 }
 
-/* A sweep's jobs advance side by side, so whole steps alone would miss a shard or more of each. */
+/* Counts a partly done step as a fraction. A sweep's jobs advance side by side, so whole steps
+   alone would miss a shard or more of each. */
 static double steps_done(const struct gm_simulated_job *job)
 {
     return job->step + (double)job->shards / shard_count;
 }
 
-/* The single job's part of all shards that were accepted, by their cost. */
+/* Simulates the contest, and returns the single job's share of all accepted shards, weighted by
+   their cost. */
 static double single_part(struct contest contest, double *at_work)
 {
     struct gm_error err = {.text = ""};
@@ -151,7 +155,7 @@ static double single_part(struct contest contest, double *at_work)
     return part;
 }
 
-/* Returns the part of their time in which the workers had a task. */
+/* Checks the single job's share of the work, and returns the workers' utilization. */
 static double expect_part(struct contest contest, double wanted)
 {
     double at_work;
@@ -160,7 +164,8 @@ static double expect_part(struct contest contest, double wanted)
     return at_work;
 }
 
-/* The same on average, where one run varies by several points. */
+/* Like expect_part(), but averages over several seeds, for cases where one run varies by several
+   percentage points. */
 static double expect_mean_part(struct contest contest, double wanted)
 {
     enum { SEEDS = 3 };
@@ -244,7 +249,8 @@ Test(shares, weights_in_segments)
     (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.02, true, 720, 0}, 0.75);
 }
 
-/* Returns how long so many jobs with twins take on twice as many new cards. */
+/* Returns how long `job_count` jobs take on twice as many new GPUs, when a second worker repeats
+   each job's steps. */
 static double sweep_ms(const struct entrant *entrant, uint32_t job_count, bool draws_evenly)
 {
     const struct contest contest = {
@@ -276,7 +282,8 @@ Test(shares, ten_cards_serve_five_jobs_with_twins_under_an_even_draw)
     entrant.composed.recipe.replicate_ppm = GM_PPM;
     const double alone_ms = sweep_ms(&entrant, 1, false);
     cr_assert_gt(sweep_ms(&entrant, 5, false), 1.15 * alone_ms, "the weighted draw queues them");
-    /* With the first seed, the slow trusted worker asks for a twin before its key is drawn. */
+    /* With seed 18, the slow trusted worker asks to repeat a segment before a second key has been
+       drawn for it. */
     for (seed = 18; seed < 18 + gm_trials(20, 1, 1); seed++)
         cr_assert_leq(sweep_ms(&entrant, 5, true), 1.15 * alone_ms, "seed %d", (int)seed);
     gm_composed_fini(&entrant.composed);

@@ -1,4 +1,4 @@
-/* Remembering valid signatures (signatures.c) lets no invalid one pass. */
+/* Checks that the cache of valid signatures (signatures.c) lets no invalid signature pass. */
 #include "gm_test.h"
 
 #include "trust/key.h"

@@ -1,11 +1,12 @@
-"""Compares quantized bases with those of bitsandbytes and gguf.
+"""Compares quantized base models with those of bitsandbytes and gguf.
 
   compare_bitsandbytes.py GRADMILL DIR
 
-The library quantizes a model and decodes it to a bf16 file. Training on its checkpoint, or with
-"quantize", must give the hash of training on that file. PEFT then loads the adapter over the
-library's quantized model; its logits must be those of our merged model, but for the rounding to
-bf16 that it leaves out in f32. Over the decoded file they must agree within 1e-5.
+The reference library quantizes a model and dequantizes it to a bf16 file. Training on its quantized
+checkpoint, or with "quantize", must give the same hash as training on that file. PEFT then loads
+the adapter over the library's quantized model. Its logits must match those of our merged model,
+except for the rounding to bf16 that the library skips in f32. Over the dequantized file they must
+agree within 1e-5.
 """
 import json
 import os
@@ -27,9 +28,9 @@ WIDE = SHAPE | {"hidden_size": 128, "intermediate_size": 192, "num_attention_hea
 LLAMA = hf.LlamaConfig(**WIDE)
 GPT2 = hf.GPT2Config(n_layer=1, n_head=4, n_embd=64, n_positions=40, vocab_size=97, resid_pdrop=0.0,
                      embd_pdrop=0.0, attn_pdrop=0.0, bos_token_id=1, eos_token_id=2)
-# Blocks cross rows, and only the rows of down_proj are whole blocks of Q8_0.
+# In this model, quantization blocks span rows, and only down_proj's rows are whole Q8_0 blocks.
 RAGGED = hf.Qwen2Config(**SHAPE | {"intermediate_size": 96, "num_hidden_layers": 1})
-# Its matrices take several bands.
+# This model's matrices are so large that each is processed in several bands of rows.
 LARGE = hf.LlamaConfig(**WIDE | {"hidden_size": 512, "intermediate_size": 4160,
                                  "num_hidden_layers": 1})
 DOUBLE = {"bnb_4bit_use_double_quant": True}
@@ -105,14 +106,15 @@ def q8_check(at, layers, in_out):
 
 
 def peft_check(at):
-    """Returns how far the logits are apart, and how far the adapter moves them."""
+    """Returns how far PEFT's logits are from ours, and how far the adapter moves them."""
     x = torch.randint(97, (2, 12), generator=torch.Generator().manual_seed(3))
     train(at, {"base": "published"}, "--merge")
     whole = hf.AutoModelForCausalLM.from_pretrained(at + "/out").eval()
     train(at, {"base": "published"})
     base = hf.AutoModelForCausalLM.from_pretrained(at + "/published", dtype=torch.float32,
                                                    device_map="cpu")
-    for module in base.modules():  # else it would compute in 16 bits, and repack on some CPUs
+    # Keep bitsandbytes from computing in 16 bits, and from repacking its weights on some CPUs.
+    for module in base.modules():
         if isinstance(module, bnb.nn.Linear4bit):
             module.weight.quant_state.dtype = torch.float32
             module.support_avx512bf16_for_cpu = False
@@ -132,7 +134,8 @@ def peft_check(at):
 def check(at, config, dtype, settings):
     model = model_make(config, 7)
     with torch.no_grad():
-        for weight in model.parameters():  # activations of about 1, at any width
+        # Scale the weights so that activations are about 1 at any width.
+        for weight in model.parameters():
             weight *= (48 / weight.shape[1]) ** 0.5 if weight.dim() == 2 else 1
     model.to(dtype).save_pretrained(at + "/base")
     model = quantized(at, dtype, **settings)
@@ -152,7 +155,9 @@ def check(at, config, dtype, settings):
 
 
 def blocksize_check(at):
-    """transformers always asks for blocks of 64 on this device, but the format has others."""
+    """Tests an NF4 block size of 256. transformers always uses 64 on this device, but the format
+    allows others.
+    """
     shutil.copytree(at + "/base", at + "/wide")
     shutil.copy(at + "/published/config.json", at + "/wide")
     tensors, name = load_file(at + "/base/model.safetensors"), "model.layers.0.mlp.down_proj.weight"

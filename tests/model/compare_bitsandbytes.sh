@@ -1,6 +1,6 @@
 #!/bin/sh
-# Quantized bases beside bitsandbytes and gguf: compare_bitsandbytes.sh GRADMILL
-# GM_PYTHON is a Python that has them, peft and transformers; skipped where there is none.
+# compare_bitsandbytes.sh GRADMILL: compares quantized base models with bitsandbytes and gguf.
+# GM_PYTHON names a Python that has those, peft and transformers. Without one the test is skipped.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import bitsandbytes, gguf, peft, transformers' 2>/dev/null; then

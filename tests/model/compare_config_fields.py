@@ -1,9 +1,11 @@
-"""Every field that transformers reads of a family's config: compare_config_fields.py GRADMILL DIR [TYPE...]
+"""Tests every config field that transformers reads for a model family.
 
-These are the fields of its config class, and those that its model and the masks ask a config for.
-Each is changed in a small model. Gradmill must then refuse it and say how a job overrides it, or
-give transformers' loss without a warning. A field that Gradmill says transformers ignores must
-leave that loss alone.
+compare_config_fields.py GRADMILL DIR [TYPE...]
+
+These are the fields of the family's config class, and those that its model and attention masks look
+up. Each is changed in a small model. Gradmill must then either refuse it and say how a job
+overrides it, or give transformers' loss without a warning. If Gradmill says that transformers
+ignores a field, changing it must not change that loss.
 """
 
 import dataclasses
@@ -53,7 +55,8 @@ FAMILIES = {
     "ministral3": SIZES | IDS | {"head_dim": 8, "rope_parameters": MINISTRAL} | TIED,
     "lfm2": SIZES | IDS | {"full_attn_idxs": [1], "block_multiple_of": 6},
 }
-# Of these only the outer fields are tried. No text reaches their vision towers.
+# These configs wrap a text model, and only their outer fields are tested. Their vision towers never
+# see text.
 WRAPPERS = {"gemma3": "gemma3_text", "qwen3_5": "qwen3_5_text", "mistral3": "ministral3"}
 WRAPPERS |= {kind: f"{kind}_text" for kind in ("qwen3_5_moe", "gemma4", "gemma4_unified")}
 OTHER = {
@@ -94,7 +97,7 @@ def fields_of(kind):
 
 
 def value_of(config, name):
-    """Gemma 4's config refuses getattr for what differs between layers."""
+    """Returns a config field, avoiding getattr, which Gemma 4 refuses for per-layer fields."""
     return vars(config)[name] if name in vars(config) else getattr(config, name, None)
 
 
@@ -155,7 +158,7 @@ def ours(program, folder):
 
 
 def family_check(program, folder, kind):
-    """Returns the faults."""
+    """Tests each config field of one family, and returns a list of the failures."""
     given = FAMILIES.get(kind) or {
         "text_config": {"model_type": WRAPPERS[kind], **FAMILIES[WRAPPERS[kind]]}
     }
@@ -199,7 +202,8 @@ def main(program, folder, kinds):
     job = {"name": "fields", "model": {"base": "."}, "data": data, "train": train}
     faults = []
     for kind in kinds or [*FAMILIES, *WRAPPERS]:
-        adapter = {"adapter": {}} if "moe" in kind or "gemma4" in kind else {}  # for the experts
+        # Models with experts can only be trained through an adapter.
+        adapter = {"adapter": {}} if "moe" in kind or "gemma4" in kind else {}
         (folder / "job.json").write_text(json.dumps(job | adapter))
         faults += family_check(program, folder, kind)
     sys.exit("\n".join(faults) or 0)

@@ -56,7 +56,7 @@ def train(gradmill, at, out, *settings):
 
 
 def trl_step(trainer, weights):
-    """The loss and the gradients at these weights."""
+    """Returns TRL's loss and gradients at these weights."""
     named = {n.replace(".default", ""): p for n, p in trainer.model.named_parameters() if p.requires_grad}
     for name, p in named.items():
         p.data, p.grad = (p.data if weights is None else weights[name].double()), None
@@ -98,7 +98,7 @@ def check(gradmill, at, family, method, conversational, version):
     loss, wanted = trl_step(trainer, None)
     assert abs(loss - math.log(2)) < 1e-7 and abs(found.pop("loss").item() - loss) < 1e-7
     assert set(found) == set(wanted), set(found) ^ set(wanted)
-    # While B is zero, so is the gradient of A.
+    # While LoRA's B is zero, so is the gradient of A, which needs an absolute error instead.
     first = max(off(found[n], g) if g.any() else found[n].norm().item() for n, g in wanted.items())
 
     before = train(gradmill, at, "before", f"train.steps={STEPS - 1}")
@@ -107,7 +107,7 @@ def check(gradmill, at, family, method, conversational, version):
         ours = [line["loss"] for line in map(json.loads, file) if "loss" in line][-1]
     loss, wanted = trl_step(trainer, before)
     assert abs(loss - math.log(2)) > 0.02, "the margins are still closed"
-    # Each weight's own rounding is no error of the gradient.
+    # The gradient is read from the change of the weights, so allow for each weight's f32 rounding.
     last = max((((before[n].double() - after[n].double() - RATE * g).abs() - after[n].abs() * 2.0**-24)
                 .clamp(min=0).norm() / (RATE * g.norm())).item() for n, g in wanted.items())
     print(f"{family}, {method}: gradients off by {first:.1e} and {last:.1e}, loss {ours:.6f} and {loss:.6f}")

@@ -1,6 +1,6 @@
 #!/bin/sh
-# DPO and packed steps beside TRL: compare_dpo.sh GRADMILL
-# GM_PYTHON is a Python that has trl and peft; skipped where there is none.
+# compare_dpo.sh GRADMILL: compares DPO and packed training steps with TRL. GM_PYTHON names a Python
+# that has trl and peft. Without one the test is skipped.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import peft, trl' 2>/dev/null; then

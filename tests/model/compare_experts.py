@@ -1,9 +1,9 @@
-"""Mixtures of experts and Gemma 4, beside transformers and PEFT.
+"""Compares mixture-of-experts models and Gemma 4 with transformers and PEFT.
 
   compare_experts.py GRADMILL DIR [CASE...]
 
-The criteria are those of compare_qwen35.py. Experts take no part in any adapter, and a merged model
-has them as its base has. Bases are saved in both of the forms that transformers writes.
+The criteria are those of compare_qwen35.py. Adapters never apply to the experts, so a merged model
+has its base's experts unchanged. Bases are saved in both of the formats that transformers writes.
 """
 import json
 import os
@@ -97,12 +97,14 @@ def base_write(at, name, config):
             if p.is_floating_point() and p.dim() > 0:
                 p.copy_(one + 0.15 * torch.randn(p.shape))
             if "gemma" in name and each.endswith(("q_norm.weight", "k_norm.weight")):
-                p *= 0.5  # attention's scale is 1, and published norms are small
+                # Gemma does not scale attention scores, so keep the q and k norms small, as
+                # published ones are.
+                p *= 0.5
         for each, layer in model.named_modules():
             if each.endswith("linear_attn"):
                 condition(layer, False)
     model.to(torch.bfloat16).save_pretrained(at, save_original_format="new-names" not in name)
-    if name == "gemma4-e2b":  # as it is published
+    if name == "gemma4-e2b":  # The published checkpoint has tensors that the model never uses.
         unused = {"model.layers.3.self_attn.k_proj.weight": torch.randn(64, 64),
                   "model.layers.2.self_attn.k_norm.weight": torch.randn(16)}
         save_file(load_file(at + "/model.safetensors") | unused, at + "/model.safetensors",
@@ -116,7 +118,7 @@ def base_write(at, name, config):
 
 
 def eager(model):
-    """The other implementations of experts have no float64."""
+    """Selects the eager implementation of experts, since the others do not support float64."""
     model.set_experts_implementation("eager")
     return model
 
@@ -129,7 +131,9 @@ def refused(gradmill, job, saying=""):
 
 
 def whole_check(gradmill, at, auto):
-    """A layer's scalar is a buffer, which transformers gives no gradient."""
+    """Checks training of the whole model. `layer_scalar` must stay frozen, since it is a buffer in
+    transformers and has no gradient.
+    """
     job = job_of(at, "whole", None)
     worst = gradients_check(gradmill, job, load(auto, at + "/base"), frozen="layer_scalar")
     run(gradmill, "train", job, "--out", at + "/whole", "--threads", "1")
@@ -156,7 +160,8 @@ def adapter_check(gradmill, at, auto):
     assert all(torch.equal(base[n], ours[n]) for n in base if is_routed(n))
     generate_check(gradmill, at + "/lora", tuned)
     tuned.save_pretrained(at + "/saved")
-    if at.endswith("e2b"):  # older releases of transformers had these layers, and never ran them
+    # Older releases of transformers had these layers, and so adapters for them, but never ran them.
+    if at.endswith("e2b"):
         path = at + "/saved/adapter_model.safetensors"
         unused = "base_model.model.model.layers.3.self_attn.v_proj.lora_A.weight"
         save_file(load_file(path) | {unused: torch.randn(4, 64)}, path)
@@ -165,7 +170,7 @@ def adapter_check(gradmill, at, auto):
 
 
 def quantized_check(gradmill, at, auto):
-    """The merged model has the experts as they were quantized, and the router as it was."""
+    """Checks that a merged model has the experts as quantized, and the router unchanged."""
     job = job_of(at, "nf4", {"rank": 4})
     with open(job, encoding="utf-8") as file:
         fields = json.load(file)

@@ -1,5 +1,5 @@
-"""Holds the jobs in exported/ to what record_exported.py got from PyTorch, and checks what the
-verbs say about them. It needs nothing but Python.
+"""Compares the jobs in exported/ with the results that record_exported.py got from PyTorch, and
+checks what gradmill's commands say about them. It needs only Python's standard library.
 
   compare_exported.py GRADMILL
 """
@@ -23,7 +23,7 @@ PLAIN = "train.dropout=0"
 
 
 def run(*arguments, code=0):
-    """Returns the standard output, and all that was said on one line."""
+    """Runs gradmill, and returns its standard output, and both outputs joined into one line."""
     done = subprocess.run([GRADMILL, *arguments], capture_output=True, text=True, check=False)
     assert done.returncode == code, (arguments, done.returncode, done.stderr)
     return done.stdout, " ".join((done.stdout + done.stderr).split())
@@ -121,7 +121,8 @@ def test_dropout_has_its_rate_and_draws_anew_for_each_node_shard_step_and_seed()
     draws = [masks(), masks(step=1), masks("train.seed=2"), masks("train.shards=2")]
     for draw in draws:
         for value, share in (0, 0.36), (1.25, 0.48), (2.5, 0.16):
-            assert abs(draw.count(value) / count - share) < 0.035, value  # six deviations
+            # The tolerance is six standard deviations.
+            assert abs(draw.count(value) / count - share) < 0.035, value
     assert len({tuple(draw) for draw in draws}) == 4 and masks() == draws[0]
     assert masks(PLAIN) == [1] * count
 
@@ -177,7 +178,7 @@ def test_a_job_in_less_memory_or_in_two_runs_has_the_same_hash():
     long = ["train.steps=1500", "train.batch=4"]
     with subprocess.Popen([GRADMILL, "train", "tagger/job.json", "--out", "halves", "--json", *sets(*long)],
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
-        # The run has more lines than the pipe holds, so it cannot end before it is stopped.
+        # The run prints more than the pipe can hold, so it cannot finish before it is stopped.
         next(line for line in process.stdout if b'"event":"step"' in line)
         process.terminate()
         process.stdout.read()

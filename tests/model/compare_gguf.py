@@ -1,7 +1,9 @@
-"""`merge --gguf` writes what llama.cpp's converter writes: compare_gguf.py GRADMILL DIR
+"""Checks that `merge --gguf` writes what llama.cpp's converter writes.
 
-The vocabularies of Llama 3 and Qwen are rebuilt from the files with which llama.cpp tests itself,
-and the converter recognizes them by its hashes. Our side runs in a Python without PyTorch.
+compare_gguf.py GRADMILL DIR
+
+The vocabularies of Llama 3 and Qwen are rebuilt from llama.cpp's own test files, and the converter
+recognizes them by their hashes. Gradmill's converter runs in a Python without PyTorch.
 """
 
 import json
@@ -83,7 +85,8 @@ def adapter_train(kind, tokenizer, spare_rows=0, omitted=(), **settings):
     size = len(tokenizer) + spare_rows
     config = hf.AutoConfig.for_model(kind, **SIZES | settings, vocab_size=size)
     model = hf.AutoModelForCausalLM.from_config(config)
-    for parameter in model.parameters():  # Norms and biases start as constants.
+    # Randomize every parameter, since norms and biases would start as constants.
+    for parameter in model.parameters():
         torch.nn.init.normal_(parameter, std=0.2)
     model.generation_config.update(do_sample=True, top_k=20, repetition_penalty=1.1)
     model.to(torch.bfloat16).save_pretrained("base")
@@ -114,7 +117,7 @@ def contents(path):
 
 
 def compare(kind, *words):
-    """Returns the settings and the tensors."""
+    """Compares our GGUF file with the converter's, and returns its metadata and tensors."""
     merge("--gguf-type", kind, *words)
     sys.argv = ["convert", "merged", "--outfile", "theirs.gguf", "--outtype", kind]
     runpy.run_path(str(LLAMA_CPP / "convert_hf_to_gguf.py"), run_name="__main__")
@@ -162,7 +165,9 @@ def test_other_configs(tokenizer):
 
 
 def test_pieces_without_their_model_file(tokenizer):
-    """Here the converter's scores are all equal, so the measure is llama.cpp's tokens instead."""
+    """Without tokenizer.model, the converter gives all pieces the same score, so this compares how
+    llama.cpp tokenizes a text instead.
+    """
     adapter_train("llama", tokenizer)
     for folder in ("base", "adapter"):
         os.remove(f"{folder}/tokenizer.model")
@@ -183,7 +188,8 @@ def test_published_byte_pairs():
     for family, kind in (("qwen2", "f16"), ("qwen3", "q8_0")):
         adapter_train(family, qwen, spare_rows=7, tie_word_embeddings=True, head_dim=8)
         assert compare(kind)[0]["tokenizer.ggml.pre"] == "qwen2"
-    # Its own class would save the tokenizer without the step that cuts out digits.
+    # Load the tokenizer generically, since its own class would save it without the step that splits
+    # digits.
     smollm = hf.PreTrainedTokenizerFast.from_pretrained("HuggingFaceTB/SmolLM2-135M-Instruct")
     adapter_train("llama", smollm, tie_word_embeddings=True)
     assert compare("f32")[0]["tokenizer.ggml.pre"] == "smollm"

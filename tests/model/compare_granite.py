@@ -1,9 +1,10 @@
-"""The first LoRA steps on published Granites, with experts and without, have PEFT's loss.
+"""Checks that the first LoRA steps on published Granite models, with and without experts, have
+PEFT's loss.
 
   compare_granite.py GRADMILL DIR [MODEL...]
 
 PEFT starts from Gradmill's adapter after one step, and both take three more with the same batch.
-It runs in float64, which takes 11 GB: in float32 its own third loss is off by 1e-4.
+PEFT runs in float64, which takes 11 GB, because in float32 its own third loss is off by 1e-4.
 """
 import json
 import os

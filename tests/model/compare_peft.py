@@ -1,14 +1,14 @@
-"""Compares adapters with PEFT's, there and back.
+"""Compares LoRA adapters with PEFT's, loading each side's files with the other.
 
   compare_peft.py GRADMILL DIR
 
-Every family gets a small model and an adapter that PEFT writes. Gradients of one batch are compared
-with PEFT's in float64: per tensor ||g - r|| / ||r|| <= 1e-5. Then the adapter is trained for some
-steps, once as it is and once merged, and PEFT opens the one, transformers the other: their logits,
-and those of what PEFT merges, must be within 1e-4 of each other.
+Every model family gets a small model and an adapter that PEFT writes. The gradients of one batch
+are compared with PEFT's in float64: per tensor ||g - r|| / ||r|| <= 1e-5. The adapter is then
+trained for some steps, and saved both as an adapter, which PEFT loads, and merged, which
+transformers loads. Their logits, and those of PEFT's own merge, must be within 1e-4 of each other.
 
-Adapters of the embeddings and the head are also made anew from the job file, and PEFT must find in
-the result every tensor that it would have written, and compute the loss that we compute with it.
+Adapters of the embeddings and the output head are also created from the job file. PEFT must find in
+the result every tensor that it would have written, and compute the same loss as Gradmill.
 """
 import json
 import os
@@ -55,7 +55,7 @@ END_ADAPTERS = [
     ("gpt2", {"target_modules": ["c_attn", "wte", "lm_head"], **TIE}),
     ("gpt2", {"target_modules": ["c_attn", "lm_head"], "modules_to_save": ["wte", "wpe", "ln_f"]}),
     ("gpt2", {"target_modules": ["c_attn"], "modules_to_save": ["wte", "lm_head", "c_fc"], **TIE}),
-    # Their embeddings or logits are scaled, and so is what an adapter adds to them.
+    # These families scale their embeddings or logits, and so also what an adapter adds to them.
     ("gemma3", {"target_modules": ["q_proj", *ENDS]}),
     ("gemma3", {"target_modules": ["q_proj"], "modules_to_save": [*ENDS, "q_norm"], **TIE}),
     ("granite", {"target_modules": ["q_proj", *ENDS]}),
@@ -74,9 +74,9 @@ def off(found, wanted):
 
 
 def adapter_make(at, config, settings, dtype):
-    """An adapter whose B is not zero, as if it had learnt something; the base in a published type."""
+    """Writes a base model in `dtype`, and an adapter whose B is not zero, as after training."""
     model_make(config, 7).to(dtype).save_pretrained(at + "/base")
-    # Not the one that was rounded: its rotations were, too.
+    # Reload the model, since converting it to `dtype` also rounded its RoPE frequencies.
     model = hf.AutoModelForCausalLM.from_pretrained(at + "/base", dtype=torch.float32)
     adapted = peft.get_peft_model(model, peft.LoraConfig(r=4, lora_alpha=6, task_type="CAUSAL_LM",
                                                          **settings))
@@ -91,7 +91,9 @@ def adapter_make(at, config, settings, dtype):
 
 
 def gradients_of(adapted, tied):
-    """By the names in the file. PEFT gives a tied head parameters of its own in the same memory."""
+    """Returns PEFT's gradients under the tensors' names in the file. PEFT gives a tied head
+    separate parameters that share memory, so their gradients are added.
+    """
     found = {n.replace(".modules_to_save", "").replace(".default", ""): p.grad
              for n, p in adapted.named_parameters() if p.requires_grad}
     for name in list(found) if tied else []:
@@ -167,7 +169,8 @@ def check(gradmill, at, name, settings):
         ours, merged = tuned(input_ids=x).logits, whole(input_ids=x).logits
         assert off(start(input_ids=x).logits, logits) <= 1e-5, f"{name}: PEFT's adapter, merged"
         generate_check(gradmill, at, tuned)
-        # PEFT's own merge adds a pair of either end to both where they are tied.
+        # With tied embeddings, PEFT's own merge wrongly adds an adapter of the embeddings or the
+        # head to both, so it is not compared then.
         sound = not CASES[name].tie_word_embeddings or (name, settings) not in END_ADAPTERS
         theirs = tuned.merge_and_unload()(input_ids=x).logits if sound else ours
         assert off(ours, logits) > 1e-2, "five steps changed nothing"
@@ -181,7 +184,9 @@ def check(gradmill, at, name, settings):
 
 
 def resized_check(gradmill, at):
-    """PEFT's adapter for added tokens needs a resized base, and takes no other model for it."""
+    """Checks that merging a PEFT adapter for added tokens needs the resized base, and refuses any
+    other model.
+    """
     adapter_make(at, CASES["llama"], {"target_modules": ["q_proj"]}, torch.float32)
     model_make(CASES["llama"], 8).save_pretrained(at + "/other")
     for source, name in (("other", "wrong"), ("base", "resized"), ("base", "trained-on")):

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Adapters beside PEFT: compare_peft.sh GRADMILL
-# GM_PYTHON is a Python that has peft, transformers and torch; skipped where there is none.
+# compare_peft.sh GRADMILL: compares LoRA adapters with PEFT's. GM_PYTHON names a Python that has
+# peft, transformers and torch. Without one the test is skipped.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import peft, torch, transformers' 2>/dev/null; then

@@ -1,9 +1,10 @@
-"""Tokenizers as they are published, and results as llama.cpp needs them: compare_published.py
-GRADMILL DIR
+"""Tests published tokenizers, and the conversion of results for llama.cpp.
 
-Small Phi-3 and Gemma 3 results convert to GGUF with SentencePiece's vocabulary. Mistral NeMo's
-tokenizer gives the ids of transformers. An old Llama tokenizer is warned of exactly where
-transformers reads it otherwise.
+compare_published.py GRADMILL DIR
+
+Small Phi-3 and Gemma 3 results must convert to GGUF with a SentencePiece vocabulary. Mistral NeMo's
+tokenizer must give the same ids as transformers. An old Llama tokenizer must cause a warning
+exactly when transformers reads it differently.
 """
 
 import json

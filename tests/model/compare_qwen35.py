@@ -1,13 +1,11 @@
-"""Qwen3.5, LFM2, and checkpoints with a vision tower, beside transformers and PEFT.
+"""Compares Qwen3.5, LFM2 and checkpoints with a vision tower with transformers and PEFT.
 
   compare_qwen35.py GRADMILL DIR [CASE...]
 
-Gradients of a whole model and of an adapter are compared in float64: per tensor
-||g - r|| / ||r|| <= 1e-5. The error of transformers' own float32 is printed beside ours.
-
-Results must load with the classes that load the base, with no tensor
-missing, with the base's tower, and with the logits that the trained model has. Where
-bitsandbytes is installed, the base is also quantized by it.
+The gradients of a whole model and of an adapter are compared in float64: per tensor ||g - r|| /
+||r|| <= 1e-5. The error of transformers' own float32 is printed beside ours. Results must load with
+the same classes as the base, lack no tensor, keep the base's vision tower, and give the trained
+model's logits. If bitsandbytes is installed, a base that it quantized is tested too.
 """
 import importlib.util
 import json
@@ -59,7 +57,9 @@ CASES["gemma3-new-names"] = CASES["gemma3"]
 
 
 class Float64(TorchFunctionMode):
-    """transformers computes norms and the delta rule in float32, whatever the model's type."""
+    """Forces float64 where transformers would use float32 regardless of the model's dtype: in norms
+    and the delta rule.
+    """
 
     def __torch_function__(self, func, types, args=(), kwargs=None):
         if func is torch.Tensor.float:
@@ -86,12 +86,15 @@ def load(auto, folder):
 
 
 def condition(layer, strong_decay):
-    """A head's output is about (q . k) v. Unrelated q and k bring it near zero at some tokens, where
-    the gated norm magnifies any program's rounding. So each key is made to resemble its query."""
+    """Makes each key of a linear-attention layer resemble its query. A head's output is about (q .
+    k) v, so unrelated q and k bring it near zero at some tokens, where the gated norm would magnify
+    any implementation's rounding errors.
+    """
     for weight in (layer.in_proj_qkv.weight, layer.conv1d.weight):
         q, k = weight[:layer.key_dim], weight[layer.key_dim:2 * layer.key_dim]
         k.copy_(q + 0.3 * k)
-    if strong_decay:  # the upper half of the range that transformers starts with
+    # Use the upper half of the range from which transformers initializes the decay.
+    if strong_decay:
         layer.A_log.copy_(torch.linspace(8, 16, len(layer.A_log)).log())
         layer.dt_bias.fill_(1)
 
@@ -109,7 +112,8 @@ def base_write(at, name, config):
     if name.startswith("wrapped"):
         tensors = load_file(at + "/model.safetensors") | {"mtp.fc.weight": torch.randn(48, 96)}
         save_file(tensors, at + "/model.safetensors", {"format": "pt"})
-    if config.model_type == "mistral3":  # As published, only the text model says whether it is tied.
+    # As in the published config, only the text model's part says whether embeddings are tied.
+    if config.model_type == "mistral3":
         with open(at + "/config.json", encoding="utf-8") as file:
             fields = json.load(file)
         del fields["tie_word_embeddings"]
@@ -124,7 +128,8 @@ def job_of(at, name, adapter):
     job_write(path, adapter)
     with open(path, encoding="utf-8") as file:
         job = {key: value for key, value in json.load(file).items() if value is not None}
-    job["train"] |= {"seq": 70, "batch": 2}  # the delta rule's state is saved every 64 tokens
+    # Use more than 64 tokens, the interval at which the delta rule's state is saved.
+    job["train"] |= {"seq": 70, "batch": 2}
     with open(path, "w", encoding="utf-8") as file:
         json.dump(job, file)
     return path
@@ -155,7 +160,7 @@ def gradients_check(gradmill, job, model, frozen=None):
 
 
 def whole_check(at, auto, result):
-    """The same names as in the base, and the same values outside the text model."""
+    """Checks that a result has the base's tensor names, and its values outside the text model."""
     model = load(auto, f"{at}/{result}")
     if has_causal_class(model.config):
         load(hf.AutoModelForCausalLM, f"{at}/{result}")
@@ -195,7 +200,7 @@ def adapter_check(gradmill, at, auto):
     logits = tuned(input_ids=x).logits
     assert off(whole_check(at, auto, "merged")(input_ids=x).logits, logits) <= 1e-4
     assert off(load(auto, at + "/base")(input_ids=x).logits, logits) > 1e-2, "nothing was learned"
-    # For Qwen3.5 that class is the text model alone, whose modules have shorter names.
+    # For Qwen3.5, AutoModelForCausalLM loads only the text model, whose modules have shorter names.
     shorter = {r"^model\.language_model\.": "model."} if "qwen" in tuned.config.model_type else None
     other = hf.AutoModelForCausalLM if has_causal_class(tuned.config) else auto
     causal = adapted_load(other, at, "lora", key_mapping=shorter)
@@ -206,7 +211,9 @@ def adapter_check(gradmill, at, auto):
 
 
 def quantized_check(gradmill, at, auto):
-    """bitsandbytes quantizes the tower, too. Merging decodes it, as the library does."""
+    """Tests a base quantized by bitsandbytes, which includes the vision tower. Merging must
+    dequantize the tower as bitsandbytes does.
+    """
     import bitsandbytes as bnb
 
     settings = hf.BitsAndBytesConfig(load_in_4bit=True, bnb_4bit_quant_type="nf4",

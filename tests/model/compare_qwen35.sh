@@ -1,6 +1,7 @@
 #!/bin/sh
-# Qwen3.5 and vision towers beside transformers and PEFT: compare_qwen35.sh GRADMILL
-# GM_PYTHON is a Python that has peft, transformers and torch; skipped where there is none.
+# compare_qwen35.sh GRADMILL: compares Qwen3.5 and models with vision towers with transformers and
+# PEFT. GM_PYTHON names a Python that has peft, transformers and torch. Without one the test is
+# skipped.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import peft, torch, transformers' 2>/dev/null; then

@@ -12,11 +12,11 @@ import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).parent / "recorded"
-TENSORS = {"whole": 21, "lora": 29}  # with the loss
+TENSORS = {"whole": 21, "lora": 29}  # How many tensors each recording has, including the loss.
 
 
 def tensors(path):
-    """The type, the shape and the bytes of each."""
+    """Returns the dtype, shape and bytes of each tensor in a safetensors file, by name."""
     data = Path(path).read_bytes()
     start = 8 + int.from_bytes(data[:8], "little")
     return {name: (at["dtype"], at["shape"], data[start:][slice(*at["data_offsets"])])

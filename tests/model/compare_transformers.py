@@ -2,9 +2,9 @@
 
   compare_transformers.py TOOL DIR
 
-A small model of every family is made from the family's own config class and written as its library
-writes it, config and weights in several files, so that both are read as people have them. Criterion:
-per tensor ||g - r|| / ||r|| <= 1e-5, and the loss within 1e-5.
+A small model of every family is made from the family's config class and saved by transformers, with
+its weights in several files, so that Gradmill reads what users really have. The criterion is ||g -
+r|| / ||r|| <= 1e-5 per tensor, and a loss within 1e-5.
 """
 import json
 import os
@@ -26,7 +26,8 @@ YARN = {"rope_type": "yarn", "rope_theta": 500000.0, "factor": 8.0,
 LONGROPE = {"rope_type": "longrope", "rope_theta": 10000.0, "partial_rotary_factor": 0.75,
             "short_factor": [1.0, 1.1, 1.7], "long_factor": [1.2, 3.0, 19.0]}
 SLIDES = ["sliding_attention", "full_attention", "sliding_attention"]
-# The 33 tokens reach the seventh of these lengths, each of which scales the queries further.
+# Ministral scales queries further with each multiple of the original length. The test's 33 tokens
+# reach the seventh.
 MINISTRAL = YARN | {"original_max_position_embeddings": 5, "llama_4_scaling_beta": 0.3,
                     "mscale": 1.0, "mscale_all_dim": 1.0}
 GRANITE4 = {"num_local_experts": 0, "num_experts_per_tok": 0, "shared_intermediate_size": 56,
@@ -87,7 +88,7 @@ CASES = {
                                  conv_bias=True, conv_L_cache=5, tie_word_embeddings=False,
                                  block_auto_adjust_ff_dim=False),
 }
-# Configs as they were published before transformers 5: these fields replace the written ones.
+# These fields replace the saved ones, to give configs as they were published before transformers 5.
 OLDER = {
     "gemma3": {"rope_parameters": None, "layer_types": None, "sliding_window_pattern": 2,
                "rope_scaling": {"rope_type": "linear", "factor": 8.0}, "rope_theta": 1000000,
@@ -103,7 +104,7 @@ OLDER = {
 
 
 def model_make(config, seed):
-    """Random in every tensor, norms and biases, too; each number is a float32."""
+    """Returns a model with random float32 values in every tensor, including norms and biases."""
     torch.manual_seed(seed)
     config._attn_implementation = "eager"
     model = hf.AutoModelForCausalLM.from_config(config).float()

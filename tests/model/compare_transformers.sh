@@ -1,6 +1,6 @@
 #!/bin/sh
-# Every family beside transformers: compare_transformers.sh MODEL_TOOL
-# GM_PYTHON is a Python that has transformers and torch; skipped where there is none.
+# compare_transformers.sh MODEL_TOOL: compares every model family with transformers. GM_PYTHON names
+# a Python that has transformers and torch. Without one the test is skipped.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import torch, transformers' 2>/dev/null; then

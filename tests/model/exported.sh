@@ -1,8 +1,8 @@
 #!/bin/sh
-# The stored jobs of exported models.
+# Tests the stored jobs of models exported from PyTorch.
 #
-#   exported.sh GRADMILL   holds them to what was recorded from PyTorch, and needs no PyTorch
-#   exported.sh --again    computes the records again; GM_PYTHON is a Python that has torch
+#   exported.sh GRADMILL   compares them with results recorded from PyTorch, without PyTorch
+#   exported.sh --again    recomputes those results; GM_PYTHON names a Python that has torch
 set -eu
 if [ "$1" != --again ]; then
     command -v python3 >/dev/null || { echo "python3 is missing"; exit 77; }

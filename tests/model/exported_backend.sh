@@ -1,8 +1,9 @@
 #!/bin/sh
-# The stored jobs of exported models have the CPU's hashes and figures on another backend.
+# The stored jobs of models exported from PyTorch must give the same hashes and metrics on another
+# backend as on the CPU.
 #
 #   exported_backend.sh GRADMILL opencl
-#   exported_backend.sh GRADMILL cuda FOLDER-OF-THE-STAND-IN
+#   exported_backend.sh GRADMILL cuda FOLDER-OF-THE-FAKE-DRIVER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh

@@ -1,4 +1,5 @@
-/* A small model of every family of tokens, with its options at work within ten tokens. */
+/* A tiny config for every family of language models, sized so that options such as sliding windows
+   take effect within ten tokens. */
 #ifndef GM_TESTS_MODEL_FAMILIES_H
 #define GM_TESTS_MODEL_FAMILIES_H
 

@@ -12,7 +12,7 @@
 
 enum { PART = 1 << 19 };
 
-/* Four values come from each step of a xorshift generator. */
+/* Fills `count` bf16 values of a parameter, four from each step of a xorshift generator. */
 static void part_fill(const struct gm_param *param, uint64_t *state, uint16_t *out, uint64_t count)
 {
     const bool random = param->init == GM_INIT_NORMAL || param->init == GM_INIT_UNIFORM;

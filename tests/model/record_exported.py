@@ -1,10 +1,11 @@
-"""Makes the jobs in exported/, and records what PyTorch computes for them in float64.
+"""Creates the jobs in exported/, and records what PyTorch computes for them in float64.
 
-  record_exported.py check   computes the records again from the stored files, and compares
-  record_exported.py write   makes everything anew
+  record_exported.py check   recomputes the records from the stored files, and compares
+  record_exported.py write   creates everything anew
 
-Each graph is written here by hand, beside the same model in PyTorch, so that the family is held to
-its format and not to what gradmill.export happens to write. compare_exported.py reads the records.
+Each graph is written here by hand, beside the same model in PyTorch, so that the test covers the
+graph format and not just what gradmill.export happens to write. compare_exported.py reads the
+records.
 """
 import json
 import sys
@@ -16,8 +17,9 @@ import torch.nn.functional as F
 from safetensors.torch import load_file, save_file
 
 HERE = Path(__file__).parent / "exported"
-B = [0, 1]  # the batch
-PEFT = "base_model.model."  # `fetch` must not take these names for an adapter's.
+B = [0, 1]  # A dimension that equals the batch size.
+# Some parameters get PEFT's prefix, and `fetch` must not mistake them for an adapter.
+PEFT = "base_model.model."
 ROWS, VALIDATION_ROWS, STEPS, LR, DECAY = 48, 23, 8, 0.2, 0.05
 
 
@@ -38,7 +40,9 @@ class Graph:
 
 
 def tagger_graph():
-    """It tags 4 tokens, each beside a patch of an image of bytes, under a mask of bytes."""
+    """Returns a graph that tags 4 tokens, each paired with a patch of a byte image, under a byte
+    mask.
+    """
     g = Graph({"head.weight": [5, 8], "head.bias": [5], "tokens": [11, 8], "places": [4, 8],
                "types": [4, 8], "conv": [8, 1, 2, 2], "norm.weight": [8],
                PEFT + "lora_A": [2, 8], PEFT + "lora_B": [8, 2]},
@@ -48,7 +52,7 @@ def tagger_graph():
     patches = g("reshape", [g("conv2d", [g("scale", [pixels], [0.002]), g["conv"]], [2, 2, 0, 0])], [], [B, 8, 4])
     identity = g("reshape", [g("add_row", [g("fill", [], [0], [B, 16]), g["identity"]])], [], [B, 4, 4])
     h = g("add", [g("embedding", [g["tokens"], g["ids"]]), g("matmul", [identity, patches], [0, 1, 1])])
-    # These two parameters have one and the same value as their gradient.
+    # Because they are added, these two parameters share a single gradient tensor.
     both = g("reshape", [g("add", [g["places"], g["types"]])], [], [32])
     h = g("reshape", [g("add_row", [g("reshape", [h], [], [B, 32]), both])], [], [B, 4, 8])
     h = g("layernorm", [h, g["norm.weight"], g["norm.bias"]], [1e-5])
@@ -69,7 +73,7 @@ def tagger_rows(draw, count):
     ids, mask = draw.integers(11, size=(count, 4)), np.arange(4) < draw.integers(1, 5, (count, 1))
     x = np.hstack([draw.integers(256, size=(count, 16)), mask]).astype(np.uint8)
     tags = np.where(mask, ids % 5, -100)
-    tags[3] = -100  # This sample has nothing to learn.
+    tags[3] = -100  # This sample has no targets at all.
     return x, np.hstack([ids, tags]).astype(np.int32)
 
 
@@ -87,7 +91,9 @@ def tagger(weights, x, y):
 
 
 def regressor_graph():
-    """It subtracts the mean from readings around 20000, by products with ones, which bf16 spoils."""
+    """Returns a graph that centres readings of about 20000 by a matmul with ones, for which bf16 is
+    too coarse.
+    """
     g = Graph({"weight": [2, 8], "gain": [1]}, {}, {}, [["readings", "x", [8]], ["target", "x", [2]]])
     mean = g("matmul", [g["readings"], g("fill", [], [1], [8, 8])], [0, 0, 0])
     centred = g("sub", [g["readings"], g("scale", [mean], [1 / 8])])
@@ -133,7 +139,9 @@ def job_write(name):
 
 
 def record(name):
-    """Every step reads all samples, so their order does not matter."""
+    """Computes a job's reference results. Every step reads all samples, so their order is
+    irrelevant.
+    """
     folder, model = HERE / name, MODELS[name][2]
     x, y, *validation = (torch.from_numpy(np.load(folder / f"{key}.npy"))
                          for key in ("x", "y", "validation_x", "validation_y"))

@@ -1,10 +1,11 @@
 """Computes the gradients in recorded/ with transformers and PEFT, in float64.
 
-  record_gradients.py check            computes them again, and compares
-  record_gradients.py write GRADMILL   makes the models and the batches anew, too
+  record_gradients.py check            recomputes them, and compares
+  record_gradients.py write GRADMILL   also creates the models and the batches anew
 
-The model is a small Llama 3: grouped queries, scaled rotary positions, tied embeddings. It is trained
-whole, and with an adapter. Gradmill only draws the batches; compare_recorded.py holds it to the rest.
+The model is a small Llama 3, with grouped-query attention, scaled RoPE and tied embeddings. It is
+trained both fully and with an adapter. Gradmill only draws the batches here, and
+compare_recorded.py later compares it with the results.
 """
 import json
 import shutil
@@ -68,7 +69,8 @@ def main(verb, *arguments):
         recorded = load_file(path)
         assert set(recorded) == set(computed), set(recorded) ^ set(computed)
         for key, value in computed.items():
-            # transformers computes norms and softmax in float32, whatever the model's type.
+            # The tolerance allows for transformers computing norms and softmax in float32
+            # regardless of dtype.
             assert off(recorded[key], value) <= 2e-6, f"{name}: {key} is not what was recorded"
         print(f"{name}: {len(recorded)} tensors are as {versions} compute them")
 

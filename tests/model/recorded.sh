@@ -1,8 +1,8 @@
 #!/bin/sh
-# Gradients that were recorded from transformers and PEFT.
+# Tests against gradients that were recorded from transformers and PEFT.
 #
-#   recorded.sh GRADMILL   holds ours to them, and needs no PyTorch
-#   recorded.sh --again    computes them again; GM_PYTHON is a Python that has peft, transformers and torch
+#   recorded.sh GRADMILL   compares Gradmill's with them, and needs no PyTorch
+#   recorded.sh --again    recomputes them; GM_PYTHON must have peft, transformers and torch
 set -eu
 if [ "$1" != --again ]; then
     command -v python3 >/dev/null || { echo "python3 is missing"; exit 77; }

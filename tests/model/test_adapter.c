@@ -1,5 +1,5 @@
-/* Adapters against what is known to be right: a whole model whose weights are W + scale B A says
-   the same, and its gradient dW gives the adapter's by the chain rule, dA = scale B^T dW and dB =
+/* Tests LoRA against a full model with the weights W + scale B A. That model must give the same
+   outputs, and its gradient dW gives the adapter's by the chain rule: dA = scale B^T dW, and dB =
    scale dW A^T. */
 #include "gm_test.h"
 
@@ -34,7 +34,7 @@ static struct gm_model *model_new(const char *text)
     return model;
 }
 
-/* Beside every other linear layer. */
+/* Returns the model with a LoRA adapter on every second linear layer. */
 static struct gm_model *adapted_new(const char *text, bool rslora)
 {
     struct gm_error err = {0};
@@ -51,7 +51,7 @@ static struct gm_model *adapted_new(const char *text, bool rslora)
     return adapted;
 }
 
-/* Every weight at random; what starts as 0 or 1 as well. */
+/* Returns random values for every parameter, even those that are normally initialized to 0 or 1. */
 static float **weights_new(const struct gm_model *model, uint32_t seed)
 {
     float **weights = gm_mem_new(model->param_count, sizeof *weights);
@@ -67,7 +67,7 @@ static float **weights_new(const struct gm_model *model, uint32_t seed)
     return weights;
 }
 
-/* Loss, count and gradients. */
+/* Runs the model's gradient program, and returns its outputs: loss, target count and gradients. */
 static void **gradients_of(const struct gm_model *model, float *const *weights, float *const *base,
                            uint32_t *output_count)
 {
@@ -99,7 +99,7 @@ static void **gradients_of(const struct gm_model *model, float *const *weights, 
     return outputs;
 }
 
-/* A matrix by layer, (out, in), however it is stored. */
+/* A view of a layer's weight matrix as (out, in), whichever way it is stored. */
 struct matrix {
     float *data;
     uint64_t in, out;

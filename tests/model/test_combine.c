@@ -1,4 +1,4 @@
-/* What an update makes of sites' results when one lies and one did not come. */
+/* Tests how a federated update combines the sites' results when one site lies and one is absent. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -9,7 +9,8 @@
 
 enum { SITES = 5, PEOPLE = 10, ROWS = 4 };
 
-/* A result that moves the weight (2, 2) from 0 to `way` times the identity. */
+/* One site's result. The honest ones in this file move a 2 x 2 weight from 0 to a multiple of the
+   identity. */
 struct result {
     float loss[1];
     uint32_t count[1];
@@ -42,7 +43,8 @@ struct after {
     float bias[2], weight[4], brought[SITES], loss, squares;
 };
 
-/* One step of FedAvg: the update is the sites' own. */
+/* Runs one FedAvg update on the sites' results. It uses SGD with a learning rate of 1, so the
+   weights move by exactly their combined update. */
 static struct after update(const struct result *results, uint32_t percent)
 {
     static const float x[2 * ROWS] = {1, 0, 0, 1, 1, 0, 0, 1};
@@ -66,7 +68,7 @@ static struct after update(const struct result *results, uint32_t percent)
         inputs[7 + 4 * i] = results[i].bias;
         inputs[8 + 4 * i] = results[i].weight;
     }
-    inputs[6 + 4 * SITES] = x; /* behind the step */
+    inputs[6 + 4 * SITES] = x; /* The validation data comes after the input with the step number. */
     inputs[7 + 4 * SITES] = y;
     void *const outputs[] = {after.bias,    after.weight, state_bias,    state_weight,
                              after.brought, &after.loss,  &after.squares};
@@ -78,7 +80,7 @@ static struct after update(const struct result *results, uint32_t percent)
     return after;
 }
 
-/* Four came: what is left of them are the two in the middle. */
+/* Four sites take part, so the median is the mean of the two middle results. */
 Test(combine, nothing_that_one_site_says_gets_through)
 {
     struct result results[SITES] = {honest(0.4f), honest(0.5f), honest(0.6f)};
@@ -110,7 +112,7 @@ Test(combine, it_says_what_each_site_has_brought)
     cr_assert_gt(after.brought[1], after.brought[0]);
     cr_assert_lt(after.brought[2], 0);
     cr_assert_eq(after.brought[3], -10);
-    cr_assert_eq(after.brought[4], 0); /* it did not come */
+    cr_assert_eq(after.brought[4], 0); /* The fifth site was absent. */
 }
 
 Test(combine, a_trimmed_mean_leaves_out_the_ends)

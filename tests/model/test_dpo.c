@@ -1,4 +1,4 @@
-/* DPO's program beside its formulas. compare_dpo.py holds it to TRL. */
+/* Checks the DPO program against its formulas. compare_dpo.py compares it with TRL. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +15,7 @@ static const char CONFIG[] = "{\"model_type\":\"gpt2\",\"vocab_size\":19,\"n_pos
 struct bench {
     struct gm_device *device;
     struct gm_model *model;
-    void **params[2]; /* of two different models */
+    void **params[2]; /* The weights of two different models. */
     uint32_t x[TOKENS], y[TOKENS];
 };
 
@@ -48,7 +48,8 @@ static void bench_close(struct bench *b)
     run_device_close(b->device);
 }
 
-/* Runs from sequence `first` on. Without `dpo`, that is the ordinary loss of one sequence. */
+/* Runs the loss program on `batch` samples from sequence `first` on, and returns its outputs. If
+   `dpo` is NULL, it computes one sequence's ordinary loss. */
 static void **outputs_of(struct bench *b, const struct gm_dpo *dpo, enum gm_loss_outputs outputs,
                          uint32_t policy, uint32_t reference, size_t first, size_t batch)
 {
@@ -108,7 +109,8 @@ Test(dpo, rewards_and_loss_follow_from_the_sequences_own_losses)
     bench_close(&b);
 }
 
-/* One of the two orders has a margin at which the sigmoid is 0. */
+/* With this huge beta, one of the two choices of policy and reference saturates the sigmoid. The
+   gradient must still be nonzero. */
 Test(dpo, no_margin_excuses_a_worker_from_the_backward_pass)
 {
     struct bench b;

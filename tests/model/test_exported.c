@@ -1,5 +1,6 @@
-/* The graph of an exported model is untrusted. What is wrong with one is named, and nothing in it
-   leads to an assertion. compare_exported.py checks what the right ones compute. */
+/* The graph of a model exported from PyTorch is untrusted input. Every defect must give an error
+   that names it, and never trigger an assertion. compare_exported.py checks what valid graphs
+   compute. */
 #include "gm_test.h"
 
 #include "model/families/exported.h"
@@ -7,8 +8,8 @@
 
 #define TAGGER GM_SOURCE_FOLDER "/tests/model/exported/tagger/graph.json"
 
-/* The values are w (0), the frozen f (1), the constant c (2), and the fields a (3) and label (4).
- */
+/* A minimal valid graph. Its first values are the parameter w (0), the frozen f (1), the constant c
+   (2), and the data fields a (3) and label (4). */
 static const char plain[] =
     "{'model_type': 'gradmill-graph', 'version': 1, 'x': 'f32', 'y': 'u32',"
     " 'parameters': [['w', [4, 4]]], 'frozen': [['f', [4, 4]]], 'constants': [['c', [4, 4]]],"
@@ -33,7 +34,8 @@ static enum gm_status load(json_t *root, struct gm_model **out, struct gm_error 
     return gm_model_new(&doc, false, out, err);
 }
 
-/* Takes the fields, which replace those of the plain graph. */
+/* Overrides the minimal graph's JSON fields with `fields`, which it frees, and expects this
+   error. */
 static void refusal_check(json_t *fields, enum gm_status status, const char *text)
 {
     struct gm_model *model;
@@ -120,7 +122,8 @@ Test(exported, int8_quantizes_frozen_weights_and_no_constant)
         quantized += node->int8;
         cr_assert(!node->int8 || node->inputs[1] == gm_program_input_find(program, "f"));
     }
-    cr_assert_eq(quantized, 2); /* forwards and backwards */
+    /* The frozen weight is used once in the forward pass, and once in the backward pass. */
+    cr_assert_eq(quantized, 2);
     gm_program_free(program);
     gm_model_free(model);
 }
@@ -157,7 +160,8 @@ static void list_mutate(struct mutation *m, json_t *list)
     }
 }
 
-/* A fuzzer of bytes seldom keeps a graph whole enough to reach its last nodes. */
+/* Replaces each entry of a valid graph in turn, since a byte-level fuzzer seldom keeps a graph
+   valid enough to reach its last nodes. */
 Test(exported, any_entry_of_a_graph_may_be_anything)
 {
     struct mutation m = {.root = json_load_file(TAGGER, 0, NULL),

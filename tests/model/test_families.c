@@ -1,4 +1,5 @@
-/* In every family, samples that share a row are computed as if each were alone. */
+/* Checks for every model family that samples packed into one row are computed as if each were
+   alone. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -12,8 +13,8 @@
 
 enum { VOCAB = 17, ROWS = 2, SEQ = 14, TOKENS = ROWS * SEQ };
 static const uint32_t BEGINS = 0x80000000, NO_TARGET = 0xffffffff;
-/* Where samples begin, row after row. Some are longer than the windows, and one is a single token.
- */
+/* The token offsets at which samples begin, counted across rows. Some samples are longer than the
+   sliding windows, and one is a single token. */
 static const uint32_t starts[] = {0, 3, 11, SEQ, SEQ + 1, SEQ + 5, TOKENS};
 enum { SAMPLES = (sizeof starts / sizeof *starts) - 1 };
 
@@ -35,7 +36,8 @@ static void **params_new(const struct subject *s)
     return params;
 }
 
-/* Experts are only trained through an adapter. Its B is not zero, so that A has a gradient. */
+/* Adds a LoRA adapter, since models with experts are only trained through one. Its B is not zero,
+   so that A has a gradient. */
 static void subject_adapt(struct subject *s)
 {
     struct gm_error err = {0};
@@ -84,7 +86,8 @@ static void subject_close(struct subject *s)
     run_device_close(s->device);
 }
 
-/* `y` is not read by a program without targets. */
+/* Runs the program on tokens `x` and targets `y`, and returns its outputs. A program without
+   targets ignores `y`. */
 static void **outputs_of(const struct subject *s, const struct gm_program *program,
                          const uint32_t *x, const uint32_t *y)
 {
@@ -143,19 +146,22 @@ static double distance(const float *found, const float *wanted, uint64_t count)
         error += pow((double)found[i] - (double)wanted[i], 2);
         size += pow((double)wanted[i], 2);
     }
-    return error == 0 ? 0 : sqrt(error / size); /* a buffer's gradient is zero */
+    /* A frozen buffer's gradient is all zeros, so avoid dividing 0 by 0. */
+    return error == 0 ? 0 : sqrt(error / size);
 }
 
-/* One row, which is beyond LongRoPE's original length although no sample is. */
+/* A packing into one row, which exceeds LongRoPE's original length although no sample does. */
 static const struct gm_packed_shape ONE_ROW = {
     .rows = 1, .length = TOKENS, .head = 32, .longest = SEQ};
 
-/* Two rows with padding, for the same samples after prefixes_give. */
+/* A packing into two padded rows, for the samples after prefixes_give() made them share
+   prefixes. */
 static const struct gm_packed_shape SHARED = {
     .rows = 2, .length = SEQ + 2, .head = 32, .longest = SEQ, .distinct = 16};
 
-/* Each sample begins with so many tokens of an earlier one. The last shares more than a window, and
-   from a sample that shares itself. Two samples have no token of their own. */
+/* Each sample begins with `common` tokens of the earlier sample `like`. The last one shares more
+   than a sliding window, with a sample that itself shares a prefix. Two samples consist only of
+   shared tokens. */
 static const struct {
     uint32_t like, common;
 } prefixes[SAMPLES] = {{0, 0}, {0, 2}, {0, 3}, {1, 1}, {0, 0}, {1, 7}};
@@ -173,7 +179,8 @@ static uint32_t position_of(const struct gm_packed_shape *shape, uint32_t sample
     return shape->rows == 1 ? start : (start / SEQ * shape->length) + (start % SEQ);
 }
 
-/* Leaves every third token out of the loss, and writes the task. Returns its targets. */
+/* Masks every third target, and packs the samples into the task's inputs `x` and `y`. Returns the
+   number of targets. */
 static uint32_t task_write(struct subject *s, const struct gm_packed_shape *shape, uint32_t *x,
                            uint32_t *y)
 {
@@ -195,7 +202,8 @@ static uint32_t task_write(struct subject *s, const struct gm_packed_shape *shap
     return writer.entries;
 }
 
-/* Without a shape, the rows are packed as in version 1. */
+/* Compares the gradients of packed and padded samples. If `shape` is NULL, the rows are packed as
+   in version 1 of the job file. */
 static void expect_same_gradients(const char *config, const struct gm_packed_shape *shape)
 {
     struct subject s;

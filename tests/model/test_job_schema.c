@@ -1,5 +1,5 @@
-/* The JSON Schema of the job file has exactly the parser's fields, with their types, ranges and
-   choices. The linker leads the parser's tables of fields through this file. */
+/* Checks that the job file's JSON Schema has exactly the parser's fields, with their types, ranges
+   and choices. A linker wrapper lets this file see the parser's tables of fields. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -10,7 +10,8 @@
 #define BASE "'name': 'a', 'model': {'base': 'b'}, "
 #define TEXT "'data': {'path': 'p'}, "
 
-/* Together these reach every table, and the widest form of each range. */
+/* Together, these job files make the parser use every table of fields, and the widest form of each
+   range. */
 static const char *const jobs[] = {
     "{'$schema': 'job.schema.json', " BASE TEXT "'adapter': {}, 'verify': {},"
     " 'train': {'optimizer': {'lr': 100}, 'diloco': {'replicas': 2, 'inner_steps': 1}}}",
@@ -24,7 +25,8 @@ static const char *const jobs[] = {
     " 'train': {'steps': 1, 'rounds': {'lr': 1}}}",
 };
 
-static json_t *schema; /* each field that the parser has gets the member "parsed" */
+/* The schema, in which each field that the parser knows is marked with the member "parsed". */
+static json_t *schema;
 
 static bool has_type(const json_t *node, const char *type)
 {
@@ -33,7 +35,8 @@ static bool has_type(const json_t *node, const char *type)
                        : strcmp(type, "enum") == 0 && json_object_get(node, "enum") != NULL;
 }
 
-/* The node itself or its alternative of this type; NULL if it has none. */
+/* Returns the schema node, or its "anyOf" alternative, that has this type. Returns NULL if none
+   has. */
 static json_t *form_of(json_t *node, const char *type)
 {
     const json_t *forms = json_object_get(node, "anyOf");
@@ -109,7 +112,7 @@ enum gm_status __wrap_gm_json_read(const struct gm_json *doc, const json_t *obje
 }
 /* NOLINTEND(bugprone-reserved-identifier, cert-dcl37-c, cert-dcl51-cpp) */
 
-/* Returns the number of fields in the node and below it. */
+/* Checks a schema node recursively, and returns the number of fields in and below it. */
 static size_t node_check(const char *name, json_t *node)
 {
     const json_t *range = json_object_get(node, "range");

@@ -1,5 +1,5 @@
-/* The traits of the job file's versions are pinned here, since the hashes of jobs depend on them.
- */
+/* Pins the behaviour ("traits") of each version of the job file, since the hashes of jobs depend on
+   it. */
 #include "gm_test.h"
 
 #include <stddef.h>

@@ -1,5 +1,5 @@
-/* Tokens computed alone, behind the kept keys and values of those before them, have the logits that
-   the whole sequence gives, to the bit: for every family of tokens. */
+/* Checks for every language model family that incremental decoding with a KV cache gives the same
+   logits as the whole sequence, bit for bit. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -10,7 +10,7 @@
 #include "model/programs/train_programs.h"
 #include "run.h"
 
-/* What a sequence has left behind: keys and values of every layer, `room` rows each. */
+/* A model and one sequence's KV cache (`kept`), with `room` rows of keys and values per layer. */
 struct story {
     struct gm_device *device;
     struct gm_model *model;
@@ -43,7 +43,7 @@ static void story_open(struct story *s, const char *config, uint64_t room)
         const struct gm_tensor_desc desc = gm_train_past_desc(s->model, i, room);
         s->kept[i] = gm_mem_new(gm_tensor_count(&desc), sizeof(float));
         for (uint64_t j = 0; j < gm_tensor_count(&desc); j++)
-            s->kept[i][j] = NAN; /* of rows that are not there yet nothing may be read */
+            s->kept[i][j] = NAN; /* NaN exposes any read of a row that is not written yet. */
     }
 }
 
@@ -56,7 +56,8 @@ static void story_close(struct story *s)
     run_device_close(s->device);
 }
 
-/* Logits of tokens [first, + count), and their keys and values into the story. */
+/* Computes the logits of `count` tokens from position `first` on, and appends their keys and values
+   to the cache. */
 static void go_on(struct story *s, uint64_t first, uint64_t count, float *logits)
 {
     const uint32_t params = s->model->param_count, layers = s->model->kept_count;
@@ -125,14 +126,14 @@ Test(next, tokens_alone_have_the_bits_of_the_whole_sequence)
     }
 }
 
-/* Sums over keys are cut at 1024. */
+/* Attention sums over keys in blocks of 1024, so decode across that boundary. */
 Test(next, a_long_past_is_cut_where_the_whole_sequence_is)
 {
     expect_same_bits(FAMILY("llama", ""), 1019, 1030);
     expect_same_bits(FAMILY("mistral", ",\"sliding_window\":9"), 1019, 1030);
 }
 
-/* The delta rule goes in chunks of 64 tokens. */
+/* The delta rule works in chunks of 64 tokens, so decode across that boundary. */
 Test(next, a_kept_state_crosses_a_chunk_as_the_whole_sequence_does)
 {
     expect_same_bits(FAMILY("qwen3_5_text", FAMILY_DELTA), 62, 70);

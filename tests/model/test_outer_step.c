@@ -1,4 +1,5 @@
-/* DiLoCo's outer step on the CPU: what it computes, and how far one replica can move it. */
+/* Tests DiLoCo's outer step on the CPU: what it computes, and how far one replica can move the
+   result. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -17,7 +18,8 @@ struct rig {
     struct gm_param params[PARAMS];
     struct gm_model model;
     uint32_t replicas;
-    size_t count, words; /* of all parameters */
+    /* All parameters together have `count` elements, and `words` words as a packed update. */
+    size_t count, words;
     struct gm_device *device;
     struct gm_program *outer, *pack, *apply;
     void **state;
@@ -80,7 +82,7 @@ static size_t count_of(const struct rig *rig, int param)
     return rig->params[param].desc.dims[0];
 }
 
-/* Element i of the parameters one after the other. */
+/* Returns element `i` of all parameter tensors, concatenated. */
 static double element(const struct rig *rig, void *const *tensors, size_t i)
 {
     int param = 0;
@@ -89,7 +91,7 @@ static double element(const struct rig *rig, void *const *tensors, size_t i)
     return ((const float *)tensors[param])[i];
 }
 
-/* Replicas agree in part, as real ones do. */
+/* Makes replica k's random update. Updates are partly correlated, like those of real replicas. */
 static void update_make(struct rig *rig, uint32_t k, float size)
 {
     const uint32_t steps = 2;
@@ -135,7 +137,8 @@ static int ascending(const void *a, const void *b)
     return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
 
-/* Of all replicas but one, which may be none of them. */
+/* Writes the sorted norms of the updates of all replicas except `without`, which may be out of
+   range. */
 static void norms_sort(struct rig *rig, uint32_t without, double *out)
 {
     uint32_t count = 0;
@@ -148,7 +151,8 @@ static void norms_sort(struct rig *rig, uint32_t without, double *out)
     qsort(out, count, sizeof *out, ascending);
 }
 
-/* The next state, which is finite and has the weights that workers get from its newest update. */
+/* Runs the outer step and returns the next state. Checks that it is finite, and has the weights
+   that workers get by applying its newest update. */
 static void **outer_run(struct rig *rig)
 {
     const void *inputs[STATE + 2 * REPLICAS_MAX + 1];
@@ -184,7 +188,7 @@ static void updates_make(struct rig *rig, float spread)
         update_make(rig, k, 0.01f * powf(spread, number_draw(rig)));
 }
 
-/* The weights together with what they are still owed. */
+/* Returns weight `i` plus its error-feedback residual, which quantization has not applied yet. */
 static double aim_of(const struct rig *rig, void *const *state, size_t i)
 {
     return element(rig, state + WEIGHTS, i) + element(rig, state + ERRORS, i);
@@ -246,7 +250,9 @@ Test(outer_step, updates_of_zeros_change_nothing)
             cr_assert_arr_eq(next[p], rig.state[p], count_of(&rig, p) * sizeof(float));
         cr_assert_float_eq(*(float *)next[GRAD_SQUARES], 0, 1e-28);
         state_replace(&rig, next);
-        update_make(&rig, 1, 1e9f); /* against a median of 0 */
+        /* One huge update must change nothing either, since it is clipped to the median norm of
+           0. */
+        update_make(&rig, 1, 1e9f);
     }
     rig_close(&rig);
 }
@@ -283,9 +289,10 @@ static uint32_t word_poison(struct rig *rig, enum poison poison, uint32_t word, 
     }
 }
 
-/* With s for the sorted norms of the other replicas, counted from 1, and q = ceil(K / 2), the lower
-   median lies between s[q - 1] and s[q] whatever one replica sends. That replica's share changes by
-   at most the two medians, and that of each of the K - q longest by their difference. */
+/* Returns a bound on how far one poisoned replica can move the outer gradient. Let s be the sorted
+   norms of the other replicas, counted from 1, and q = ceil(K / 2). Whatever one replica sends, the
+   lower median lies between s[q - 1] and s[q]. That replica's share changes by at most the sum of
+   the two medians, and that of each of the K - q longest by their difference. */
 static double gradient_bound(struct rig *rig, uint32_t liar, double *high)
 {
     double norms[REPLICAS_MAX + 1] = {0};
@@ -295,7 +302,7 @@ static double gradient_bound(struct rig *rig, uint32_t liar, double *high)
     return (2 * norms[q] + (rig->replicas - q - 1) * (norms[q] - norms[q - 1])) / rig->replicas;
 }
 
-/* Returns which share of the bound the gradient has moved. */
+/* Returns how far the poisoned update has moved the outer gradient, as a fraction of the bound. */
 static double poison_check(struct rig *rig, uint32_t liar, void **honest)
 {
     double high, gradient = 0, aim = 0, weights = 0, owed = 0;

@@ -1,5 +1,5 @@
-/* A base that is quantized as it is read: the types that its config promises, and a worker that
-   makes the same tensors from its own copy of the published model. */
+/* Tests a base model that is quantized while it is read. It must get the dtypes that its config
+   predicts, and a worker must derive the same tensors from its own copy of the published model. */
 #include "gm_test.h"
 
 #include <stdlib.h>

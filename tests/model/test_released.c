@@ -1,6 +1,6 @@
-/* Jobs are known by the hashes of their programs, so the programs of released families never
-   change. Nor do their FLOP counts, by which version 2 of the job file chooses its packing. Each
-   hash covers the whole model and an adapter. */
+/* Pins the programs of released model families, which must never change, since jobs are identified
+   by their hashes. Their FLOP counts are pinned too, since version 2 of the job file chooses its
+   packing by them. Each hash covers both the full model and an adapter. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -74,7 +74,8 @@ static void objectives_append(const struct gm_model *model, struct gm_buf *all)
         program_take(p, all);
 }
 
-/* The shapes are those from which train/compose/compose_batches.c reads its costs. */
+/* Appends the packed programs, in the shapes from which train/compose/compose_batches.c reads its
+   costs. */
 static void packed_append(const struct gm_model *model, struct gm_buf *all)
 {
     const struct gm_dpo dpo = {.beta = 0.1, .reference_copy = true};
@@ -99,7 +100,7 @@ static void arrays_append(const struct gm_model *model, struct gm_buf *all)
 {
     struct gm_error err = {0};
     struct gm_program *program;
-    if (model->base != NULL) /* These models take no adapter. */
+    if (model->base != NULL) /* Models that train on arrays take no adapter. */
         return;
     run_check(gm_train_grad_program(model, 2, 0, &program, &err), &err);
     program_take(program, all);
@@ -120,7 +121,8 @@ static void hash_expect(const char *config, describer *describe, const char *exp
         &err);
     run_check(gm_model_new(doc, true, &base, &err), &err);
     gm_json_free(doc);
-    const bool only_adapts = strstr(config, "_experts") != NULL; /* Experts have no gradient. */
+    /* Experts have no gradient, so such models only have programs with an adapter. */
+    const bool only_adapts = strstr(config, "_experts") != NULL;
     if (!only_adapts)
         describe(base, &all);
     gm_model_leave_padding_out(base);
@@ -151,7 +153,7 @@ Test(released, families_keep_their_programs_to_the_byte)
         hash_expect(released[i].config, programs_append, released[i].hash);
 }
 
-/* In the order of families.h. */
+/* The expected hashes, in the order of the configs in families.h. */
 static const struct {
     const char *objectives, *packed;
 } pinned[] = {

@@ -1,5 +1,6 @@
-/* Weights that the machine has anyway are found by name and root in the folders of Hugging Face's
-   programs, as these leave them: links into a folder of files that are named by their hashes. */
+/* Tests that weights which are already on the machine are found, by name and Merkle root, in
+   Hugging Face's cache. There each snapshot has symbolic links into a folder of files named by
+   their hashes. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -21,7 +22,7 @@ struct shelf {
     char weights[GM_FOLDER_PATH_SIZE];
     uint16_t half[ROWS][COLUMNS];
     float norm[COLUMNS];
-    struct gm_input wanted[2]; /* the one in bfloat16, the other in float32 */
+    struct gm_input wanted[2]; /* The first tensor is in bfloat16, and the second in float32. */
     struct gm_hash roots[2];
 };
 
@@ -41,7 +42,8 @@ static void root_find(const struct gm_input *input, const void *data, struct gm_
     *out = gm_tensor_root(&layout, data);
 }
 
-/* hub/models--org--name/{blobs/HASH, snapshots/REVISION/model.safetensors -> ../../blobs/HASH} */
+/* Creates a Hugging Face cache with this layout:
+   hub/models--org--name/{blobs/HASH, snapshots/REVISION/model.safetensors -> ../../blobs/HASH} */
 static void shelf_make(struct shelf *shelf)
 {
     char command[3 * GM_FOLDER_PATH_SIZE];
@@ -112,7 +114,7 @@ Test(shelf, what_differs_is_not_taken)
     cr_assert_not(found(NULL, &other, &shelf.roots[0], NULL), "another type");
     cr_assert_not(found(NULL, &shelf.wanted[0], &shelf.roots[1], NULL), "another model's root");
 
-    /* One byte changed on the disk. */
+    /* A file with one corrupted byte must not be used. */
     FILE *file = fopen(shelf.weights, "r+b");
     cr_assert_not_null(file);
     cr_assert_eq(fseek(file, -1, SEEK_END), 0);
@@ -121,7 +123,7 @@ Test(shelf, what_differs_is_not_taken)
     cr_assert_not(found(NULL, &shelf.wanted[0], &shelf.roots[0], NULL), "changed bytes");
     cr_assert(found(NULL, &shelf.wanted[1], &shelf.roots[1], shelf.norm), "the rest is as it was");
 
-    /* Half a download. */
+    /* A truncated download must not be used. */
     cr_assert_eq(truncate(shelf.weights, 200), 0);
     cr_assert_not(found(NULL, &shelf.wanted[1], &shelf.roots[1], NULL));
     gm_folder_free(&shelf.folder);

@@ -1,6 +1,7 @@
 #!/bin/sh
-# with_transformers.sh SCRIPT GRADMILL [FILE]: runs a script of this folder with the program and an empty folder.
-# GM_PYTHON is a Python that has transformers and torch; skipped where there is none, or without FILE.
+# with_transformers.sh SCRIPT GRADMILL [FILE]: runs a Python script of this folder, passing it
+# gradmill and an empty folder. GM_PYTHON names a Python that has transformers and torch. The test
+# is skipped without one, or if FILE does not exist.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import torch, transformers' 2>/dev/null || [ ! -e "${3:-.}" ]; then

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A job is planned for the largest buffer that the driver allows, and refused beforehand if no plan keeps to that. With
-# 1 GiB of memory, PoCL allows 256 MiB. Nothing is trained.
+# A job's memory plan must respect the OpenCL driver's maximum buffer size, and the job must be
+# refused up front if no plan can. With 1 GiB of memory, PoCL allows buffers of 256 MiB. Nothing is
+# trained.
 #
 #   largest_buffer.sh GRADMILL
 set -eu

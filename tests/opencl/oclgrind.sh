@@ -18,10 +18,11 @@ export LD_LIBRARY_PATH="$PWD/lib"
 echo $driver >vendors/oclgrind.icd
 export OCL_ICD_VENDORS="$PWD/vendors" OPENCL_LAYERS="$PWD/layer.so" XDG_CACHE_HOME="$PWD/cache"
 export OCLGRIND_MAX_WGSIZE=256 OCLGRIND_LOCAL_MEM_SIZE=32768 OCLGRIND_CHECK_API=1 OCLGRIND_DATA_RACES=1
-# Its compiler announces Arm's dot product, which it cannot run, so the kernels take their own.
+# Oclgrind's compiler advertises Arm's dot product extension, which it cannot run. Undefine it, so
+# that the kernels use their fallback.
 export OCLGRIND_BUILD_OPTIONS=-Ucl_arm_integer_dot_product_accumulate_int8
 
-# These settings find a planted race.
+# First check that Oclgrind, with these settings, finds a deliberate data race.
 echo 'kernel void race(global int *y) { local int x; x = get_local_id(0); y[get_local_id(0)] = *(volatile local int *)&x; }' >race.cl
 printf 'race.cl\nrace\n2 1 1\n2 1 1\n<size=8 int fill=0>\n' >race.sim
 oclgrind-kernel race.sim 2>found.txt

@@ -1,4 +1,5 @@
-/* Copies between host memory and the arena run beside the kernels, on the second queue. */
+/* Tests offloading, whose copies between host and device memory overlap the kernels on a second
+   OpenCL queue. */
 #include "../backend/offload.h"
 #include "backends/opencl/prepared.h"
 #include "gm_test.h"

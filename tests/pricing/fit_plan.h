@@ -1,4 +1,4 @@
-/* Plans a row of pricing/fit.def as the broker plans a job. */
+/* Computes the memory plan for a row of src/pricing/fit.def, as the broker would for such a job. */
 #ifndef GM_TESTS_PRICING_FIT_PLAN_H
 #define GM_TESTS_PRICING_FIT_PLAN_H
 

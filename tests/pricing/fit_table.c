@@ -1,11 +1,11 @@
-/* Prints src/pricing/fit.def. */
+/* Generates src/pricing/fit.def, the table of how much memory each model size needs. */
 #include <stdio.h>
 
 #include "fit_plan.h"
 
 static const uint32_t CONTEXTS[] = {512, 2048, 8192, 32768};
 
-/* The margin covers what real jobs add, such as packed samples. */
+/* Converts to MiB with a margin of 1 %, for what real jobs add, such as packed samples. */
 static unsigned long long mib(uint64_t bytes)
 {
     return bytes == 0 ? 0 : ((bytes + bytes / 100) >> 20) + 1;
@@ -19,7 +19,8 @@ static enum gm_status shape_print(enum gm_lora_kind kind, enum gm_shape_id id, s
         struct gm_task_memory m;
         if (row.context > gm_shapes[id].positions)
             break;
-        GM_TRY(fit_plan(&row, GM_PROFILE_TENSOR24, &m, err)); /* which needs the most */
+        /* This profile needs the most memory. */
+        GM_TRY(fit_plan(&row, GM_PROFILE_TENSOR24, &m, err));
         (void)printf("GM_FIT(%s, %s, %u, %llu, %llu, %llu, %llu, %llu)\n",
                      kind == GM_LORA ? "LORA" : "QLORA", ids[id], row.context, mib(m.plain_bytes),
                      mib(m.least_bytes), mib(m.offloaded_bytes), mib(m.host_bytes),

@@ -1,4 +1,4 @@
-/* A made-up report whose proofs of capacity are really signed. */
+/* A fixture with a fake hardware report, whose proofs of capacity carry real signatures. */
 #ifndef GM_TEST_MADE_PROOFS_H
 #define GM_TEST_MADE_PROOFS_H
 
@@ -32,7 +32,7 @@ static void must(bool holds)
         abort();
 }
 
-/* Two devices that claim a rate far above what they will prove. */
+/* Creates a report of two devices, which claim a FLOP rate far above what they will prove. */
 static void begin(void)
 {
     gm_key_from_seed(&worker, (const uint8_t[GM_KEY_SIZE]){1});
@@ -59,7 +59,7 @@ static void end(void)
     gm_report_free(report);
 }
 
-/* Moves the token that was just signed into the newest proof; returns its hash. */
+/* Moves the token that was just signed into the report's newest proof, and returns its hash. */
 static struct gm_hash put(enum gm_report_token which, enum gm_status signing)
 {
     struct gm_report_proof *proof = &report->proofs[report->proof_count - 1];
@@ -71,7 +71,8 @@ static struct gm_hash put(enum gm_report_token which, enum gm_status signing)
     return hash;
 }
 
-/* Signs the lease and the attestation of a chain; returns the latter's hash. */
+/* Signs the lease and the attestation for a proof's chain of matmuls. Returns the attestation's
+   hash. */
 static struct gm_hash chain_put(uint8_t id)
 {
     struct gm_lease_token lease = {
@@ -107,7 +108,8 @@ static struct gm_hash chain_put(uint8_t id)
     return put(GM_REPORT_ATTESTATION, gm_attestation_sign(&attestation, &worker, &token, NULL));
 }
 
-/* Under the lease `id` the device worked from the second `from_s` on. A recall proves memory. */
+/* Adds a proof that the device computed under lease `id`, starting at second `from_s`. With
+   `recall`, it also proves the device's memory. */
 static void prove(uint32_t device, uint8_t id, uint64_t from_s, bool recall)
 {
     report->proofs[report->proof_count++] =

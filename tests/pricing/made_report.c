@@ -1,11 +1,13 @@
-/* Writes the signed report of a made-up machine, and prints the key of the broker that proved it:
+/* Writes the signed hardware report of a fake machine, and prints the key of the broker that
+   verified it:
 
      made_report FILE LEASE PROFILE CPUS GPU THROTTLE NAME
 
-   The machine has a GPU called NAME and a CPU, which have both proved a rate in f32 unless LEASE is
-   0. The GPU also claims the profile with the number PROFILE, and has proved ten times that rate
-   under it, or in f32 if it allows no proof. CPUS and GPU are the shares of other programs, and
-   THROTTLE the GPU's reasons; -1 leaves each unknown. The exit code is 3 if PROFILE is none. */
+   The machine has a CPU and a GPU called NAME, which have both proved a FLOP rate in f32 unless
+   LEASE is 0. The GPU also claims the arithmetic profile numbered PROFILE, and has proved ten times
+   that rate under it, or in f32 if the profile allows no proof. CPUS and GPU are the loads caused
+   by other programs, and THROTTLE is the GPU's throttle reasons. Each may be -1 for unknown. The
+   exit code is 3 if there is no such profile. */
 #include "base/file.h"
 #include "hw/conditions.h"
 #include "made_proofs.h"

@@ -1,4 +1,6 @@
-"""What `gradmill price` prints for one report and for many, read as an operator's tools read it."""
+"""Tests the output of `gradmill price` for one report and for many, parsed as an operator's tools
+would.
+"""
 
 import csv
 import io
@@ -43,7 +45,9 @@ def close(a, b, tolerance=1e-9):
 
 
 def one_report_check(path, policy):
-    """Returns the JSON and the proven rate of a report, whose text and JSON must both add up."""
+    """Checks that a report's prices add up in both text and JSON. Returns the JSON and the proven
+    rate.
+    """
     one = json.loads(price(path, *policy, "--json").stdout)
     assert " ".join(one) == (
         "key per_hour per_verified_exaflop per_tflops_hour rests_on policy devices"
@@ -85,7 +89,9 @@ def rates_check():
         assert len(rows) == len(cells) == len(lines)
         for row, cell, line in zip(rows, cells, lines):
             one, rate = one_report_check(row["report"], policy)
-            if memory == 0:  # Only proven operations cost anything, so they cost the policy's price.
+            # With memory free of charge, only proven operations cost anything, so their price is
+            # the policy's.
+            if memory == 0:
                 close(one["per_tflops_hour"], 5e4)
             for fields in (row, cell):
                 close(float(fields["per_hour"]), one["per_hour"])
@@ -178,7 +184,8 @@ def names_check():
 
 def fleet_check():
     Path("fleet").mkdir()
-    for number in range(70):  # These are more than a command line may name.
+    # This is more reports than the command line accepts as separate arguments.
+    for number in range(70):
         make(f"fleet/{number}", 0, name=f"GPU {number}")
     assert [c["rank"] for c in csv_rows(price("fleet", "--csv").stdout)] == [
         str(rank) for rank in range(1, 71)

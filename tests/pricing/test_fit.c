@@ -1,4 +1,5 @@
-/* The table of what fits a device, held to the planner. GM_ALL_ROWS: every row is planned. */
+/* Compares the table of which models fit a device (fit.def) with the memory planner. With
+   GM_ALL_ROWS set, every row is planned. */
 #include <stdlib.h>
 
 #include "fit_plan.h"
@@ -7,7 +8,7 @@
 static const uint64_t GIB = UINT64_C(1) << 30;
 static const struct gm_task_room ALONE = {.recomputes = true};
 
-/* What the table promises, the broker leases; and it asks for little more than the broker. */
+/* Checks that the memory in a table row is enough for the broker's plan, and not much more. */
 static void row_check(size_t index, enum gm_profile profile)
 {
     const struct gm_fit_row *row = &gm_fit_rows[index];

@@ -1,11 +1,13 @@
-/* Which proofs of a report count for its price, with tokens that are really signed. */
+/* Tests which of a hardware report's proofs of capacity count towards its price, using real
+   signatures. */
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "made_proofs.h"
 
 static struct gm_quote quote;
 
-/* How many devices have a proven rate. The note of the second one has this text. */
+/* Prices the report, and returns how many devices have a proven rate. The second device's note must
+   contain `note`. */
 static int proven_count(const char *note)
 {
     gm_quote_make(&quote, report, &basis);
@@ -59,7 +61,8 @@ Test(quote, the_price_follows_the_faster_of_f32_and_tensor_cores)
     end();
 }
 
-/* Else one card would prove f32 under one name, and its tensor cores under another. */
+/* Otherwise one GPU could pose as two, proving its f32 rate under one name and its tensor cores
+   under another. */
 Test(quote, tensor_cores_add_to_another_device_only_if_both_were_proven_at_one_time)
 {
     double per_hour[2];
@@ -119,7 +122,8 @@ Test(quote, memory_counts_once_beside_a_proven_rate_and_never_below_its_claim)
     const struct gm_price_facts *first = &quote.devices[0].facts;
     cr_assert(first->memory_proven && first->memory_bytes > 0 &&
               !quote.devices[1].facts.memory_proven);
-    report->devices[0].info.memory_bytes = 5 * first->memory_bytes; /* a claim counts a quarter */
+    /* Claimed memory counts a quarter, so this claim beats the proven memory. */
+    report->devices[0].info.memory_bytes = 5 * first->memory_bytes;
     gm_quote_make(&quote, report, &basis);
     cr_assert(!first->memory_proven && first->memory_bytes == report->devices[0].info.memory_bytes);
     end();

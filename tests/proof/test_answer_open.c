@@ -1,4 +1,5 @@
-/* Opening values while they pass by gives what opening the whole blob gives. */
+/* Checks that Merkle openings made from a stream of tensor pieces equal those made from the whole
+   blob. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -20,7 +21,7 @@ struct stream {
     enum fault fault;
 };
 
-/* The values take turns, in pieces of any size that a tap may give. */
+/* Streams the tensors to `tap` interleaved at random, in pieces of any size that a tap may get. */
 static enum gm_status stream_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
     struct stream *s = ctx;

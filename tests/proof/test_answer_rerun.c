@@ -1,5 +1,6 @@
-/* A worker that kept nothing answers by running the task exactly once more, in the memory of the
-   task itself, with the bytes of a worker that kept every value. On every device there is. */
+/* A worker that kept no intermediate values answers an audit by running the task exactly once more,
+   within the task's own memory. The answer must have the same bytes as that of a worker that kept
+   every value. The tests run on every available device. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -13,7 +14,8 @@
 #include "scene.h"
 #include "trust/merkle/root.h"
 
-/* An executor on the task of a scene, whose own answers are made from whole values. */
+/* An executor that runs the task of a test scene. The scene makes the reference answers from
+   complete values. */
 struct rig {
     struct scene *scene;
     struct gm_device *device;
@@ -21,14 +23,16 @@ struct rig {
     struct gm_task_result result;
 };
 
-/* A device's operations, with its runs counted. It can claim to have next to no memory, so that
-   tasks get their smallest plan. */
+/* A wrapper of a device's operations that counts its runs. With `tiny` it claims to have almost no
+   memory, so that tasks get their smallest memory plan. */
 static struct {
     struct gm_device_ops ops;
     const struct gm_device_ops *real;
     uint32_t runs;
     bool tiny;
-    uint32_t bands, recomputed, on_host; /* plans that were prepared with such values */
+    /* How many prepared plans had values that are split into bands, recomputed, or in host
+       memory. */
+    uint32_t bands, recomputed, on_host;
 } counted;
 
 static enum gm_status run_counted(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
@@ -140,7 +144,8 @@ static void answers_alike(struct rig *rig, enum gm_challenge_kind kind, const ch
     gm_buf_fini(&streamed);
 }
 
-/* Takes all the memory that the device has left, if its limit is this small. */
+/* ballast_take() allocates all of a device's remaining memory, if that is below 2^BALLAST_BITS
+   bytes. */
 enum { BALLAST_BITS = 26 };
 
 static void ballast_take(struct gm_device *device, struct gm_buffer **ballast)
@@ -176,8 +181,9 @@ static void family_answers(struct gm_device *cpu, struct gm_device *device, cons
     scene_training_fini(&t);
 }
 
-/* Three iterations with a carry, values of more than one piece, and outputs that share their
-   buffers in the executor's cache: two equal ones, and one that equals an input. */
+/* Tests the awkward cases: three iterations with a carried value, values larger than one streamed
+   piece, and outputs that share buffers in the executor's cache, namely two equal ones and one that
+   equals an input. */
 static void awkward_answers(struct gm_device *cpu, struct gm_device *device)
 {
     static struct scene scene;
@@ -242,7 +248,7 @@ Test(answer_rerun, every_family_on_every_device)
     cpu->ops->close(cpu);
 }
 
-/* ---- derived plans ---- */
+/* ---- memory plans with recomputation, bands and offloading ---- */
 
 #define DECODER(type, more)                                                                        \
     "{\"model_type\":\"" type "\",\"vocab_size\":83,\"max_position_embeddings\":64,"               \

@@ -1,5 +1,6 @@
-/* Linear attention: samples stay apart, pieces give the bits of the whole, and a tile is audited
-   from one chunk. */
+/* Tests linear attention with the delta rule. Packed samples must not affect each other, computing
+   in pieces must give the same bits as all at once, and auditing a tile must need only one chunk of
+   tokens. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,7 +35,8 @@ static gm_value slice(struct gm_builder *b, gm_value x, uint64_t start, uint64_t
     return gm_builder_node(b, GM_OP_SLICE_COLS, 1, &x, (uint64_t[]){start, count}, 0, NULL);
 }
 
-/* The convolution, then the rule. Outputs: o and the gradients, or o and what is kept. */
+/* Builds a program with the convolution and then the delta rule. Its outputs are o and the
+   gradients, or with `goes_on`, o and the state that is kept for later tokens. */
 static struct gm_program *program_of(struct sizes z, bool goes_on)
 {
     const uint64_t keys = z.key_heads * z.dim, values = z.heads * z.dim, n = 2 * keys + values;
@@ -72,7 +74,8 @@ static struct gm_program *program_of(struct sizes z, bool goes_on)
     return program;
 }
 
-/* Samples begin at token 0 and at `second`. */
+/* Sets up a layer with random inputs, and two packed samples that begin at tokens 0 and
+   `second`. */
 static void layer_init(struct layer *l, struct sizes z, bool goes_on, uint32_t second)
 {
     struct gm_draw draw = {.seed = 5};
@@ -117,7 +120,8 @@ static size_t rows_bytes(const struct gm_tensor *tensor, uint64_t count)
     return 4 * count * gm_tensor_cols(&tensor->desc);
 }
 
-/* One sample is all NaN; the other's outputs and gradients keep their bits. */
+/* Fills one of two packed samples with NaN, and checks that the other's outputs and gradients keep
+   their bits. */
 static void expect_apart(uint32_t second, bool spoil_first)
 {
     const struct sizes z = {150, 4, 2, 8};
@@ -178,7 +182,8 @@ Test(delta, goes_on_from_a_kept_state_with_the_bits_of_the_whole)
     layer_fini(&whole);
 }
 
-/* A dispute challenges the first chunk in which two results differ, so its operands must agree. */
+/* A dispute examines the first chunk in which two results differ, so that chunk may depend only on
+   earlier chunks, on which both sides agree. */
 Test(delta, computes_a_checkpoint_from_earlier_rows_only)
 {
     struct gm_program *program = program_of((struct sizes){200, 2, 1, 24}, false);
@@ -202,7 +207,7 @@ Test(delta, computes_a_checkpoint_from_earlier_rows_only)
     gm_program_free(program);
 }
 
-/* The heads of Qwen3.5-9B. */
+/* The head counts and sizes are those of Qwen3.5-9B. */
 Test(delta, at_8192_tokens_has_tiles_that_can_be_drawn_and_small_proofs)
 {
     struct gm_program *program = program_of((struct sizes){8192, 32, 16, 128}, false);

@@ -1,4 +1,5 @@
-/* Updates in 4 bits: what any words unpack to, and audits of packing and unpacking. */
+/* Tests updates that are packed into 4 bits: what arbitrary words unpack to, and audits of packing
+   and unpacking. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +19,7 @@ static struct gm_program *finish(struct gm_builder *b, gm_value y)
     return program;
 }
 
-/* No rows: a vector. */
+/* Returns an f32 matrix shape, or a vector's if `rows` is 0. */
 static struct gm_tensor_desc shape(uint64_t rows, uint64_t cols)
 {
     const uint64_t dims[] = {rows, cols};
@@ -35,7 +36,8 @@ static gm_value unpacked(struct gm_builder *b, uint64_t start, struct gm_tensor_
 
 enum { TENSORS_MAX = 300 };
 
-/* Packs the halves of `count` inputs, whose shapes come round in turn, into one vector. */
+/* Builds a program that scales `count` inputs by 0.5 and packs them into one vector. The inputs
+   cycle through `shapes`. */
 static struct gm_program *update_program(const uint64_t (*shapes)[2], uint32_t shape_count,
                                          uint32_t count)
 {
@@ -162,7 +164,8 @@ static const uint64_t REAL_SHAPES[][2] = {{128256, 2048}, {0, 2048},    {14336, 
                                           {49152, 576},   {1000003, 17}};
 enum { REAL_SHAPE_COUNT = sizeof REAL_SHAPES / sizeof *REAL_SHAPES };
 
-/* Of chunks all over the output, the last one included. Nothing is run. */
+/* Checks that chunks all over the output, including the last, depend on few input bytes (their
+   "cone"). The program is not run. */
 static void expect_small_cones(struct gm_program *program, uint64_t leaf_bytes_max)
 {
     const gm_value y = program->outputs[0].value;
@@ -192,7 +195,7 @@ Test(int4, tiles_of_large_tensors_have_small_cones)
     expect_small_cones(update, 160 << 10);
 }
 
-/* Sums of columns want more rows than a part has operands. */
+/* A column sum needs more rows than one part of an audit's recomputation has operands for. */
 Test(int4, tall_regions_are_unpacked_in_bands)
 {
     struct gm_builder *b = gm_builder_new();
@@ -213,7 +216,8 @@ Test(int4, tall_regions_are_unpacked_in_bands)
     gm_program_free(program);
 }
 
-/* An honest run passes, and one with a wrong bit in every word of the output is proven wrong. */
+/* Checks that an honest run passes its audit, and that a run with a wrong bit in every output word
+   is proven wrong. */
 static void expect_judged(struct gm_program *program, const char *operation)
 {
     struct gm_device *device = test_cpu_open(NULL, 1);

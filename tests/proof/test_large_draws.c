@@ -1,6 +1,6 @@
-/* At 8,192 tokens and with a vocabulary of 262,144, every tile on which a gradient depends can be
-   drawn, and answers and fraud proofs keep to their limits. All follows from the programs' shapes.
- */
+/* Checks that audits scale to 8,192 tokens and a vocabulary of 262,144. An audit must be able to
+   draw every tile on which a gradient depends, and answers and fraud proofs must stay within their
+   size limits. Everything is computed from the programs' shapes. */
 #include <stdio.h>
 
 #include "gm_test.h"
@@ -33,7 +33,8 @@ struct model {
     struct gm_training training;
 };
 
-/* Rank 0 trains the whole model. */
+/* Builds the model's gradient program, with a LoRA adapter of this rank, or for the full model if
+   `rank` is 0. */
 static const struct gm_program *model_init(struct model *m, const char *shape, int layers,
                                            uint64_t rank, enum gm_profile profile)
 {
@@ -63,8 +64,9 @@ static bool too_expensive(const struct gm_program *program, const struct gm_audi
     return expensive;
 }
 
-/* Causal attention makes the first or the last tile of a value its most expensive one. Returns how
-   many of the two the older draw leaves out. */
+/* Checks that an audit can draw a value's first and last tile, one of which is its most expensive
+   under causal attention. Returns how many of the two the older sampling method,
+   GM_CHALLENGE_BY_TRAIL, skips. */
 static uint32_t expect_drawable(const struct proof_sizes *sizes, struct gm_audit_tile tile)
 {
     const struct gm_program *program = sizes->program;
@@ -101,7 +103,8 @@ static void expect_program_drawable(const struct gm_program *program, int layers
                 older += expect_drawable(&sizes, (struct gm_audit_tile){.node = n, .output = j});
         }
     }
-    /* Old challenges keep their tiles: no dk and dv of the first keys, and no dx of the head. */
+    /* The older sampling method must still skip the tiles that it always did: dk and dv of the
+       first keys, and dx of the output head. */
     cr_assert_geq(older, 2 * (uint32_t)layers + 2);
     proof_sizes_fini(&sizes);
 }
@@ -147,7 +150,8 @@ static void expect_answer_fits(const struct gm_program *program)
     gm_answer_shape_fini(&shape);
 }
 
-/* Mistral 7B and Gemma 3 12B, whose heads are of 256, have sliding windows. */
+/* The shapes include Mistral 7B and Gemma 3 12B, which have sliding windows. Gemma's head size is
+   256. */
 Test(large_draws, reach_every_tile_of_packed_rows_and_fit_an_answer)
 {
     static const char *const shapes[] = {
@@ -172,7 +176,8 @@ Test(large_draws, reach_every_tile_of_packed_rows_and_fit_an_answer)
     }
 }
 
-/* The gradient of a gather sums over all positions of the rows. */
+/* Shared prefixes are expensive to audit, since a gather's gradient sums over all positions of the
+   rows. */
 Test(large_draws, reach_every_tile_of_shared_prefixes_and_fit_an_answer)
 {
     static const struct gm_packed_shape shapes[] = {
@@ -192,7 +197,7 @@ Test(large_draws, reach_every_tile_of_shared_prefixes_and_fit_an_answer)
     gm_training_fini(&m.training);
 }
 
-/* Three layers with the delta rule, then one with attention. */
+/* The model has three layers with the delta rule, and then one with attention. */
 Test(large_draws, reach_every_tile_of_qwen3_5_9b)
 {
     static const char shape[] =
@@ -206,7 +211,8 @@ Test(large_draws, reach_every_tile_of_qwen3_5_9b)
     }
 }
 
-/* Unlike a summed loss, the tokens' losses decide the gradient. */
+/* In DPO, unlike with a plain summed loss, the gradient depends on the tokens' losses, so they must
+   be auditable too. */
 Test(large_draws, reach_every_tile_of_dpo_on_8b_and_fit_an_answer)
 {
     struct model m;
@@ -245,7 +251,8 @@ Test(large_draws, reach_every_tile_of_dpo_on_8b_and_fit_an_answer)
     gm_training_fini(&m.training);
 }
 
-/* An answer over the limit would have the task replayed. A job may ask for 32 samples. */
+/* An audit's answer must fit its size limit, or the whole task would be replayed. A job may ask for
+   up to 32 sampled tiles. */
 Test(large_draws, fit_an_answer_and_ask_for_the_long_sums)
 {
     struct model m;
@@ -258,7 +265,9 @@ Test(large_draws, fit_an_answer_and_ask_for_the_long_sums)
                                         .task = &(struct gm_task){.iterations = 1},
                                         .attestation = &attestation,
                                         .challenge = &challenge};
-    uint32_t sums[3] = {0}; /* on the outputs' trail, by output: the head's dx, dk and dv */
+    /* Counts the long sums drawn on the trail of the outputs: the head's dx, and attention's dk and
+       dv. */
+    uint32_t sums[3] = {0};
     for (uint8_t i = 0; i < 14; i++) {
         struct gm_answer_shape shape;
         challenge.nonce[0] = i;

@@ -1,5 +1,6 @@
-/* Sums whose operands exceed what one tile may open, computed for real on narrow tensors: older
-   draws never ask for them, and the draw with the outputs finds and proves a lie in them. */
+/* Tests audits of sums whose operands exceed what one tile may open, really computed on narrow
+   tensors. Older sampling methods never ask for such sums, while GM_CHALLENGE_BY_OUTPUTS must find
+   and prove a forgery in them. */
 #include "../backend/devices.h"
 #include "gm_test.h"
 #include "proof/audit/audit_limit.h"
@@ -34,7 +35,8 @@ static struct gm_program *finish(struct gm_builder *b)
     return program;
 }
 
-/* Logits, and a sum over them like the head's dx. */
+/* Builds a program that computes logits, and then a sum over the vocabulary like the output head's
+   dx. */
 static struct gm_program *head_program(uint64_t vocab)
 {
     struct gm_builder *b = gm_builder_new();
@@ -45,8 +47,8 @@ static struct gm_program *head_program(uint64_t vocab)
     return finish(b);
 }
 
-/* Many heads share one key, and every query sees it. Only dq is an output of the program, so dk and
-   dv are reached by the trail. */
+/* Builds an attention program in which many heads share one key that every query sees. Only dq is
+   an output, so an audit reaches dk and dv by following operands (the "trail"). */
 static struct gm_program *attention_program(void)
 {
     const uint64_t wide[] = {1, POSITIONS, (uint64_t)HEADS * HEAD_DIM};
@@ -93,7 +95,8 @@ static void expect_right(struct stage *s, enum gm_challenge_draw draw, enum gm_c
     cr_assert_eq(result.outcome, GM_AUDIT_RIGHT, "%s", result.text);
 }
 
-/* The lie is in an output of the last operation. Even a full set of the older draw misses it. */
+/* Checks that a forgery in this output of the last operation is proven, although even a full
+   challenge by the older sampling method misses it. */
 static struct gm_fraud_report expect_proven(struct stage *s, uint32_t output)
 {
     struct gm_buf answer, proof;
@@ -113,14 +116,16 @@ static struct gm_fraud_report expect_proven(struct stage *s, uint32_t output)
     return report;
 }
 
-/* The liar's states agree with its tile, and only one stage of 1,024 is wrong. */
+/* The cheater's intermediate sums are consistent with its tile, and only one of the sum's 1,024
+   stages is wrong. */
 Test(long_sums, one_wrong_term_of_a_sum_over_the_vocabulary_is_proven)
 {
     enum { WORD = 200000 };
     struct stage s;
     stage_init(&s, head_program(VOCAB));
     expect_right(&s, GM_CHALLENGE_BY_OUTPUTS, GM_CHALLENGE_TILES);
-    float *back = (float *)scene_fake(&s.scene, 0)->bytes; /* one tile wide, so row-major */
+    /* The tensor is one tile wide, so its tiled layout is row-major. */
+    float *back = (float *)scene_fake(&s.scene, 0)->bytes;
     for (size_t i = 0; i < 16; i++)
         back[(size_t)WORD * 16 + i] += 1;
     scene_run(&s.scene, s.device, s.program);
@@ -135,7 +140,8 @@ Test(long_sums, zeros_for_dk_or_dv_are_proven)
     struct stage s;
     stage_init(&s, attention_program());
     expect_right(&s, GM_CHALLENGE_BY_OUTPUTS, GM_CHALLENGE_TILES);
-    for (uint32_t output = 2; output > 0; output--) { /* the check reports the first lie */
+    /* Go backwards, since the check reports the first forged output. */
+    for (uint32_t output = 2; output > 0; output--) {
         const gm_value value = s.program->outputs[0].value + output;
         float *gradient = scene_value(&s.scene, 0, value);
         for (uint64_t i = 0; i < gm_tensor_count(&s.program->values[value]); i++)
@@ -163,7 +169,8 @@ Test(long_sums, have_a_limit_too)
     cr_assert(last_is_too_expensive(head_program(vocab + 16)));
 }
 
-/* The operand is not committed, so each stage opens the 20 MB that its part is computed from. */
+/* The operand has no Merkle root of its own, so each stage of the sum would have to open the 20 MB
+   from which its part is computed. */
 Test(long_sums, are_not_drawn_if_one_stage_exceeds_the_limits_of_a_tile)
 {
     struct gm_builder *b = gm_builder_new();

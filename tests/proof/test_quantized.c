@@ -20,7 +20,8 @@ static gm_value product(struct gm_builder *b, gm_value x, gm_value w, bool trans
                            NULL);
 }
 
-/* Both orientations, each with a sum that is checked in stages and one that is not. */
+/* Builds matmuls with quantized weights, plain and transposed, each with a long sum that is audited
+   in stages and a short one that is not. */
 static struct gm_program *program_new(enum gm_dtype dtype)
 {
     struct gm_program *program;
@@ -107,7 +108,8 @@ static void expect_convicted(struct run *r)
     gm_buf_fini(&proof);
 }
 
-/* Codes in place of f32 save a card two thirds of its time, and bf16 may be faster than codes. */
+/* Cheating with the precision pays: int8 instead of f32 saves a GPU two thirds of its time, and
+   bf16 may be faster than int8. */
 Test(quantized, a_worker_that_computes_in_another_precision_is_convicted)
 {
     static const enum gm_profile asked_and_used[][2] = {{GM_PROFILE_EXACT, GM_PROFILE_INT8},
@@ -135,7 +137,7 @@ Test(quantized, a_worker_that_computes_with_other_weights_is_convicted)
                  i < 4 ? GM_PROFILE_EXACT : GM_PROFILE_INT8);
         struct scene_blob *fake = scene_fake(&r.scene, i % 2);
         for (uint64_t at = 0; at < fake->size_bytes; at += 4)
-            fake->bytes[at] ^= fake->bytes[at] != 0 ? 0x10 : 0; /* padding stays zero */
+            fake->bytes[at] ^= fake->bytes[at] != 0 ? 0x10 : 0; /* Padding must stay zero. */
         scene_run(&r.scene, r.device, r.program);
         expect_convicted(&r);
         run_fini(&r);

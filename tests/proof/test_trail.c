@@ -1,4 +1,5 @@
-/* Draws by the trail: the one that others draw, and what stands on a trail. */
+/* Tests how an audit samples tiles along the "trail" of values from which a tile is computed: which
+   values are on it, and that an independent implementation draws the same tiles. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,8 +9,9 @@
 
 enum { ROWS = 256, SIDE = 48, ITERATIONS = 3 };
 
-/* What the walk has rules for: sums, a product's two factors, statistics of logits, a carry.
-   `commits` has the operations' commit bits. */
+/* Builds a program with each case that the trail's walk has a rule for: sums, a matmul's two
+   factors, statistics of logits, and a carried value. `commits` has each operation's commit
+   bits. */
 static struct gm_program *small_program(const uint8_t *commits)
 {
     const uint64_t x_dims[2] = {ROWS, SIDE}, w_dims[2] = {SIDE, SIDE}, y_dims[1] = {ROWS};
@@ -65,8 +67,8 @@ static void put_tiles(struct gm_buf *text, const struct gm_audit_tiles *tiles)
 /*                                h  r  g  s  t  loss unit dt ds dw step next */
 static const uint8_t COMMITS[] = {1, 0, 1, 1, 1, 12, 0, 0, 1, 1, 0, 1};
 
-/* The file holds the program in hexadecimal, and was drawn by another program
-   (tests/proof/foreign/trail.py). */
+/* Compares the sampled tiles with a golden file, which holds the program in hexadecimal and the
+   tiles that tests/proof/foreign/trail.py drew. */
 static void expect_golden(const char *path, enum gm_challenge_draw draw)
 {
     struct gm_program *program = small_program(COMMITS);
@@ -114,7 +116,8 @@ Test(trail, of_outputs_is_the_one_that_others_draw)
     expect_golden(GM_GOLDEN "/audit_outputs.txt", GM_CHALLENGE_BY_OUTPUTS);
 }
 
-/* So a job's bound on wrong work, and the test for idle work, see the same tiles as without. */
+/* The extra tiles for the outputs must not displace any, so that a job's bound on wrong work and
+   the test for skipped work see the same tiles as without them. */
 Test(trail, tiles_for_the_outputs_are_marked_and_take_none_away)
 {
     struct gm_program *program = small_program(COMMITS);

@@ -1,5 +1,6 @@
 #!/bin/sh
-# clients.sh GRADMILL LIBRARY: DSPy and LiteLLM fine-tune through the server, by the manual's recipes.
+# clients.sh GRADMILL LIBRARY: checks that DSPy and LiteLLM can fine-tune through the OpenAI-style
+# server, using the manual's examples.
 if [ ! -x build-clients/bin/python ]; then
     echo "SKIPPED: build-clients/ is missing (scripts/install-deps --all-tests)"
     exit 77

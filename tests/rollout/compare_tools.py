@@ -1,7 +1,9 @@
-"""Episodes with tools equal TRL's, and the guide works: compare_tools.py episodes|guide
+"""Checks that GRPO episodes with tools equal TRL's, and that the guide works.
 
-TRL is given the turns that Gradmill has sampled, and nothing else. It reads the calls, runs the
-tools, renders their results, masks them and takes its step by itself.
+compare_tools.py episodes|guide
+
+TRL is given only the turns that Gradmill has sampled. It parses the calls, runs the tools, renders
+and masks their results, and takes its training step by itself.
 """
 
 import enum
@@ -61,7 +63,7 @@ CALLS = [
     ("divide", {}),
     ("repeat", {"text": "75001", "times": 1}),
     ("repeat", {"text": "fog", "times": 2}),
-    ("repeat", {"text": "fog", "times": 40}),  # This result does not fit.
+    ("repeat", {"text": "fog", "times": 40}),  # This call's result is too long for the token limit.
     ("sound", {"depth": 3}),
 ]
 
@@ -92,7 +94,9 @@ def llama():
 
 def gemma():
     def body(name, arguments):
-        """A string would need the token <|"|>, which a phrase cannot contain."""
+        """Formats a Gemma call without strings, which would need the token <|"|> inside one of the
+        test model's phrases.
+        """
         pairs = ",".join(f"{key}:{json.dumps(value)}" for key, value in arguments.items())
         return f"call:{name}{{{pairs}}}".replace("fog", "7").replace('"', "")
 
@@ -128,7 +132,9 @@ def mask_of(line):
 
 
 class Replaying(trl.GRPOTrainer):
-    """It finds each turn by all tokens before it, which must therefore be ours."""
+    """A trainer that replays Gradmill's turns. It looks each up by all preceding tokens, so these
+    must equal Gradmill's.
+    """
 
     turns = ()
     episodes = ()
@@ -196,7 +202,7 @@ def brief(completion):
 def family_check(name, model, variables):
     tool_model.write("base", template=(TEMPLATES / f"{name}.jinja").read_text(), **model)
     job = {"base": "base", "steps": 1, "overwrite": True, "threads": 1}
-    # Both halves of each pair are then nonzero, so both have a gradient.
+    # Train one step first, so that LoRA's A and B are both nonzero and both have a gradient.
     texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0}
     gradmill.train(**job, **texts, adapter={"rank": 4}, lr=1e-3, out="start")
     run = gradmill.train(

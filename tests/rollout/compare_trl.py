@@ -1,4 +1,4 @@
-"""One GRPO update equals TRL's on the same answers, and the guide works.
+"""Checks that one GRPO update equals TRL's on the same answers, and that the guide works.
 
 compare_trl.py update|guide
 """
@@ -25,7 +25,9 @@ ROWS = [{"prompt": [{"role": "user", "content": question}]} for question in QUES
 
 
 def reward(prompts, completions, **_):
-    """The greeting gets equal rewards, so that a group without a gradient is in the batch."""
+    """Gives all answers to the greeting the same reward, so that the batch has a group without a
+    gradient.
+    """
     return [
         1.0 if "hello" in prompt[0]["content"] else float(len(completion[0]["content"]) % 7)
         for prompt, completion in zip(prompts, completions)
@@ -79,7 +81,7 @@ def trl_update(base, adapter, record, temperature, recipe):
 
 
 def update_compare(base, temperature, recipe=False):
-    # Both halves of each pair are then nonzero, so both have a gradient.
+    # Train one step first, so that LoRA's A and B are both nonzero and both have a gradient.
     texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0}
     gradmill.train(
         base=base, **texts, adapter={"rank": 4}, steps=1, lr=1e-3, out="start", overwrite=True
@@ -114,8 +116,10 @@ def update_compare(base, temperature, recipe=False):
 
 
 def update_check(base):
-    """Rounding in f32 alone is about 1e-5 of this model's gradients (bench/results/accuracy.md),
-    and 1.4e-5 at a temperature of 0.7. So that one is compared on the first four layers."""
+    """Compares GRPO updates with TRL's. Rounding in f32 alone causes an error of about 1e-5 in this
+    model's gradients (bench/results/accuracy.md), and 1.4e-5 at a temperature of 0.7. That
+    temperature is therefore compared on only the first four layers.
+    """
     record = update_compare(base, 1)
     assert {r["finish_reason"] for r in record} == {"stop", "length"}
     update_compare(base, 1, recipe=True)
@@ -139,7 +143,7 @@ def guide_check(_base):
     run = names["run"]
     first, last = run.result["reward_validation_first"], run.result["reward_validation"]
     print(f"the validation reward went from {first:.2f} to {last:.2f}")
-    assert last >= first + 0.5  # from 0.69 to 1.50, of at most 3
+    assert last >= first + 0.5  # The measured reward rises from 0.69 to 1.50, out of at most 3.
     assert names["bought"].params == run.params
     record = {"objective.record": "solver/rollouts.jsonl"}
     assert gradmill.train("solver/job.json", set=record, out="again").params == run.params

@@ -1,5 +1,6 @@
 #!/bin/sh
-# devices.sh GRADMILL TEST_DECODE BACKEND [FAKE-FOLDER]: decoding and GRPO on OpenCL or CUDA, whose driver may be the stand-in.
+# devices.sh GRADMILL TEST_DECODE BACKEND [FAKE-FOLDER]: tests decoding and GRPO on OpenCL or CUDA.
+# FAKE-FOLDER holds the fake CUDA driver.
 set -eu
 [ -z "${4:-}" ] || export LD_LIBRARY_PATH="$4"
 unset CUDA_VISIBLE_DEVICES

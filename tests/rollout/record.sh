@@ -1,5 +1,6 @@
 #!/bin/sh
-# record.sh GRADMILL DEVICE: a stored GRPO record repeats to its hash, and a file of prompts gets the CPU's answers.
+# record.sh GRADMILL DEVICE: on this device, GRPO from stored rollouts must give its known hash, and
+# a file of prompts must get the same answers as on the CPU.
 set -eu
 . tests/cli/lib.sh
 device=$2
@@ -17,7 +18,7 @@ expect 2 'GRPO needs rewards' train "$stored/job.json" --out unrewarded
 expect 3 'gets its rewards while it runs' grad "$stored/job.json" --out gradients.safetensors
 expect 2 '--answers needs --prompts' generate counted --prompt-tokens 1 --answers 2
 
-# An adapter on a quantized base, trained so that it changes the answers.
+# Also test an adapter on a quantized base, trained enough to change the answers.
 printf '\1\0\2\0\3\0\4\0\5\0\6\0\7\0\10\0\11\0' >tokens.bin
 cat >adapter.json <<END
 {"name": "adapter", "model": {"base": "counted", "quantize": "nf4"}, "adapter": {"rank": 2},

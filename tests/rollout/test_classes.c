@@ -1,5 +1,6 @@
-/* The length classes of version 3: updates that share prompts, and checks and pay that follow the
-   answers. */
+/* Tests the length classes of version 3 GRPO jobs, which size a step's tasks by its answers.
+   Updates compute shared prompts once, and verification and pay follow the answers' real
+   lengths. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -26,7 +27,8 @@ struct job {
     struct gm_composed composed;
 };
 
-/* Its prompts have 40 to 55 tokens, of which the first 20 are the same. */
+/* Opens the stored GRPO job with up to two overrides. Its prompts have 40 to 55 tokens, and share
+   the first 20. */
 static void job_open(struct job *job, const char *setting, const char *other)
 {
     const struct gm_job_source source = {.path = "tests/stored/rollouts3/job.json",
@@ -55,7 +57,8 @@ struct answers {
     struct gm_rollouts rollouts;
 };
 
-/* One group has equal rewards, one answer is masked, and some tokens are a tool's. */
+/* Makes a batch of answers in which one group has equal rewards, one answer is masked, and some
+   tokens come from a tool. */
 static void answers_make(const struct job *job, uint32_t longest, struct answers *out)
 {
     out->rollouts = (struct gm_rollouts){BATCH, 8, out->list};
@@ -78,7 +81,7 @@ static void answers_make(const struct job *job, uint32_t longest, struct answers
     }
 }
 
-/* ---- the update ---- */
+/* ---- the gradient update ---- */
 
 static enum gm_status blob_read(void *blob, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, uint64_t size_bytes, struct gm_error *err)
@@ -88,7 +91,7 @@ static enum gm_status blob_read(void *blob, const struct gm_hash *root, uint64_t
     return GM_OK;
 }
 
-/* Adds the outputs of a gradient task to `sums`, one element after the other. */
+/* Runs one shard's gradient task, and adds its flattened outputs to `sums`. */
 static size_t task_add(const struct gm_composed *job, const struct gm_recipe *step, uint32_t shard,
                        struct gm_buf *rows, double *sums)
 {
@@ -181,7 +184,7 @@ Test(classes, shared_prompts_give_the_gradient_of_version_2_for_less)
     job_close(&new);
 }
 
-/* ---- the check ---- */
+/* ---- the tasks that verify sampled answers ---- */
 
 struct step {
     struct gm_recipe recipe;
@@ -247,8 +250,8 @@ Test(classes, pay_follows_the_answers_up_to_the_price_of_version_2)
     job_close(&new);
 }
 
-/* A task that ended with the last token would confirm an answer that was cut there, and one that
-   lacked the prompt's end would confirm an empty answer. */
+/* A verification task that ended at the answer's last token would accept an answer that was
+   truncated there. One that lacked the end of the prompt would accept an empty answer. */
 Test(classes, a_check_reaches_beyond_the_answer_and_holds_the_prompt)
 {
     struct job job;
@@ -274,7 +277,7 @@ Test(classes, a_check_reaches_beyond_the_answer_and_holds_the_prompt)
     job_close(&job);
 }
 
-/* Commits to the step's answers as a worker does, whose tasks have the step's classes. */
+/* Commits to the step's answers like a worker whose tasks use the step's length classes. */
 static struct gm_step_fed answers_commit(const struct step *step)
 {
     static const char context[] = "gradmill 2026-12-29 answers 1";

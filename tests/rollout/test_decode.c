@@ -1,5 +1,5 @@
-/* Answers have the tokens and the log-probabilities that the training forward pass gives, to the
-   bit, in whatever company they are decoded. */
+/* Checks that decoded answers have exactly the tokens and log-probabilities that the training
+   forward pass gives, whichever other answers share their batch. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -48,7 +48,7 @@ static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, str
     return GM_OK;
 }
 
-/* devices.sh runs these tests on the other backends. */
+/* Opens the CPU, or the backend in GM_TEST_BACKEND, which devices.sh sets. */
 static struct gm_device *device_open(void)
 {
     const char *backend = getenv("GM_TEST_BACKEND");
@@ -102,7 +102,7 @@ static void trial_close(struct trial *t)
     run_device_close(t->decoding.device);
 }
 
-/* The rule as it is written, without its short cut. */
+/* A reference for the sampling rule, without the shortcut that saves logarithms. */
 static uint32_t token_choose(const float *logits, uint32_t vocab, float temperature, uint64_t seed,
                              uint64_t stream)
 {
@@ -117,7 +117,7 @@ static uint32_t token_choose(const float *logits, uint32_t vocab, float temperat
     return best;
 }
 
-/* Logits and token losses of a training row. */
+/* Runs the training forward pass on one row, and returns its logits and token losses. */
 static void **row_run(struct trial *t, const uint32_t *row, uint64_t seq)
 {
     const struct gm_model *model = t->model;
@@ -268,7 +268,8 @@ Test(decode, every_family_has_the_bits_of_training_under_tensor25)
     families_check(GM_PROFILE_TENSOR25);
 }
 
-/* Sums over keys are cut at 1,024, and a prompt takes several batches. */
+/* Attention sums over keys in blocks of 1,024, which this answer crosses. Its prompt needs several
+   batches. */
 Test(decode, a_long_prompt_is_cut_where_a_training_row_is)
 {
     const struct gm_decode_request request = {prompt_tokens(), 1020, 10, &ends, 0, 2};
@@ -282,7 +283,7 @@ Test(decode, a_long_prompt_is_cut_where_a_training_row_is)
     }
 }
 
-/* About a third of all tokens end a turn. */
+/* Six of the tiny vocabulary's tokens, about a third, end a turn. */
 static const struct gm_decode_ends turn_ends = {6, {0, 3, 6, 9, 12, 15}};
 
 static struct {
@@ -297,7 +298,8 @@ static enum gm_status turn_ended(void *ctx, const struct gm_answer *answer, bool
     return GM_OK;
 }
 
-/* Replies have 1 to 23 tokens, end tokens among them. One that is too long is cut or refused. */
+/* Plays a tool that replies with 1 to 23 tokens, including end tokens. A reply that is too long is
+   truncated or refused. */
 static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, struct gm_error *err)
 {
     (void)ctx, (void)err;
@@ -315,7 +317,8 @@ static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, st
 
 static const struct gm_replier replier = {turn_ended, reply, NULL};
 
-/* With three slots, replies are read while a prompt's state waits for its further answers. */
+/* With only three slots, tool replies are processed while a prompt's recurrent state is still
+   needed for its further answers. */
 Test(decode, answers_of_several_turns_have_the_bits_of_training_in_any_batch)
 {
     for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
@@ -367,8 +370,8 @@ Test(decode, a_recurrent_model_reads_a_prompt_once_and_in_large_batches)
     trial_close(&t);
 }
 
-/* The prompt takes three runs, and an answer one for each sampled token and one for each
-   power of two in a reply's length. */
+/* Counts the program runs: three for the prompt, one for each sampled token, and one for each power
+   of two in a tool reply's length. */
 Test(decode, a_turn_goes_on_from_the_cache_and_the_state_of_the_last)
 {
     const struct gm_decode_request request = {
@@ -403,7 +406,8 @@ static enum gm_status buffer_limited(struct gm_device *device, uint64_t size_byt
                                          : real_ops->buffer_new(device, size_bytes, out, err);
 }
 
-/* The plan is for far longer sequences, and the memory for little more than one KV cache. */
+/* The decoder is planned for far longer sequences, but the memory holds little more than one KV
+   cache. */
 Test(decode, in_little_memory_a_prompt_is_read_in_smaller_batches)
 {
     const struct gm_decode_request request = {prompt_tokens(), 260, 2, &ends, 0, 2};
@@ -427,7 +431,8 @@ Test(decode, in_little_memory_a_prompt_is_read_in_smaller_batches)
     trial_close(&t);
 }
 
-/* Training writes over the KV cache and the states between two rounds, and may evict them. */
+/* Between two rounds of sampling, training overwrites the KV cache and recurrent states, and may
+   evict them. */
 Test(decode, a_kept_decoder_ignores_what_its_workspace_holds)
 {
     const struct gm_decode_request requests[] = {{prompt_tokens(), 1, 3, &ends, 0, 1},

@@ -1,4 +1,4 @@
-/* GRPO: its arithmetic, and that it learns to count. */
+/* Tests GRPO's arithmetic, and that it teaches a new model to count. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -114,9 +114,9 @@ Test(grpo, feeds_have_the_batches_in_the_order_of_a_local_run)
 enum { STEPS = 400, BATCH = 64 };
 
 struct counting {
-    double rewards[STEPS]; /* the mean of each step */
+    double rewards[STEPS]; /* The mean reward of each step. */
     int step;
-    int fails_at; /* the step whose fourth prompt gets no reward */
+    int fails_at; /* The step at which the fourth prompt gets no reward. */
     double prompt;
 };
 
@@ -127,7 +127,8 @@ static double number_at(const gradmill_record *batch, size_t answer, const char 
     return gradmill_record_number(batch, path);
 }
 
-/* A third for each of the next three digits. */
+/* Gives an answer a third of the reward for each of the next three digits that it counts
+   correctly. */
 static gradmill_status counting_reward(void *user, const gradmill_record *batch, double *rewards,
                                        size_t count)
 {

@@ -1,7 +1,8 @@
-/* Trains a job with tools through the public header, and evaluates the result:
-   tool_host right|fails|forgets OPTION...
+/* Trains a GRPO job with tools through the public C header, and evaluates the result:
 
-   The tool's result depends on all that the library says of a call. */
+     tool_host right|fails|forgets OPTION...
+
+   The tool's result depends on every field that the library reports about a call. */
 #include <stdio.h>
 #include <string.h>
 

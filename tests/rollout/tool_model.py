@@ -1,4 +1,5 @@
-"""A Llama of one layer that speaks by a table, so that it calls tools without any training.
+"""Builds a one-layer Llama that generates from a transition table, so that it calls tools without
+any training.
 
 The table maps each phrase to those that may follow it, and None stands for all other tokens. A
 phrase is one token. The other weights are small and random, so the choice among the successors
@@ -30,7 +31,9 @@ def call(name, **arguments):
 
 
 def table(calls, begin=MARKS[0], close=MARKS[1], call_end=SPECIAL[0], end=SPECIAL[0]):
-    """A turn is an answer, or has one or more of the calls."""
+    """Returns a transition table in which a turn is either a plain answer, or one or more of the
+    calls.
+    """
     turns = {None: [begin, "Aye."], "Aye.": [end], begin: calls}
     return turns | {body: [close] for body in calls} | {close: [call_end, begin]}
 
@@ -80,7 +83,7 @@ def weights_write(folder, turns, ids, vocab):
 
 
 def write(folder, turns, template=TEMPLATE, special=SPECIAL, marks=MARKS, **tokens):
-    """The first special token ends a turn. Returns the ids of the marks and phrases."""
+    """Writes the model, whose first special token ends a turn. Returns its added tokens' ids."""
     folder = pathlib.Path(folder)
     folder.mkdir(exist_ok=True)
     phrases = [p for last, successors in turns.items() for p in (last, *successors) if p]

@@ -1,5 +1,6 @@
 #!/bin/sh
-# tools.sh GRADMILL TOOL_HOST [FAKE-FOLDER]: a C program's tools, on the CPU and on two cards of the stand-in for a CUDA driver.
+# tools.sh GRADMILL TOOL_HOST [FAKE-FOLDER]: tests GRPO with tools that a C program supplies, on the
+# CPU and on two GPUs of the fake CUDA driver.
 set -eu
 . tests/cli/lib.sh
 host=$2 fake=${3:-} devices=cpu

@@ -1,2 +1,2 @@
-# The rules of scheduling alone. tests/market holds the broker and the quote to each other.
+# Unit tests of the scheduling rules. tests/market checks that the broker and the price quote agree.
 gm_test(NAME test_rules SOURCES test_rules.c test_draw.c test_speed.c DEPENDS gm_rules)

@@ -1,4 +1,4 @@
-/* The draw of a second key. */
+/* Tests the weighted random choice of the second worker that repeats another's steps. */
 #include "gm_test.h"
 
 #include "base/draw.h"
@@ -24,7 +24,8 @@ static struct gm_draw_result draw(const struct field *field)
     return gm_draw_checker_key(entrant_get, field, field->count);
 }
 
-/* The keys after the honest ones have a tenth of the weight, and claim this speed. */
+/* Returns the candidates: honest workers, and then `keys` adversarial ones that together have a
+   tenth of the weight and claim this speed. */
 static struct field field_make(uint64_t *state, size_t keys, double flops_per_s)
 {
     struct field field = {.count = HONEST + keys};

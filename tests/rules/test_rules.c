@@ -1,4 +1,4 @@
-/* The rules of scheduling, at the sizes of an adapter on an 8B model. */
+/* Tests the scheduling rules, with the task sizes of a LoRA job on an 8B model. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -68,7 +68,8 @@ Test(fit, a_segment_needs_room_for_its_states_and_some_speed)
     cr_assert(gm_fit_segment(&sizes, &(struct gm_fit_offer){24 * GIB, {true, 0}, 8 * GIB, 0}));
 }
 
-/* Four providers, and a trusted card of their kind whose speed is given. */
+/* Returns whether a job runs in shards or segments, given four untrusted GPUs and a trusted one
+   with this speed. */
 static enum gm_mode mode_of(double upload_ms, double trusted_flops_per_s,
                             struct gm_mode_facts facts)
 {

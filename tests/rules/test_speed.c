@@ -1,11 +1,12 @@
-/* What estimates of time add for work that is not paid. */
+/* Tests the time that estimates add for work that is not paid, such as gathers. */
 #include "core/packed/packed.h"
 #include "gm_test.h"
 #include "rules/speed.h"
 
 enum { ROWS = 4, LENGTH = 32, WIDTH = 8 };
 
-/* Spreads the rows of a computed table over the task's rows, and sums them up again. */
+/* Returns the bytes that are counted for a program that gathers a computed table's rows into the
+   task's rows, and sums them up again. */
 static double gathered_bytes(uint32_t distinct)
 {
     const struct gm_packed_shape shape = {

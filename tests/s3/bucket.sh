@@ -1,5 +1,5 @@
 #!/bin/sh
-# A program of tests beside an S3-compatible store of their own: bucket.sh PROGRAM
+# bucket.sh PROGRAM: starts an S3-compatible server, and runs a test program against it.
 # shellcheck source=tests/s3/server.sh
 . "$(dirname "$0")/server.sh"
 folder=$(mktemp -d)

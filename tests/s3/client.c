@@ -1,6 +1,6 @@
-/* A bucket that stays open, for test_faults.py: bucket_client URL FOLDER [ORIGIN]. It reads
-   commands (list, tidy, address NAME, and put, get or drop with names), and answers each with its
-   output and a line "= STATUS MESSAGE". */
+/* A client that keeps a bucket open, for test_faults.py: bucket_client URL FOLDER [ORIGIN]. It
+   reads commands (list, tidy, address NAME, and put, get or drop with names), and answers each with
+   its output and a line "= STATUS MESSAGE". */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# What the tests that use s3_mock.py share: $python, which has boto3, or exit code 77.
+# Setup for the tests that use s3_mock.py. It sets $python to an interpreter with boto3, or skips
+# the test.
 python=/usr/bin/python3
 export PYTHONDONTWRITEBYTECODE=1
 if ! "$python" -c 'import boto3' 2>/dev/null; then

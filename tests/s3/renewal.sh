@@ -22,7 +22,8 @@ credentials_write() {
     mv "$dir/credentials.new" "$dir/credentials"
 }
 
-# fetched NAME: the weights are right; $presigned: how many requests for them the store served.
+# fetched NAME: fetches and checks the weights, and sets $presigned to the number of presigned
+# requests that the S3 server served for them.
 fetched() {
     before=$(store _presigned)
     params=$(ask fetch "$job" --out "$dir/$1" --json 2>"$dir/$1.txt" | text_field params)
@@ -45,7 +46,8 @@ store '_expire?ASIA1' >/dev/null
 fetched expired
 grep -q 'HTTP 400 ExpiredToken' "$dir/expired.txt" || fail "the requester is not told why: $(cat "$dir/expired.txt")"
 
-# Other initial weights are new blobs, which the broker cannot store for now.
+# A job with other initial weights has new blobs, which the broker cannot store until the
+# credentials are renewed.
 sed 's/"init_seed": 7/"init_seed": 8/; s/"wide"/"other"/' "$dir/wide.json" >"$dir/other.json"
 train_alone other
 (job_submit other && echo "$job" >"$dir/job.txt") &

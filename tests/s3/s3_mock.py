@@ -58,8 +58,9 @@ def etag_of(data):
 
 
 class Response(Exception):
-    """`body` is bytes, or an iterator of chunks. With `cut` the connection closes after that many
-    bytes of the body; without a status it closes at once."""
+    """An HTTP response. `body` is bytes, or an iterator of chunks. With `cut`, the connection
+    closes after that many bytes of the body, and without a status it closes at once.
+    """
 
     def __init__(self, status=200, body=b"", headers=None, cut=None):
         self.status, self.body, self.headers, self.cut = status, body, headers or {}, cut
@@ -79,7 +80,8 @@ class Handler(BaseHTTPRequestHandler):
     def serve(self):
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.url = urlsplit(self.path)
-        self.query = dict(parse_qsl(self.url.query, keep_blank_values=True))  # "+" is a space
+        # This also decodes "+" as a space.
+        self.query = dict(parse_qsl(self.url.query, keep_blank_values=True))
         try:
             response = self.server.control(self) or self.server.answer(self)
         except Response as refusal:
@@ -117,17 +119,19 @@ class Store(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.objects, self.metadata, self.uploads = {}, {}, {}
         self.expired, self.presigned = set(), 0
-        self.bucket_path = "/" + BUCKET  # where path-style requests find it
-        self.virtual_host = None  # with one, path-style requests are refused
-        self.faults = {}  # by operation: what stands in for its next calls
-        self.calls = []  # the operations that had a valid signature
+        self.bucket_path = "/" + BUCKET  # The bucket's path in path-style requests.
+        self.virtual_host = None  # If this is set, path-style requests are refused.
+        self.faults = {}  # For each operation, the faults that replace its next calls.
+        self.calls = []  # The operations received so far with a valid signature.
 
     def handle_error(self, request, client_address):
-        pass  # a client that hangs up; an error of the mock's own fails the test as a lost response
+        # Ignore clients that hang up. A bug in the mock still fails the test, as a lost response.
+        pass
 
     def inject(self, operation, *faults):
-        """A fault is a Response, None for a call that goes well, or a function of the request and
-        of a function that does what the store would have done."""
+        """Queues faults for the operation's next calls. A fault is a Response, None for a normal
+        call, or a function that gets the request and a callable that handles it normally.
+        """
         self.faults.setdefault(operation, []).extend(faults)
 
     def control(self, request):
@@ -219,7 +223,8 @@ class Store(ThreadingHTTPServer):
     # ---- objects ----
 
     def list(self, request, _):
-        # Like AWS's, the tokens have characters that need encoding in a query, and in XML too.
+        # Like AWS's, these continuation tokens have characters that need escaping in a query and in
+        # XML.
         token = request.query.get("continuation-token", "1+/=&")
         if not token.startswith("1+/=&") or request.query.get("list-type") != "2":
             raise error(400, "InvalidArgument", "The continuation token is incorrect.")

@@ -1,15 +1,15 @@
 # shellcheck shell=sh disable=SC2034
-# An S3-compatible store for a test, on the loopback: SeaweedFS, which `scripts/install-deps --all-tests`
-# fetches where micromamba is there, or that GM_WEED names.
+# Runs an S3-compatible server for a test, on the loopback. It is SeaweedFS, which GM_WEED names or
+# `scripts/install-deps --all-tests` fetches with micromamba.
 #
-#   bucket_start FOLDER     an empty bucket at $bucket_url, and who may open it in AWS's variables; exit
-#                           code 77 where there is no such server
+#   bucket_start FOLDER     creates an empty bucket at $bucket_url, and sets the AWS_* variables;
+#                           exits with 77 if SeaweedFS is missing
 #   bucket_stop
 set -u
 weed=${GM_WEED:-build-tools/bin/weed}
 bucket_pid=
 
-# Eight ports in a row that nobody has, below those that the system gives to outgoing connections.
+# Finds eight consecutive free ports, below the system's ephemeral range.
 bucket_ports() {
     bucket_port=$((20000 + $$ % 1500 * 8))
     for offset in 0 1 2 3 4 5 6 7; do
@@ -48,7 +48,7 @@ END
         fi
         sleep 0.2
     done
-    # Its first volumes take it some seconds.
+    # SeaweedFS needs some seconds to create its first volumes, so retry an upload until it works.
     until curl -sf -o /dev/null -T "$1/seaweed.json" --aws-sigv4 "aws:amz:us-east-1:s3" \
         --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" "$AWS_ENDPOINT_URL/gradmill/first"; do
         bucket_tries=$((bucket_tries + 1))

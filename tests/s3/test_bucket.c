@@ -1,5 +1,5 @@
-/* Files there and back, with a real store (bucket.sh starts one). Each test has a folder of its own
-   in the bucket. */
+/* Tests uploads and downloads against a real S3 server, which bucket.sh starts. Each test has its
+   own folder in the bucket. */
 #include "gm_folder.h"
 #include "gm_test.h"
 
@@ -13,7 +13,7 @@
 #include "base/os/clock.h"
 #include "s3/bucket.h"
 
-enum { FILES = 1105, NAME_SIZE = 32 }; /* more than a list has on one page */
+enum { FILES = 1105, NAME_SIZE = 32 }; /* This is more files than one page of a listing holds. */
 
 static struct gm_bucket *bucket_open(const char *folder)
 {
@@ -79,7 +79,7 @@ Test(bucket, files_go_there_and_come_back)
     char *from = gm_path_join(folder.path, "a"), *to = gm_path_join(folder.path, "b");
     uint64_t bytes = 0;
     for (size_t i = 0; i < FILES; i++) {
-        const size_t size_bytes = i == 3 ? 9 << 20 : i % 50; /* an empty one is among them */
+        const size_t size_bytes = i == 3 ? 9 << 20 : i % 50; /* Some of the files are empty. */
         snprintf(texts[i], NAME_SIZE, "f-%zu.pack", i);
         names[i] = texts[i];
         file_put(from, names[i], size_bytes);
@@ -95,7 +95,7 @@ Test(bucket, files_go_there_and_come_back)
                  "%s", err.text);
     run("diff -r %s/a %s/b", folder.path);
 
-    /* What is not there leaves nothing behind, and need not go. */
+    /* Downloading a missing object must leave no file behind, and deleting one is no error. */
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_DROP, to, names, FILES - 1, &err),
                  GM_OK, "%s", err.text);
     cr_assert_eq(list(bucket).count, 1);
@@ -112,7 +112,7 @@ Test(bucket, files_go_there_and_come_back)
     free(to);
 }
 
-/* "curl ..." with our signature; its exit code. */
+/* Runs curl with these arguments and our S3 credentials, and returns its exit code. */
 static int ask(const char *arguments)
 {
     char command[1024];
@@ -158,7 +158,8 @@ Test(bucket, a_large_file_goes_there_in_parts)
     free(to);
 }
 
-/* Whether somebody without a key gets ten bytes of the file there. */
+/* Returns whether a client without credentials gets ten bytes of the file from its presigned
+   URL. */
 static bool is_open(struct gm_bucket *bucket, const char *folder, const char *name, uint64_t from_s,
                     int first)
 {

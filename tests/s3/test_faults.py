@@ -1,7 +1,7 @@
-"""The bucket code against s3_mock.py: test_faults.py BUCKET_CLIENT [TEST...].
+"""Tests the S3 client against s3_mock.py: test_faults.py BUCKET_CLIENT [TEST...].
 
-Each test has a store and a folder of its own. They run side by side, because most of their time
-goes to the waits between retries.
+Each test has its own server and folder. The tests run in parallel, because most of their time goes
+to the waits between retries.
 """
 
 import os
@@ -23,7 +23,7 @@ import s3_mock
 from s3_mock import BUCKET, REGION, Response, document, error, profile, secret_of, tags, token_of
 
 CLIENT = sys.argv[1]
-TRIES = 6  # of a request that keeps failing
+TRIES = 6  # How often the client attempts a request that keeps failing.
 LARGE = random.Random(1).randbytes(s3_mock.PART_BYTES_MIN + 1000)
 SLOW_DOWN = error(503, "SlowDown", "Please reduce your request rate.")
 LOST = Response(None)
@@ -70,7 +70,9 @@ class Scene:
         return self.reply(expect)
 
     def reply(self, expect):
-        """The lines of output after a success, and otherwise the message."""
+        """Reads the client's reply. Returns its output lines after a success, or else its error
+        message.
+        """
         lines = []
         while not (line := self.clients[-1].stdout.readline()).startswith("= "):
             assert line, "the client has ended"
@@ -115,7 +117,7 @@ def edited(old, new):
 
 
 def shortened(size):
-    """The HTTP framing is intact: only the XML shows that something is missing."""
+    """Returns a fault that truncates the XML body, but leaves the HTTP framing intact."""
     return lambda _, normal: Response(body=normal().body[:size])
 
 
@@ -162,7 +164,9 @@ def test_a_listing_follows_tokens_and_skips_the_objects_of_others(s):
 
 
 def listing_survives(s, *faults):
-    """On the first page and on the last: no object is missed, and none is visited twice."""
+    """Injects the faults on a listing's first and last page. No object may be missed or listed
+    twice.
+    """
     listed = s.fill(1002)
     s.store.inject("list", *faults, None, *faults)
     assert s.run("list") == listed
@@ -277,7 +281,8 @@ def sent_once(s):
 def test_a_slow_completion_is_waited_for(s):
     def chunks(normal):
         yield s3_mock.DECLARATION
-        for _ in range(3):  # in all longer than the silence that is allowed, and below 1 byte/s
+        # The total delay exceeds the stall timeout, and the rate is below 1 byte/s.
+        for _ in range(3):
             s.over.wait(4)
             yield b" "
         yield normal().body.removeprefix(s3_mock.DECLARATION)
@@ -296,7 +301,8 @@ def test_a_completion_that_stays_silent_is_retried(s):
 
 def test_a_completion_whose_response_was_lost_is_recognised(s):
     s.store.inject("complete", done_but(LOST))
-    s.store.inject("head", SLOW_DOWN, SLOW_DOWN)  # so that the retries meet NoSuchUpload
+    # Fail the HEAD checks too, so that the retried completion gets NoSuchUpload.
+    s.store.inject("head", SLOW_DOWN, SLOW_DOWN)
     sent_once(s)
     assert s.count("complete") >= 3
 
@@ -407,7 +413,7 @@ def test_an_endpoint_may_have_a_path(s):
 
 
 def test_virtual_hosted_addresses(s):
-    """The mock is the proxy as well, so the made-up host is never looked up."""
+    """The mock is also the HTTP proxy, so the made-up host name is never resolved."""
     s.store.virtual_host = f"{BUCKET}.s3.invalid"
     settings = {"AWS_ENDPOINT_URL": "http://S3.invalid:80", "http_proxy": s.store.url}
     s.open(**settings)
@@ -434,7 +440,7 @@ def run_test(name):
 
 if __name__ == "__main__":
     for variable in [name for name in os.environ if name.startswith("AWS_")]:
-        del os.environ[variable]  # boto3 would read them
+        del os.environ[variable]  # boto3 would otherwise pick up the user's AWS settings.
     tests = sys.argv[2:] or [name for name in globals() if name.startswith("test_")]
     with ThreadPoolExecutor(len(tests)) as pool:
         outcomes = {name: pool.submit(run_test, name) for name in tests}

@@ -1,5 +1,5 @@
-/* The formats that the bucket code reads and writes by itself: MD5, XML, the shared credentials
-   file and endpoint URLs. */
+/* Tests the formats that the S3 client implements itself: MD5, XML, the shared credentials file and
+   endpoint URLs. */
 #include "gm_test.h"
 
 #include <stdio.h>

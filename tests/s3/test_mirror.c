@@ -1,5 +1,5 @@
-/* A broker's folder and its bucket, with a real store (bucket.sh starts one): what whoever follows
-   on another machine finds. */
+/* Tests how a broker mirrors its folder to a bucket, on a real S3 server that bucket.sh starts. A
+   successor on another machine must find the files of its predecessors. */
 #include "gm_test.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Signed requests and addresses, against the examples that AWS publishes and against what its own
-   library (botocore 1.43) makes. */
+/* Checks SigV4 request signatures and presigned URLs against the examples that AWS publishes, and
+   against the output of its library botocore 1.43. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -25,7 +25,8 @@ static const struct example examples[] = {
      "&X-Amz-Credential=AKIAIOSFODNN7EXAMPLE%2F20130524%2Fus-east-1%2Fs3%2Faws4_request"
      "&X-Amz-Date=20130524T000000Z&X-Amz-Expires=86400&X-Amz-SignedHeaders=host"
      "&X-Amz-Signature=aeeed9bbccd4d02ee5c0109b86d86835f995330da4c265957d157751f604d404"},
-    /* a port, a key that needs encoding, and a token; its parameters are in another order there */
+    /* This case has a port, a key that needs encoding, and a session token. botocore lists the same
+       parameters in another order. */
     {{"AKID/EXAMPLE+1", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", "IQoJ/b3+JpZ2lu=~",
       "eu-central-1"},
      "http://127.0.0.1:8333",

@@ -1,4 +1,5 @@
-# The arithmetic and the proofs of segments. Their scheduling is tested in tests/broker and tests/worker.
+# Tests of how segments of steps are computed and verified. Their scheduling is tested in
+# tests/broker and tests/worker.
 gm_test(NAME test_segment SOURCES test_segment.c DEPENDS gm_segment)
 add_library(gm_segment_kit STATIC kit.c)
 target_link_libraries(gm_segment_kit PUBLIC gm_options gm_segment_engine gm_registry)

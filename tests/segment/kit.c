@@ -334,7 +334,7 @@ void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count)
         MUST(kit_step(worker));
 }
 
-/* ---- one wrong bit ---- */
+/* ---- fault injection that flips one bit ---- */
 
 static struct kit_flip flip_of;
 static struct gm_hash flip_program;
@@ -367,7 +367,7 @@ static enum gm_status flip_after(struct gm_run *run, struct gm_task_result *out,
     const struct gm_program *program = run->program->program;
     struct gm_tile_layout layout;
     uint32_t bits, node, number;
-    out->diverged = false; /* a liar does not own up to NaN either */
+    out->diverged = false; /* A cheater does not admit to NaN either. */
     if (run->task.step != flip_of.task.step || !gm_hash_equal(&run->task.program, &flip_program))
         return GM_OK;
     if (flip_of.task.kind == GM_TASK_EVALUATE && !reads_sample(&run->task, flip_of.task.index))
@@ -462,7 +462,8 @@ enum gm_status kit_answer(struct kit_query *q)
                               &q->asked.query, &q->evidence, &q->faulty, &kit_err);
 }
 
-/* The store has the states too, but a broker's does not. */
+/* Reads data and frozen weights only. The test's store also has the states, but a real broker's
+   does not, so reading one aborts. */
 static enum gm_status fixed_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                  void *out, uint64_t size_bytes, struct gm_error *err)
 {

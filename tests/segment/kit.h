@@ -1,5 +1,6 @@
-/* Small real jobs, workers that run segments of them, and the broker's side of a query. What must
-   not fail aborts, so programs without a test framework can use it too. */
+/* Fixtures for testing segments, the runs of consecutive steps that one worker computes: small real
+   jobs, workers, and the broker's side of an audit. Unexpected failures abort, so programs without
+   a test framework can use this too. */
 #ifndef GM_TESTS_SEGMENT_KIT_H
 #define GM_TESTS_SEGMENT_KIT_H
 
@@ -15,32 +16,35 @@ extern _Thread_local struct gm_error kit_err;
 void kit_must(enum gm_status status, const char *text);
 #define MUST(call) kit_must(call, #call)
 
-/* ---- a job of KIT_STEPS steps, and what `train` makes of it ---- */
+/* ---- a job of KIT_STEPS steps, with its reference results from local training ---- */
 
 struct kit_shape {
     int shards;
-    int eval_every;         /* 0: there is no validation data */
-    bool adapter;           /* on a Llama; otherwise all of a GPT-2 is trained */
-    int width, layers, seq; /* 0: tiny */
-    int window;             /* of an adapter's base: keys that a query sees; 0: all */
-    bool version_3;         /* an evaluation has two tasks for each shard */
-    int inner_steps;        /* not 0: DiLoCo with two replicas, and KIT_STEPS counts rounds */
+    int eval_every; /* The steps between evaluations, or 0 for a job without validation data. */
+    bool adapter;   /* Train an adapter on a Llama, instead of a whole GPT-2. */
+    int width, layers, seq; /* The model's sizes. 0 selects a tiny default. */
+    int window;     /* The sliding window of an adapter's base model, or 0 for full attention. */
+    bool version_3; /* Use job version 3, in which an evaluation has two tasks per shard here. */
+    /* If not 0, the job uses DiLoCo with two replicas, and KIT_STEPS counts rounds. */
+    int inner_steps;
 };
 
 struct kit_job {
     struct gm_folder folder;
-    struct gm_blob_store *store; /* has every state, too */
+    struct gm_blob_store *store; /* The job's blobs, including every step's state. */
     struct gm_composed composed;
-    const struct gm_recipe *recipe; /* what segments run: `inner` */
+    const struct gm_recipe *recipe; /* The recipe that segments run. It points to `inner`. */
     struct gm_recipe inner;
-    struct gm_recipe_programs programs; /* likewise */
+    struct gm_recipe_programs programs; /* The programs of `inner`, which segments run. */
     struct gm_hash *states[KIT_STEPS + 1];
-    uint32_t losses[KIT_STEPS], validations[KIT_STEPS + 1]; /* bits, as in a commit */
+    /* The losses as f32 bit patterns, as in a commit. */
+    uint32_t losses[KIT_STEPS], validations[KIT_STEPS + 1];
 };
 
 void kit_job_open(struct kit_job *job, struct kit_shape shape);
 void kit_job_close(struct kit_job *job);
-/* Replaces a tensor of the state before `step` by one whose elements all have these bits. */
+/* Replaces a tensor of the state before `step` with one whose elements all have the bit pattern
+   `bits`. */
 void kit_job_fill(struct kit_job *job, uint32_t step, uint32_t tensor, uint32_t bits);
 
 /* ---- a worker ---- */
@@ -51,43 +55,47 @@ struct kit_worker {
     struct gm_device *device;
     struct gm_executor *executor;
     atomic_bool stop;
-    uint64_t fetched; /* tensors read from the source */
+    uint64_t fetched; /* The number of tensors that the worker has fetched. */
     uint64_t fetched_bytes;
     struct gm_kept_weights weights;
     enum gm_lie lie;
-    uint32_t copy_every; /* 0: every step */
+    uint32_t copy_every; /* The steps between copies of the state for audits. 0 means every step. */
     struct gm_segment segment;
     struct gm_local_memory memory;
-    struct gm_data_parallel *group; /* NULL: none */
+    /* The worker's group of devices, or NULL if it has one device. */
+    struct gm_data_parallel *group;
     struct gm_engine *engine;
-    struct gm_held_step *held[KIT_HELD]; /* by step */
+    /* What the worker keeps of each step for audits, indexed by step. */
+    struct gm_held_step *held[KIT_HELD];
     struct gm_hash before[KIT_HELD];
 };
 
 void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t name, enum gm_lie lie);
 void kit_worker_close(struct kit_worker *worker);
-/* Ends the segment before, if any, and begins this one; a purpose of 0 is training. */
+/* Ends the worker's previous segment, if any, and begins this one. A purpose of 0 means
+   training. */
 void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start);
 enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
                        struct gm_state_copy *start) GM_MUST_USE;
 /* Ends the segment, and leaves nothing on the device. */
 void kit_device_clear(struct kit_worker *worker);
 enum gm_status kit_step(struct kit_worker *worker) GM_MUST_USE;
-/* Runs a segment in which every step can be audited. */
+/* Runs a segment of `count` steps from `first`, in which every step can be audited. */
 void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count);
 
-/* A bit that a worker gets wrong, in every run of one task. */
+/* Describes one bit that a cheating worker flips in every run of one task. */
 struct kit_flip {
     struct gm_task_id
-        task; /* of several such tasks in the step, all; but of an evaluation this one */
+        task; /* The step's tasks of this kind all flip it, but in an evaluation only this one. */
     uint32_t output;
     uint64_t element;
 };
-/* One worker at a time can do so. Open it with KIT_LIE, so that it does not give itself up. */
+/* Makes the worker flip this bit, which only one worker can do at a time. Open the worker with
+   KIT_LIE, so that it does not report itself as faulty. */
 void kit_flip(struct kit_worker *worker, struct kit_flip flip);
 #define KIT_LIE GM_LIE_STATE
 
-/* ---- the broker ---- */
+/* ---- the broker's side of an audit ---- */
 
 struct kit_query {
     struct kit_worker *worker;
@@ -100,14 +108,16 @@ struct kit_query {
 void kit_query_init(struct kit_query *q, struct kit_worker *worker, uint32_t step,
                     enum gm_query_kind kind);
 void kit_query_fini(struct kit_query *q);
-/* Adds a challenge, of which the caller has set what it asks for, and the nonce. */
+/* Adds a challenge of this task to the query. The caller sets only what it asks for, and its
+   nonce. */
 void kit_challenge(struct kit_query *q, uint32_t task, struct gm_challenge_token challenge);
-/* The audit of a step that a nonce draws, as the broker makes it. */
+/* Sets up the audit of a step as the broker would, with a nonce made from `seed`. */
 void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t step, uint32_t seed);
 enum gm_status kit_answer(struct kit_query *q) GM_MUST_USE;
-/* Aborts unless WRONG, and nothing else, comes with a valid proof against the worker. */
+/* Checks the worker's evidence. Aborts unless there is a valid fraud proof against the worker
+   exactly if the outcome is GM_AUDIT_WRONG. */
 enum gm_status kit_check(struct kit_query *q, struct gm_bytes evidence) GM_MUST_USE;
-/* All three. */
+/* Runs a whole audit of the step: kit_audit_init(), kit_answer() and kit_check(). */
 struct gm_evidence_result kit_audit(struct kit_worker *worker, uint32_t step, uint32_t seed);
 
 #endif

@@ -1,4 +1,4 @@
-/* The broker's thread for checks, given the evidence of real workers. */
+/* Tests the broker's checker thread with audit evidence from real workers. */
 #include <semaphore.h>
 
 #include "broker/server/checker.h"
@@ -17,7 +17,8 @@ static void found(void *ctx, struct gm_broker_finding *result)
     (void)sem_post(&done);
 }
 
-/* The encodings are freed before the check ends, so the checker must have copied them. */
+/* Has the checker thread verify the queries' evidence, and waits for the result. The encodings are
+   freed before it finishes, so it must have copied them. */
 static const struct gm_broker_checked *check(struct kit_query *queries, uint32_t count,
                                              const struct gm_hash *recipe)
 {

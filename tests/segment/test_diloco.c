@@ -1,4 +1,5 @@
-/* Replicas and evaluations of DiLoCo in the engine: their bits, their evidence, their downloads. */
+/* Tests DiLoCo's replicas and evaluations in the segment engine: their exact results, their audit
+   evidence, and what they download. */
 #include "base/os/clock.h"
 #include "gm_test.h"
 #include "kit.h"
@@ -36,7 +37,7 @@ static uint32_t evaluation_step(uint32_t round)
     return gm_diloco_run_of(&job.recipe->diloco, id).first;
 }
 
-/* ---- bits ---- */
+/* ---- bit-exact results ---- */
 
 static void result_check(uint32_t round, uint32_t replica)
 {
@@ -112,7 +113,7 @@ Test(diloco, a_segment_must_lie_at_the_beginning_of_one_run)
 
 /* ---- evidence ---- */
 
-/* With a tile of every value. */
+/* Audits one task of the step, with a tile of each of its values. */
 static struct gm_evidence_result task_audit(uint32_t step, uint32_t task)
 {
     struct kit_query q;
@@ -174,7 +175,8 @@ Test(diloco, an_audit_finds_every_lie)
 {
     static const struct {
         enum gm_lie lie;
-        uint32_t step, task; /* the gradient, the update, PACK */
+        /* Task 0 is the gradient, 1 the update, and 2 the packing of the replica's result. */
+        uint32_t step, task;
         bool proven;
     } lies[] = {
         {GM_LIE_POISON, 2, 2, true}, {GM_LIE_UPDATE, 1, 1, true},   {GM_LIE_SCALED, 0, 0, true},
@@ -197,7 +199,7 @@ Test(diloco, an_audit_finds_every_lie)
     end();
 }
 
-/* It needs two tasks of one program in a row. */
+/* Reusing a stale gradient needs two consecutive tasks with the same program, hence four shards. */
 Test(diloco, a_gradient_that_is_given_twice_is_found)
 {
     begin(false, 4, GM_LIE_STALE);
@@ -237,7 +239,8 @@ static uint64_t outputs_bytes(enum gm_diloco_program which, uint32_t first)
 #define WEIGHTS_BYTES outputs_bytes(GM_DILOCO_APPLY, 0)
 #define UPDATE_BYTES  outputs_bytes(GM_DILOCO_PACK, GM_REPLICA_UPDATE)
 
-/* What it costs to begin there with an empty device. */
+/* Returns the bytes that the worker downloads to begin a segment at step `first` with an empty
+   device. */
 static uint64_t download_bytes(uint32_t first, enum gm_segment_purpose purpose)
 {
     kit_device_clear(&worker);
@@ -283,7 +286,7 @@ Test(diloco, replays_of_older_rounds_do_not_cost_the_newest_weights)
     cr_assert_eq(train_bytes(4), 0);
     cr_assert_eq(train_bytes(5), UPDATE_BYTES);
     cr_assert_eq(replay_bytes(4), 0);
-    /* The job is rolled back, so what was newest is of no more use. */
+    /* The job is now rolled back, so the newest cached weights are of no further use. */
     cr_assert_eq(train_bytes(1), WEIGHTS_BYTES);
     cr_assert_eq(train_bytes(2), UPDATE_BYTES);
     cr_assert_eq(replay_bytes(1), 0);
@@ -299,7 +302,8 @@ Test(diloco, what_the_updates_do_not_give_is_fetched)
     worker.fetched = 0;
     cr_assert_gt(train_bytes(2), UPDATE_BYTES);
     cr_assert_eq(worker.fetched, 2, "the update, and the tensor that differs");
-    job.states[3][newest].bytes[0] ^= 1; /* nobody has this update */
+    /* Corrupt the update's hash, so that it cannot be fetched. */
+    job.states[3][newest].bytes[0] ^= 1;
     cr_assert_eq(train_bytes(3), WEIGHTS_BYTES);
     MUST(kit_step(&worker));
     end();

@@ -1,5 +1,6 @@
-/* Disputes: three rounds lead from two chains to a fraud proof against the liar, and only the liar.
- */
+/* Tests disputes between two workers whose results for the same steps differ. Three rounds of
+   queries must lead to a fraud proof against the cheater, and never against the honest worker. The
+   job with 300 rows covers sums that are audited in stages. */
 #include "executor/state.h"
 #include "gm_test.h"
 #include "gm_trials.h"
@@ -49,7 +50,7 @@ static void ask(uint32_t step, enum gm_query_kind kind, struct gm_query_place pl
     }
 }
 
-/* The order of the sides must not matter. */
+/* Compares the two workers' evidence, and checks that their order does not matter. */
 static struct gm_evidence_difference compare(void)
 {
     struct gm_evidence_difference out[2];
@@ -130,7 +131,7 @@ Test(dispute, one_bit_in_any_output_of_a_reduction_is_proven)
     kit_job_close(&job);
 }
 
-/* Sums over 300 rows have stages. */
+/* Runs these steps as a dispute's segment, without recording intermediate values. */
 static void disputed_run(struct kit_worker *worker, uint32_t first, uint32_t count)
 {
     kit_begin(worker,
@@ -180,7 +181,8 @@ Test(dispute, drills_are_proven)
     kit_job_close(&job);
 }
 
-/* A dispute's segment ends with the step at which the chains part. */
+/* Has both workers run a dispute's segment within a DiLoCo replica. Returns its last step, which is
+   the first at which their results differ. */
 static uint32_t replica_dispute(enum gm_lie lie, uint32_t count)
 {
     const struct gm_segment segment = {.purpose = GM_SEGMENT_DISPUTE, .first = 9, .count = count};
@@ -199,7 +201,8 @@ Test(dispute, drills_in_replicas_are_proven_or_invalid)
 {
     static const struct {
         enum gm_lie lie;
-        uint32_t count, task; /* the gradient, the update, PACK */
+        /* Task 0 is the gradient, 1 the update, and 2 the packing of the replica's result. */
+        uint32_t count, task;
     } lies[] = {{GM_LIE_POISON, 3, 2},  {GM_LIE_UPDATE, 2, 1}, {GM_LIE_GRADIENT, 2, 0},
                 {GM_LIE_ELEMENT, 1, 0}, {GM_LIE_DEEP, 1, 0},   {GM_LIE_WIRING, 1, 0}};
     kit_job_open(&job, (struct kit_shape){.shards = 2, .inner_steps = 3});
@@ -301,7 +304,7 @@ Test(dispute, a_commit_must_follow_from_its_records)
     commit->loss ^= 1;
     expect_liar_invalid();
     commit->loss ^= 1;
-    /* Another state, in the manifest and the commit alike. */
+    /* Change the resulting state in both the manifest and the commit, so that they agree. */
     gm_cbor_reader_init(&reader, gm_buf_view(&queries[LIAR].evidence), &kit_err);
     MUST(gm_manifest_read(&reader, &queries[LIAR].asked, &manifest));
     queries[LIAR].evidence.data[gm_manifest_state_after(&manifest)->bytes - reader.input.data] ^= 1;
@@ -322,7 +325,7 @@ Test(dispute, a_skipped_step_is_not_valid)
     kit_job_close(&job);
 }
 
-/* ---- which value ---- */
+/* ---- which differing value a dispute examines ---- */
 
 static enum gm_op forged_op;
 
@@ -349,7 +352,8 @@ static enum gm_status forge_after(struct gm_run *run, struct gm_task_result *out
     return GM_OK;
 }
 
-/* Attention's first output takes its statistics as given, and would be right on both sides. */
+/* Attention's main output is checked against its softmax statistics as given, so it would be right
+   on both sides. The dispute must examine the statistics first. */
 Test(dispute, forged_statistics_are_asked_for_before_what_follows_from_them)
 {
     static const struct gm_run_hooks hooks = {forge_instead, forge_before, forge_after};

@@ -1,5 +1,5 @@
-/* The engine gives the bits of `train`, however a job is cut, and keeps its state through audits
-   and failures. */
+/* Checks that the segment engine gives the same bits as `train`, however a job is split into
+   segments, and keeps its state through audits and failures. */
 #include <pthread.h>
 
 #include "executor/state.h"
@@ -83,7 +83,8 @@ Test(engine, an_adapter_gives_the_bits_of_train)
     cuts_check((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
 }
 
-/* Some of this base model's tensors have the size of the adapter's, and so compete for buffers. */
+/* Some of this base model's tensors have the same size as the adapter's, so they compete for the
+   same cached buffers. */
 Test(engine, audits_take_no_more_memory_and_nothing_is_fetched_twice)
 {
     for (int shards = 1; shards < 20; shards += 9) {
@@ -111,7 +112,7 @@ Test(engine, audits_take_no_more_memory_and_nothing_is_fetched_twice)
     }
 }
 
-/* Returns NULL if every blob has its name. */
+/* A thread function that returns NULL if every blob of the state's copy has its expected hash. */
 static void *blobs_check(void *context)
 {
     struct gm_state_copy *copy = context;
@@ -205,8 +206,8 @@ Test(engine, an_audit_catches_up_from_an_earlier_copy_of_the_state)
 
 static struct {
     struct kit_worker *worker;
-    uint32_t runs; /* until the one that goes wrong */
-    bool diverges; /* instead of being stopped */
+    uint32_t runs; /* The number of task runs left until the one that fails. */
+    bool diverges; /* That run gives NaN, instead of being cancelled. */
 } mishap;
 
 static bool mishap_instead(struct gm_executor *executor, const struct gm_task *task,
@@ -259,7 +260,8 @@ Test(engine, a_failure_in_any_task_leaves_the_state)
         mishap_set(&worker, task, false);
         cr_assert_eq(kit_step(&worker), GM_CANCELLED);
         mishap_set(&worker, task, true);
-        cr_assert_eq(kit_step(&worker), task < count ? GM_DIVERGED : GM_OK); /* the evaluation */
+        /* NaN in the last task, the evaluation, does not fail the step. */
+        cr_assert_eq(kit_step(&worker), task < count ? GM_DIVERGED : GM_OK);
         cr_assert_eq(gm_engine_head(worker.engine)->count, task < count ? 1 : 2);
     }
     expect_as_train(&worker, 1);

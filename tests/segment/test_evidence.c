@@ -1,4 +1,5 @@
-/* Audits of steps: honest evidence passes, lies give fraud proofs, and nothing else accuses. */
+/* Tests audits of a segment's steps. Honest evidence must pass, forgeries must give fraud proofs,
+   and nothing else may convict a worker. */
 #include "base/mem.h"
 #include "gm_test.h"
 #include "gm_trials.h"
@@ -39,7 +40,8 @@ Test(evidence, honest_training_is_right)
     honest_check((struct kit_shape){.shards = 10});
 }
 
-/* Most audits of so many tokens run one gradient alone. */
+/* In steps with this many tokens, most audits challenge one gradient task and rerun nothing
+   else. */
 Test(evidence, honest_large_steps_are_right)
 {
     honest_check((struct kit_shape){.shards = 64, .seq = 64});
@@ -50,7 +52,7 @@ Test(evidence, an_honest_adapter_is_right)
     honest_check((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
 }
 
-/* Challenges one task with a tile of every value. */
+/* Sets up an audit that challenges one task with a tile of each of its values. */
 static void full_set_init(struct kit_query *q, uint32_t step, uint32_t task)
 {
     kit_query_init(q, &worker, step, GM_QUERY_AUDIT);
@@ -89,7 +91,7 @@ Test(evidence, every_task_of_an_evaluation_can_be_opened)
     end();
 }
 
-/* ---- what proves nothing ---- */
+/* ---- invalid evidence, which counts as no answer and not as fraud ---- */
 
 static void expect_unanswered(struct kit_query *q, struct gm_bytes evidence, const char *words)
 {
@@ -143,7 +145,7 @@ Test(evidence, it_must_fit_the_commit)
     end();
 }
 
-/* The evidence for a query with one challenge, taken apart. */
+/* The parsed evidence for a query with one challenge. */
 struct pieces {
     struct gm_manifest manifest;
     struct gm_reply_part part;
@@ -179,13 +181,14 @@ Test(evidence, nothing_may_be_left_out)
     less.part.inputs.count--;
     expect_pieces_fail(&q, &less, "lacks bytes");
     less.part = (struct gm_reply_part){.attestation = pieces.part.attestation};
-    expect_pieces_fail(&q, &less, ""); /* as if the challenge exceeded the limits */
+    /* Leave out the answer, as if the challenge had exceeded the limits. */
+    expect_pieces_fail(&q, &less, "");
     gm_fraud_blobs_fini(&pieces.part.inputs);
     kit_query_fini(&q);
     end();
 }
 
-/* The worker computes every task rightly, but commits to the mean of other results. */
+/* The worker computes every task correctly, but commits to the mean of different results. */
 Test(evidence, a_validation_loss_must_come_from_the_results_of_all_tasks)
 {
     struct kit_query q;
@@ -209,7 +212,8 @@ Test(evidence, a_validation_loss_must_come_from_the_results_of_all_tasks)
     end();
 }
 
-/* Each task is computed and attested rightly, but the commit passes on other tensors. */
+/* Each task is computed and signed correctly, but the commit passes different tensors between
+   them. */
 Test(evidence, tasks_must_be_wired_as_committed)
 {
     struct kit_query q;
@@ -223,7 +227,7 @@ Test(evidence, tasks_must_be_wired_as_committed)
         struct pieces pieces = pieces_of(&q);
         memcpy(roots, pieces.manifest.roots, count * sizeof *roots);
         roots[gm_manifest_task_root_index(job.recipe, 0, 0) + 3].bytes[0] ^=
-            1; /* of the first gradient */
+            1; /* Corrupt an output hash of the first gradient task. */
         pieces.manifest.roots = roots;
         q.asked.commit.trace = gm_manifest_commit(&pieces.manifest).trace;
         expect_pieces_fail(&q, &pieces, task == 0 ? "contradicts" : "another task");
@@ -277,7 +281,7 @@ Test(evidence, a_challenge_beyond_the_limits_does_not_hide_the_others)
     end();
 }
 
-/* ---- lies ---- */
+/* ---- forgeries ---- */
 
 Test(evidence, a_sliding_window_is_right_and_a_lie_under_it_is_proven)
 {
@@ -345,7 +349,7 @@ Test(evidence, made_up_roots_and_spoiled_answers_are_no_answer)
     }
 }
 
-/* The engine is not told of these lies, so to it they are faults of the device. */
+/* The cheating is injected below the engine, which therefore takes it for a fault of the device. */
 Test(evidence, a_faulty_device_gives_itself_up)
 {
     struct kit_query q;

@@ -1,4 +1,5 @@
-/* A group of devices commits what one device does, and is audited like one. */
+/* Checks that a group of devices commits the same results as one device, and is audited like
+   one. */
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "kit.h"
@@ -9,7 +10,8 @@ static struct kit_job job;
 static struct kit_worker cards[CARDS], *const worker = cards;
 static struct gm_parallel_member members[CARDS];
 
-/* No device then seems slower than another, so shard i of the first round goes to device i. */
+/* A frozen clock makes all devices seem equally fast, so shard i of the first round goes to device
+   i. */
 static uint64_t stopped_ns(void)
 {
     return 1;
@@ -27,7 +29,8 @@ static void group_resize(uint32_t count)
         worker->group, (struct gm_parallel_member *[]){members, members + 1, members + 2}, count);
 }
 
-/* With `overlaps` the devices pass for GPUs, which copy results during their next run. */
+/* Begins a segment on a group of devices. With `overlaps`, they act like GPUs, which copy results
+   during their next run. */
 static void group_begin(enum gm_lie lie, bool overlaps)
 {
     for (int i = 0; i < CARDS; i++)
@@ -44,7 +47,7 @@ static void group_begin(enum gm_lie lie, bool overlaps)
     group_resize(CARDS);
 }
 
-/* Closing a worker checks that it holds no tensor any more. */
+/* Closes the group. Closing each worker also checks that it has leaked no tensor. */
 static void group_end(void)
 {
     gm_data_parallel_free(worker->group);
@@ -76,7 +79,7 @@ Test(group, the_chain_is_that_of_one_device_while_members_come_and_go)
         for (uint32_t step = 0; step < 4; step++) {
             group_resize(counts[step]);
             MUST(kit_step(worker));
-            if (step % 2 == 1) /* by other members than computed it */
+            if (step % 2 == 1) /* The audit runs on a different set of devices than the step did. */
                 cr_assert_eq(kit_audit(worker, step - 1, step).outcome, GM_AUDIT_RIGHT);
         }
         cr_assert(gm_hash_equal(&gm_engine_head(worker->engine)->chain, &expected));

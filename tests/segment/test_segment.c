@@ -1,4 +1,5 @@
-/* What broker and worker must agree on: tasks, encodings, the chain, the nonces and the draw. */
+/* Tests the parts of a segment on which broker and worker must agree: its tasks, encodings, hash
+   chain, nonces, and the random choice of audits. */
 #include <math.h>
 #include <string.h>
 
@@ -18,7 +19,7 @@ static struct gm_recipe recipe_of(uint32_t shards, uint32_t fanin, uint32_t upda
                               .state_count = 9};
 }
 
-/* Every gradient and reduction is read exactly once, by a later task. */
+/* Checks that every gradient and reduction of the step is read exactly once, by a later task. */
 static void order_check(const struct gm_recipe *recipe, uint32_t step)
 {
     const uint32_t count = gm_segment_task_count(recipe, step);
@@ -133,7 +134,7 @@ Test(segment, version_3_is_untraced_and_never_audited)
     gm_segment_encode(&read, &again);
     cr_assert(gm_bytes_equal(gm_buf_view(&again), bytes));
     gm_buf_fini(&again);
-    stored[40] = 1; /* a chance of audits */
+    stored[40] = 1; /* This sets a nonzero audit probability, which version 3 does not allow. */
     cr_assert_eq(gm_segment_decode(bytes, &read, NULL), GM_INVALID);
 }
 

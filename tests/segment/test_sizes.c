@@ -1,5 +1,5 @@
-/* The size of evidence for large models, from the shapes of their programs. Nothing is run.
-   bench/results/audits.md has what this prints. */
+/* Computes the size of audit evidence for large models from their programs' shapes, without running
+   them. bench/results/audits.md has the output. */
 #include "base/mem.h"
 #include "gm_test.h"
 #include "gm_trials.h"
@@ -39,7 +39,8 @@ static void outline_open(struct kit_job *job, const char *config, const char *mo
                     &job->composed, &kit_err));
 }
 
-/* The mean in MiB. No draw may exceed the limits. */
+/* Returns the mean size in MiB of the answers to random audits of a task. None may exceed the
+   limits. */
 static double reply_mib(const struct kit_job *job, struct gm_task_id id,
                         enum gm_challenge_draw draw, uint64_t samples)
 {
@@ -105,7 +106,8 @@ Test(sizes, all_of_gpt2)
 
 static const uint8_t ZEROS[GM_TILE_BYTES];
 
-/* Makes up the records of a task, in which the first outputs of two operations can be changed. */
+/* Fabricates a task's trace records, with the first outputs of the two operations in `changed`
+   altered. */
 static void task_make_up(struct gm_manifest *manifest, struct gm_hash *roots, uint32_t index,
                          const uint32_t changed[static 2], struct gm_buf *out)
 {
@@ -185,7 +187,8 @@ static struct gm_evidence_difference difference_of(const struct kit_job *job, ui
     return difference;
 }
 
-/* The next operation whose first chunk is committed, and can be challenged or cannot. */
+/* Returns the first operation from `node` on for which challenging its first chunk gives the status
+   `wanted`. */
 static uint32_t node_find(const struct gm_program *program, uint32_t node, enum gm_status wanted)
 {
     for (;; node++) {

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The story that systemd.sh runs as root in its container.
+# The test scenario that systemd.sh runs as root inside its container.
 # shellcheck disable=SC2016 # A label holds a dollar sign.
 [ "$(cat /run/systemd/container 2>/dev/null)" = test ] || { echo "only systemd.sh may run this"; exit 1; }
 . tests/e2e/market.sh
@@ -16,7 +16,7 @@ systemctl start "user@$(id -u ada)" || fail "the user has no manager"
 as_ada() { runuser -u ada -- env XDG_RUNTIME_DIR="/run/user/$(id -u ada)" "$@"; }
 may_block() { runuser -u "$1" -- systemd-inhibit --what=sleep true 2>/dev/null; }
 
-# ---- A user's service says what it lacks, and its one command grants that. ----
+# ---- A user's service names the permission that it lacks, and the one command that grants it. ----
 
 ! may_block ada || fail "a user without a session may block sleep here anyway"
 # shellcheck disable=SC2086 # These are several words.
@@ -40,7 +40,7 @@ rm -r /home/ada/.config/gradmill
 as_ada sh tests/service/install.sh "$gradmill" real || fail "install.sh fails under the real systemd"
 rm -r /home/ada/.config/gradmill
 
-# ---- The package's service ----
+# ---- The Debian package's service ----
 
 release=gradmill-1-linux-$(uname -m)
 mkdir -p "$release/bin" "$release/share/man/man1" "$release/share/bash-completion/completions"
@@ -71,7 +71,8 @@ until_true top_says '"slots":\[{'
     fail "a user without the key set the payout address"
 said "needs the service's key"
 
-# The sandbox lets the worker block sleep through the system's bus, and see another user's program.
+# The service's sandbox must let the worker block sleep through the system bus, and see another
+# user's program.
 worker_start house --allow-sleep
 job_write job 100000 2 0
 operate credit "$dir/requester.key.pub" 1000 >/dev/null || fail "no credits"
@@ -83,7 +84,7 @@ as_ada /home/ada/some-game 900 &
 until_true top_says some-game
 kill "$(pgrep -x -u ada some-game)"
 
-# An upgrade restarts a service that runs, keeps its settings, and leaves alone one that is off.
+# An upgrade restarts a running service and keeps its settings, but does not start a stopped one.
 cp /var/lib/gradmill/worker.env "$dir/env.before"
 old_pid=$(main_pid)
 package_install

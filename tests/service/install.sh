@@ -1,6 +1,6 @@
 #!/bin/sh
-# An owner installs, changes and removes a user's service: install.sh GRADMILL [real]
-# With "real", the user's own systemd manages it, as in the container of systemd.sh.
+# install.sh GRADMILL [real]: tests installing, changing and removing a worker's systemd user
+# service. With "real", the user's real systemd manages it, as in the container of systemd.sh.
 . tests/e2e/market.sh
 . tests/service/lib.sh
 market_open "$1"
@@ -13,7 +13,8 @@ line="broker $(key_hex broker) at $address"
 env=$HOME/.config/gradmill/worker.env
 unit=$HOME/.config/systemd/user/gradmill-worker.service
 
-# Every name needs each kind of quoting. The program is called by a link, as that of a versioned folder is.
+# Use a name that needs every kind of quoting. The program is called through a symbolic link, as if
+# it were in a versioned folder.
 # shellcheck disable=SC2016 # Nothing may expand these.
 odd='a "b" '\''c'\'' $HOME %h `d` \e *'
 mkdir "$dir/$odd"
@@ -37,7 +38,7 @@ words() { tr '\0' '\n' <"/proc/$(worker_pid)/cmdline"; }
 has_word() { words | grep -qxF -e "$1"; }
 top_says() { "$program" top --json 2>/dev/null | grep -q -e "$1"; }
 
-# ---- What is wrong is refused before the test, and nothing is installed. ----
+# ---- Wrong options are refused before the stress test, and nothing is installed. ----
 
 refuses() { # CODE PATTERN ARGUMENT...
     wanted=$1 pattern=$2
@@ -77,7 +78,7 @@ service_do is-enabled >/dev/null || fail "the service would not start with the m
 for word in "$odd" "$PWD/state" "$PWD/my.policy" cpu --idle 5m --mains --yield --paid-only; do
     has_word "$word" || fail "the worker lacks $word: $(words)"
 done
-# The tray icon of Windows shows this answer.
+# The worker's answer to "glance" is what the tray icon shows on Windows.
 glance_says() {
     python3 -c 'import socket; s = socket.socket(socket.AF_UNIX); s.connect("state/control"); s.send(b"glance\n")
 print(s.makefile().readline())' 2>/dev/null | grep -q -e "$1"
@@ -92,7 +93,7 @@ until_true top_says "$key"
 expect 0 paused pause
 expect 0 . resume
 
-# ---- A second installation changes the options, and keeps the broker, the folder and the test's result. ----
+# ---- Reinstalling changes the options, but keeps the broker, folder and stress test result. ----
 
 echo 'MINE="by hand"' >>"$env"
 # shellcheck disable=SC2086
@@ -104,13 +105,13 @@ done
 has_word "$dir/$odd/state" || fail "the worker has left its folder"
 tr '\0' '\n' <"/proc/$(worker_pid)/environ" | grep -qx 'MINE=by hand' || fail "the owner's variable is gone"
 
-# A test that fails leaves the service as it was. No product fits into this limit.
+# A failed stress test leaves the service as it was. No matmul fits into this memory limit.
 cp "$env" "$dir/env.before"
 expect 5 'nothing was installed: cpu failed' service install --threads 1 --memory 100KiB --test-for 1s
 cmp "$env" "$dir/env.before" || fail "a failed test changed the settings"
 service_do is-active >/dev/null || fail "a failed test ended the service"
 
-# ---- The service outlasts an upgrade, and earns. ----
+# ---- The service survives an upgrade of the program, and earns credits. ----
 
 mv "$dir/version-1" "$dir/version-2"
 ln -sf "$dir/version-2" "$program"
@@ -124,7 +125,7 @@ until has_earned; do
     job_wait
 done
 
-# ---- account and payout keep the key of join, and otherwise take the service's. ----
+# ---- `account` and `payout` use the key of `join`, or without one the service's key. ----
 
 expect 0 "^$(key_hex requester)" account
 said 'service earns with another.*--dir'

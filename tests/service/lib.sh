@@ -1,18 +1,19 @@
-# Lets a story of tests/e2e/market.sh run `gradmill service install`, and the unit that it writes:
+# Lets a test based on tests/e2e/market.sh run `gradmill service install`, and the systemd unit that
+# it writes:
 #
 #   . tests/service/lib.sh
 #   service_manager_start                      after market_open
 #   "$gradmill" service install "$line" ...
 #   service_do restart                         or start, stop or is-active
 #
-# The worker's output is in $dir/service.log and its process id in $dir/service.pid, so `runs service` and
-# `pid_of service` work. It inherits only the variables that begin with GM_ or end in SAN_OPTIONS, and
-# DBUS_SYSTEM_BUS_ADDRESS.
+# The worker's output is in $dir/service.log and its process id in $dir/service.pid, so `runs
+# service` and `pid_of service` work. It inherits only the variables that begin with GM_ or end in
+# SAN_OPTIONS, and DBUS_SYSTEM_BUS_ADDRESS.
 # shellcheck shell=sh disable=SC2154 # market.sh sets $dir.
 
 service_tools=$PWD/tests/service
 
-# Gives the story a home of its own, and puts stand-ins for systemctl and loginctl before the machine's.
+# Gives the test its own home folder, and puts fakes of systemctl and loginctl first on the PATH.
 service_manager_start() {
     mkdir -p "$dir/home" "$dir/bin"
     ln -s "$service_tools/systemctl.py" "$dir/bin/systemctl"

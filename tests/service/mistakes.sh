@@ -1,5 +1,6 @@
 #!/bin/sh
-# An owner's ordinary mistakes lose neither the key nor the pay, and none goes unmentioned: mistakes.sh GRADMILL
+# mistakes.sh GRADMILL: checks that an owner's common mistakes with the worker service lose neither
+# the key nor the pay, and that each is reported.
 . tests/e2e/market.sh
 . tests/service/lib.sh
 market_open "$1"
@@ -10,7 +11,8 @@ mint=EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v contract=0x1111111111111111111
 broker_start --price 1000 --pays-on "solana:$mint:6" --pays-on "8453:$contract:6"
 cd "$dir" || fail "no folder"
 
-# A message may be wrapped anywhere, so its lines are joined.
+# Runs gradmill and expects this exit code. `says` joins the output's lines, since a message may be
+# wrapped anywhere.
 run() { # CODE ARGUMENT...
     wanted=$1 code=0
     shift
@@ -36,14 +38,14 @@ until top_says '"machine":{"paid":[1-9]'; do
 done
 finish TERM house
 
-# ---- The broker's own addresses are no wallets. ----
+# ---- The broker's own contract and mint are refused as payout addresses. ----
 
 run 3 payout $mint --chain solana
 said 'own contract or mint'
 run 3 payout $contract --chain 8453
 run 0 payout 0x2222222222222222222222222222222222222222 --chain 8453
 
-# ---- A pause shows its end, and one of no length ends. ----
+# ---- A timed pause shows when it ends, and a pause of zero length does end. ----
 
 before_s=$(date +%s)
 run 0 pause --for 2h
@@ -57,7 +59,7 @@ run 0 pause
 unsaid 'pause ends'
 run 0 resume
 
-# ---- A killed service is named, and so are the files that it has lost. ----
+# ---- Commands report a killed service, and the files that it has lost. ----
 
 kill -KILL "$(pid_of service)"
 until_true service_is_over
@@ -76,7 +78,7 @@ service_do restart || fail "the service does not start with its earlier key"
 top_has '"machine":{"paid":[1-9]'
 [ "$(key_hex first/worker)" = "$key" ] || fail "worker.key.pub is that of another key"
 
-# ---- Another folder keeps the key, and dropped or harmful options are named. ----
+# ---- Changing the folder keeps the key, and dropped or harmful options are reported. ----
 
 lend --dir second --for 9h --until "$(date -d '9 hours' +%H:%M)" --exit-when-idle 9h --lie gradient
 top_has "\"worker\":\"$key\""
@@ -84,7 +86,8 @@ cmp first/worker.key second/worker.key || fail "the key depends on the old folde
 said 'no longer apply: --max-download 90Mbit --label "a --b \\"c\\"" --no-idle '
 for option in --for --until --exit-when-idle --lie; do said "Warning: $option "; done
 
-# The installation warns of a sensor exactly if the worker misses it, which depends on this machine.
+# The installation must warn of a missing sensor exactly if the worker lacks it, which depends on
+# this machine.
 mkdir third
 key_make third/worker
 lend --dir third --no-idle --max-temperature 150
@@ -113,7 +116,7 @@ run 0 service uninstall
 said 'still runs.*gradmill finish'
 unsaid 'no longer runs'
 
-# ---- A move to another broker names the command that shows the pay which stays behind. ----
+# ---- Switching brokers prints the command that shows the pay left at the old one. ----
 
 tools=
 finish TERM by-hand

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Stands in for `systemctl --user` on a machine without the Debian package: see lib.sh.
+"""Fakes `systemctl --user` on a machine without the Debian package (see lib.sh).
 
-It runs the unit's own command with the unit's own environment. systemd.sh holds it to the real
-systemd, by running install.sh there too.
+It runs the unit's own command with the unit's own environment. systemd.sh checks that the real
+systemd agrees, by running install.sh under it too.
 """
 
 import glob

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Both services under a real systemd, logind and polkit: systemd.sh GRADMILL
-# They run in namespaces, on a view of this machine's files whose changes stay in memory. container.sh is the story.
+# systemd.sh GRADMILL: tests the user service and the packaged service under a real systemd, logind
+# and polkit. They run in namespaces, on an overlay of this machine's files whose changes stay in
+# memory. The scenario is in container.sh.
 set -eu
 if [ "${1:-}" != --inside ]; then
     [ "$(id -u)" -eq 0 ] || { echo "only root can make a container"; exit 77; }
@@ -41,7 +42,7 @@ cp -r packaging "$root/opt/"
 cp -r tests/e2e tests/service "$root/opt/tests/"
 strip -o "$root/opt/gradmill" "$gradmill"
 
-# None of the machine's own services starts.
+# Keep this machine's own services from starting in the container.
 rm -rf "$root"/etc/systemd/system/* "$root"/etc/systemd/user/* "$root"/lib/systemd/system/*.wants "$root/etc/fstab"
 echo 0123456789abcdef0123456789abcdef >"$root/etc/machine-id"
 cat >"$root/etc/systemd/system/story.service" <<END

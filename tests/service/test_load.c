@@ -1,4 +1,5 @@
-/* The test under load, on the stand-in for a CUDA driver and on the CPU. */
+/* Tests the stress test that precedes a service's installation, on the fake CUDA driver and the
+   CPU. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +9,8 @@
 
 enum { MEMORY_BYTES = 2 << 20, LATE = 40, HOUR_MS = 3600 * 1000 };
 
-/* The driver keeps a pointer into this variable, so a test can name a wrong kernel at any time. */
+/* The fake driver keeps a pointer into this environment entry, so a test can make a kernel compute
+   wrongly at any time. */
 static char wrong[64] = "GM_FAKE_CUDA_WRONG=";
 static const char KERNEL[] = "gm_k_matmul_64_nn";
 static struct gm_load_subject subjects[2];
@@ -35,7 +37,8 @@ static void subjects_close(void)
         subjects[i].device->ops->close(subjects[i].device);
 }
 
-/* Runs until the card has computed so many products that a fault would have shown. */
+/* Corrupts the kernel named by `ctx`, if any, after LATE matmuls on the GPU, and stops the stress
+   test once the fault would have shown. */
 static bool card_watch(void *ctx, const struct gm_load_subject *subject)
 {
     if (subject == &subjects[1] && subject->product_count == LATE && ctx != NULL)
@@ -85,7 +88,7 @@ Test(load, a_kernel_that_goes_wrong_after_a_while_is_found)
 static const struct gm_device_ops *sound_ops;
 static bool has_lost;
 
-/* Memory that loses one bit, the last of a number. */
+/* A copy that imitates faulty memory, by changing the lowest bit of one number. */
 static enum gm_status lossy_copy(struct gm_buffer *target, uint64_t offset_bytes,
                                  struct gm_buffer *source, uint64_t size_bytes,
                                  struct gm_error *why)

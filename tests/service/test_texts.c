@@ -1,4 +1,5 @@
-/* The texts and the decisions of a service. install.sh gives such texts to systemd itself. */
+/* Tests the generated files and the defaults of a worker's service. install.sh gives such files to
+   systemd itself. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-/* The decisions and texts of the service on Windows. tests/windows/service.sh runs the programs. */
+/* Tests the logic and texts of the Windows tray service. tests/windows/service.sh runs the real
+   programs. */
 #include <string.h>
 
 #include "base/buf_print.h"
@@ -38,7 +39,8 @@ Test(tray, no_worker_starts_without_the_icon)
     cr_assert_eq(after(60000, GM_TRAY_RETRY), GM_TRAY_WAIT, "one worker is enough");
 }
 
-/* The unit is the reference, so that both systems restart after the same failures. */
+/* The systemd unit is the reference, so that Windows and Linux restart a worker after the same
+   failures. */
 Test(tray, a_worker_is_restarted_as_systemd_would_restart_it)
 {
     struct gm_buf unit;

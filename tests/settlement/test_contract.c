@@ -1,5 +1,5 @@
-/* Calldata, against what eth_abi encodes, and the verdict on a claim from a JSON-RPC server's
-   answers. tests/contracts runs the same on a real EVM. */
+/* Checks EVM calldata against eth_abi's encoding, and how a claim's status follows from a JSON-RPC
+   server's replies. tests/contracts does the same on a real EVM. */
 #include <stdio.h>
 #include <string.h>
 
@@ -75,9 +75,9 @@ Test(contract, calldata_is_that_of_eth_abi)
     cr_assert_null(gm_contract_propose_data(&tree, 20811));
 }
 
-/* ---- a server in the place of libcurl ---- */
+/* ---- a fake JSON-RPC server that replaces libcurl ---- */
 
-/* Its results, without "0x". With NULL it answers with an error. */
+/* The fake server's results, in hexadecimal without "0x". For NULL it replies with an error. */
 static struct server {
     const char *chain, *claimed, *root, *pending_root, *pending_from;
 } server;

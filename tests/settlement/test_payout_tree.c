@@ -1,5 +1,5 @@
-/* Trees for contracts: their roots are those of other people's programs, and every proof leads
- * there. */
+/* Tests the Merkle trees of payouts for smart contracts. Their roots must match those of
+   third-party implementations, and every proof must lead to the root. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -24,13 +24,14 @@ static void expect_root(const struct gm_payout *payouts, size_t count, const cha
     gm_payout_tree_fini(&tree);
 }
 
-/* Made with eth_abi and pycryptodome, by the rules of OpenZeppelin's merkle-tree. */
+/* The expected root was computed with eth_abi and pycryptodome, by the rules of OpenZeppelin's
+   merkle-tree. */
 Test(payout_tree, of_an_evm_chain_is_openzeppelins)
 {
     static const char *const homes[] = {"0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed",
                                         "0xdbF03B407c01E7cD3CBea99509d93f8DDDC8C6FB",
                                         "0xfB6916095ca1df60bB79Ce92cE3Ea74c37c5d359"};
-    /* 6 decimals: the last digits wait. */
+    /* The token has 6 decimals, so the last three digits of these nano amounts are not paid yet. */
     static const uint64_t nano[] = {12500000999, UINT64_C(1000000000000000999), 1999};
     struct gm_chain_contract purse;
     struct gm_payout payouts[3];
@@ -46,7 +47,8 @@ Test(payout_tree, of_an_evm_chain_is_openzeppelins)
                 "1000000012.500001");
 }
 
-/* Made with hashlib, by the rules of Jito's merkle-distributor. Each day pays what came since. */
+/* The expected root was computed with hashlib, by the rules of Jito's merkle-distributor. Each
+   day's tree pays only what was added since the previous one. */
 Test(payout_tree, of_solana_is_jitos)
 {
     const struct gm_chain_contract purse = {

@@ -1,4 +1,5 @@
-/* From the broker's list or the log's balances to trees, and from trees to claim files. */
+/* Tests building payout trees from the broker's list or the transparency log's balances, and
+   writing claim files from them. */
 #include "base/mem.h"
 #include "gm_folder.h"
 #include "gm_test.h"
@@ -7,7 +8,7 @@
 
 enum { DAY = 20811 };
 #define DATE "2026-12-24"
-/* Address 1 of contract 1. */
+/* The path of the claim file for address 1 of contract 1. */
 #define CLAIM                                                                                      \
     DATE "/8453-0x0100000000000000000000000000000000000000/"                                       \
          "0x0100000000000000000000000000000000000000.json"
@@ -54,7 +55,8 @@ static enum gm_status root_keep(void *ctx, const struct gm_payout_tree *tree, st
     return GM_OK;
 }
 
-/* The day added to contract 1 and not to 2; 3 owes less than the token's smallest unit. */
+/* On this day contract 1 gained credits and contract 2 did not. Contract 3 owes less than the
+   token's smallest unit. */
 Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
 {
     struct gm_tlog_balance balances[] = {{gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 7000, DAY, 0},

@@ -1,4 +1,4 @@
-# --ssh against Debian's sshd, in namespaces. hosts.sh is what the scripts share.
+# Tests of --ssh against Debian's sshd, in namespaces. The scripts share hosts.sh.
 function(ssh_story name)
   cmake_parse_arguments(A "" "" "ARGS;LABELS" ${ARGN})
   gm_script_test(NAME ssh_${name} SCRIPT test_${name}.sh ARGS $<TARGET_FILE:gradmill> ${A_ARGS} LABELS e2e ${A_LABELS})

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# A laptop behind a router with NAT, and hosts that run Debian's sshd. Each has its own network namespace, and all of
-# them lie inside one mount namespace, with accounts of the test's own. A host also has its own processes, so that it can
-# reboot, and one account without root: renter.
+# Helpers that simulate a laptop behind a NAT router, and hosts that run Debian's sshd. Each has its
+# own network namespace, and all share one mount namespace with the test's own accounts. A host also
+# has its own PID namespace, so that it can reboot, and one unprivileged account, "renter".
 #
 #   . "$(dirname "$0")/hosts.sh"
 #   hosts_open "$@"
@@ -18,9 +18,10 @@ hosts_open() {
     market_open "$(realpath "$1")"
     chmod 755 "$dir"
     mount -t tmpfs -o mode=755 tmpfs /run && mkdir /run/sshd || exit 77
-    # Where the check hides OpenCL's drivers, its variable does not reach a host. Intel's ends a program with sanitizers.
+    # OCL_ICD_VENDORS, which hides the OpenCL drivers from tests, does not pass through SSH, so hide
+    # their folder too. Intel's driver aborts a program built with sanitizers.
     [ -z "${OCL_ICD_VENDORS:-}" ] || [ ! -d /etc/OpenCL/vendors ] || mount -t tmpfs tmpfs /etc/OpenCL/vendors
-    # A host must not find this machine's batch scheduler, or the variables of its logins.
+    # Hide this machine's batch scheduler and login variables from the hosts.
     for tool in sbatch qsub bsub; do
         ! tool=$(command -v $tool) || mount --bind /dev/null "$tool"
     done
@@ -44,7 +45,8 @@ accounts_write() { # ROOT'S-HOME RENTER'S-HOME
     printf 'root:*:0:0::%s:/bin/sh\nsshd:*:999:999::/run/sshd:/bin/false\nrenter:*:1500:1500::%s:/bin/sh\n' "$1" "$2"
 }
 
-# This script's own namespace is the router's. The hosts have no route to the laptop.
+# Builds the network, with this script's own namespace as the router. The hosts have no route to the
+# laptop.
 network_make() {
     ip netns add laptop
     ip -batch - <<END || fail "no network"
@@ -70,11 +72,12 @@ table ip router {
 END
 }
 
-# Packets vanish, so both sides keep their connections half-open.
+# Drops all packets silently, so both sides keep their connections half-open.
 link_cut() { nft add rule ip router cut drop; }
 link_mend() { nft flush chain ip router cut; }
 
-# host_make NAME [LINE-OF-SSHD_CONFIG...]: with a known key, and an alias in the laptop's configuration.
+# host_make NAME [LINE-OF-SSHD_CONFIG...]: creates a host, with its key and an alias in the laptop's
+# SSH configuration.
 host_make() {
     host=$1 ip=10.201.0.$((10 + (host_count += 1)))
     shift
@@ -92,7 +95,8 @@ host_make() {
     host_setup=:
 }
 
-# host_own NAME [WORKER'S-OPTIONS]: the host has a gradmill of its own.
+# host_own NAME [WORKER'S-OPTIONS]: installs gradmill on the host, so that none needs to be
+# uploaded.
 host_own() {
     cat >"$dir/$1/.local/bin/gradmill" <<END
 #!/bin/sh
@@ -104,7 +108,7 @@ END
     chmod +x "$dir/$1/.local/bin/gradmill"
 }
 
-# $host_setup runs in the host's mount namespace first.
+# Starts the host's sshd, after running $host_setup in its mount namespace.
 host_boot() {
     chown -R 1500:1500 "$dir/$1"
     : >"$dir/$1.log"
@@ -121,7 +125,7 @@ host_halt() {
 
 is_off() { [ -z "$(ip netns pids "$1")" ]; }
 
-# The processes of the host whose command line has this text.
+# Prints the ids of the host's processes whose command line matches TEXT.
 host_pids() { # NAME TEXT
     for pid in $(ip netns pids "$1"); do
         ! tr '\0' ' ' <"/proc/$pid/cmdline" | grep -q -e "$2" || echo "$pid"
@@ -130,7 +134,7 @@ host_pids() { # NAME TEXT
 
 worker_pid() { host_pids "$1" '^[^ ]*gradmill worker'; }
 
-# The worker's arguments or variables, each on a line.
+# Prints the arguments or the environment of the host's worker, one per line.
 worker_has() { tr '\0' '\n' <"/proc/$(worker_pid "$1")/$2"; } # NAME cmdline|environ
 
 has_worker() { [ -n "$(worker_pid "$1")" ]; }
@@ -139,7 +143,7 @@ has_data() { ls "$dir/$1"/.cache/gradmill/ssh/*/host.sh >/dev/null 2>&1; }
 
 is_clean() { ! has_data "$1" && [ -z "$(host_pids "$1" 'gradmill worker\|host.sh')" ]; }
 
-# This build stands in for the portable one, since the hosts have its libraries too.
+# Passes this build off as the portable one, which works because the hosts have its libraries too.
 portable_make() {
     portable=$HOME/.cache/gradmill/portable/$commit
     mkdir -p "$portable/bin" "$portable/lib/gradmill"
@@ -147,7 +151,7 @@ portable_make() {
     echo library >"$portable/lib/gradmill/libsome.so.1"
 }
 
-# Publishes the model in base/ on the loopback of a namespace, and sets $hub.
+# Starts a fake Hugging Face Hub with the model in base/ on a namespace's loopback, and sets $hub.
 hub_start() { # HUB_SERVER.PY NAMESPACE
     mkdir -p "$2-hub/good/base" "$2-hub/gated/base"
     cp base/config.json base/model.safetensors "$2-hub/good/base"
@@ -159,7 +163,8 @@ hub_start() { # HUB_SERVER.PY NAMESPACE
     hub=http://127.0.0.1:$(head -n 1 "$2-hub.log")
 }
 
-# laptop ARGUMENTS: runs gradmill there. Its exit code is $code, and all that it says is in said.log.
+# laptop ARGUMENTS: runs gradmill on the laptop, with its exit code in $code and its output in
+# said.log.
 laptop() {
     start said "$@"
     said_wait
@@ -181,7 +186,7 @@ is_saying() {
     return 1
 }
 
-# ends CODE TEXT ARGUMENTS
+# ends CODE TEXT ARGUMENTS: runs gradmill on the laptop, which must exit with CODE and print TEXT.
 ends() {
     expected=$1 text=$2
     shift 2
@@ -191,7 +196,8 @@ ends() {
     say "ok: $code: $(grep -m 1 -e "$text" last.log)"
 }
 
-# has_trained FOLDER JOB: the last command has written the weights that the job gives alone, and has left no pool.
+# has_trained FOLDER JOB: checks that the last command has written the same weights as local
+# training, and has left no pool behind.
 has_trained() {
     [ "$code" = 0 ] || fail "$1: the exit code is $code"
     cmp "$dir/alone-$2/model.safetensors" "$dir/$1/model.safetensors" || fail "$1 has other weights than train gives"

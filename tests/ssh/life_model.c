@@ -17,7 +17,8 @@ static bool one_in(struct world *world, uint64_t count)
     return draw(world, count) == 0;
 }
 
-/* Most troubles are short, some outlast the allowance, and a few the host's 12 hours. */
+/* Returns a random end time for a failure. Most are short, some exceed the allowed outage, and a
+   few exceed the host's limit of 12 hours. */
 static uint64_t until_draw(struct world *world)
 {
     const uint64_t longest_ms = one_in(world, 100) ? 2 * LIMIT_MS
@@ -53,7 +54,7 @@ static void worker_begin(struct world *world, struct node *node)
     node->home->recorded_boot = node->boot;
 }
 
-/* Its runner sees the end, and removes the record. */
+/* Ends the node's worker. The script that runs it notices, and removes the task's record. */
 static void worker_end(struct node *node)
 {
     if (node->has_worker && node->home->recorded == node)
@@ -93,7 +94,7 @@ static void reboot(struct world *world, struct node *node)
     }
     if (world->login == node)
         logout(world);
-    if (one_in(world, 2)) /* it does not have the user's key yet */
+    if (one_in(world, 2)) /* The rebooted host does not have the user's SSH key yet. */
         world->refused_until_ms = until_draw(world);
     world->has_new_key |= one_in(world, 12);
 }
@@ -177,7 +178,7 @@ void world_draw(struct world *world, uint64_t seed, enum plant plant, unsigned *
     }
 }
 
-/* ---- the orders ---- */
+/* ---- carrying out the state machine's orders ---- */
 
 static bool is_full(const struct world *world)
 {
@@ -215,11 +216,12 @@ static enum gm_status login(struct world *world, struct gm_error *err)
     world->met[MET_REFUSAL] += world->now_ms < world->refused_until_ms;
     if (world->now_ms < world->refused_until_ms)
         return gm_error_set(err, GM_REFUSED, "<refused>");
-    /* A name mostly leads to the same node for a long time. */
+    /* A cluster's host name usually resolves to the same login node for a long time. */
     const uint64_t era = world->now_ms / (25 * MINUTE_MS);
     world->login =
         &world->nodes[(era + (world->trouble_ticks > 40 ? draw(world, 3) : 0)) % world->node_count];
-    /* A node that takes a login does not hang, so it has ended a task whose record is gone. */
+    /* A node that accepts a login is not hung, so by now it has ended a worker whose record is
+       gone. */
     world->login->has_worker &= world->login->home->recorded == world->login;
     return GM_OK;
 }
@@ -269,7 +271,8 @@ static enum gm_status greet(struct world *world, struct gm_life_greeting *out, s
     return GM_OK;
 }
 
-/* Steps may go if nobody wants them, or if the broker has stopped waiting for them. */
+/* Kills a worker, and checks that losing its steps is acceptable: nobody wants them, or the broker
+   has stopped waiting for them. */
 static void worker_kill(struct world *world, struct node *node, const char *why)
 {
     const bool is_unwanted =
@@ -284,7 +287,8 @@ static void worker_kill(struct world *world, struct node *node, const char *why)
 static void evict(struct world *world, struct gm_life_event *event)
 {
     struct node *other = foreign_worker(world->login);
-    if (other != NULL && one_in(world, 4)) { /* that node hangs, and does not notice in time */
+    /* The other node hangs, and does not notice the eviction in time. */
+    if (other != NULL && one_in(world, 4)) {
         other->home->recorded = NULL;
         return;
     }
@@ -395,7 +399,7 @@ static enum gm_status order_do(struct world *world, const struct gm_life_orders 
     GM_TRY(command_do(world, orders->order, event));
     if (orders->order == GM_LIFE_WATCH || orders->order == GM_LIFE_DRAIN || !one_in(world, 50))
         return GM_OK;
-    logout(world); /* the command has had its effect, but its answer is lost */
+    logout(world); /* The command has taken effect, but its reply is lost. */
     world->removed_count = 0;
     *event = (struct gm_life_event){.is_idle = false};
     return link_check(world, err);

@@ -1,6 +1,6 @@
-/* A model of a host of --ssh and of what befalls it, which carries out the orders of a host's life
-   as host_attend.c and host.sh do. test_supervision.sh puts the real ones through the same
-   troubles. */
+/* A simulated --ssh host with random failures. It carries out the orders of the state machine that
+   supervises a host (its "life"), as host_attend.c and host.sh do. test_supervision.sh subjects the
+   real ones to the same failures. */
 #ifndef GM_TESTS_SSH_LIFE_MODEL_H
 #define GM_TESTS_SSH_LIFE_MODEL_H
 
@@ -10,7 +10,8 @@ enum { NODES_MAX = 3, MINUTE_MS = 60000, LIMIT_MS = 12 * 60 * MINUTE_MS };
 
 enum oracle { HOLDS, STEPS_LOST, NO_LIMIT, FALSE_CLAIM, GIVEN_UP_EARLY };
 
-/* What a life has run into. A trouble counts when an order meets it, and not when it is drawn. */
+/* Coverage counters for the failures that the state machine has run into. A failure counts only
+   when an order meets it, not when it is drawn. */
 enum met {
     MET_CUT,
     MET_REFUSAL,
@@ -34,7 +35,7 @@ enum met {
     MET_COUNT,
 };
 
-/* Faults that a test plants, to show that the oracles notice them. */
+/* Deliberate bugs that a test can enable, to show that the test's checks (oracles) notice them. */
 enum plant {
     PLANT_NONE,
     PLANT_NO_DRAIN,
@@ -50,10 +51,11 @@ enum plant {
 
 struct home {
     bool has_folder, has_program;
-    struct node *recorded, *origin; /* the nodes of the task's record and of the last start */
+    /* The node that the task's record names, and the node of the last start. */
+    struct node *recorded, *origin;
     uint32_t recorded_boot;
     uint64_t seen_ms;
-    uint32_t expired_count; /* of other runs' folders */
+    uint32_t expired_count; /* The number of other runs' folders that have expired. */
 };
 
 struct node {
@@ -61,8 +63,8 @@ struct node {
     uint32_t boot;
     struct home *home;
     bool has_worker, has_janitor, was_killed;
-    bool is_earlier;    /* its worker is of a command that has crashed */
-    uint64_t tunnel_ms; /* when its worker last had a tunnel */
+    bool is_earlier;    /* The node's worker was started by an earlier command that has crashed. */
+    uint64_t tunnel_ms; /* The last time at which the node's worker had a tunnel. */
     uint64_t heard_ms;  /* and was last watched, which is where gm_outage_should_report begins */
 };
 
@@ -76,25 +78,26 @@ struct world {
     uint32_t node_count, trouble_ticks;
     bool logind_kills, removal_fails;
 
-    struct node *login; /* NULL: there is none */
+    struct node *login; /* The node of the current SSH login, or NULL. */
     bool has_tunnel;
     uint64_t cut_until_ms, refused_until_ms, full_until_ms, crashing_until_ms, end_ms;
-    uint64_t calm_ms; /* since when no trouble has kept a login from the worker */
+    /* The time since which no failure has kept a login from reaching the worker. */
+    uint64_t calm_ms;
     bool has_new_key, is_banned, is_serving, has_arrived, is_leaving;
     enum gm_hosts_end end;
 
-    uint32_t removed_count; /* by the last order */
+    uint32_t removed_count; /* The number of expired folders that the last order removed. */
     enum oracle broken;
     char why[2 * GM_ERROR_TEXT_SIZE + 100];
 };
 
 void world_draw(struct world *world, uint64_t seed, enum plant plant, unsigned *met);
-/* Lets time pass, with its troubles. */
+/* Advances the simulated time, injecting random failures. */
 void world_pass(struct world *world, uint64_t span_ms);
 void world_obey(struct world *world, const struct gm_life_orders *orders,
                 struct gm_life_event *out);
 bool world_has_worker(const struct world *world);
-/* Notes the first oracle that does not hold. */
+/* Records `oracle` as violated unless `holds`. Only the first violation is kept. */
 void world_expect(struct world *world, bool holds, enum oracle oracle, const char *why);
 
 #endif

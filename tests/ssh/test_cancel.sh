@@ -1,6 +1,7 @@
 #!/bin/sh
-# A stopped run says that it is stopped, and cancel ends it as its train command would have: in the format that was asked
-# for, and a sweep with its table and a record from which it can be repeated.
+# A stopped `train --ssh` run reports that it is stopped, and `cancel` finishes it as the train
+# command would have: a model in the requested format, and for a sweep its table and a record from
+# which it can be repeated.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -19,7 +20,7 @@ host_make box
 host_own box
 host_boot box
 
-# stopped TEXT ARGUMENTS: trains on the host until the command has said this text.
+# stopped TEXT ARGUMENTS: trains on the host until the command prints TEXT, and then stops it.
 stopped() {
     awaited=$1
     shift
@@ -42,8 +43,8 @@ stopped '"step":[1-9][0-9]' lora.json --out lora
 ends 0 '(waits for its train command)' status lora
 ! grep 'predate\|MiB' last.log || fail "a stopped run is said to wait for other workers"
 
-# ---- the format ----
-# The last command's options count, and the checkpoints of an earlier stop stay.
+# ---- the result's format ----
+# `cancel` uses the last train command's options, and keeps the checkpoints of an earlier stop.
 earlier=$(step_of lora)
 stopped '"step":[1-9][0-9]' lora.json --out lora --merge --half
 step=$(step_of lora)

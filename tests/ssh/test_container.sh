@@ -1,6 +1,7 @@
 #!/bin/sh
-# A container as RunPod describes it: root logs in at an exposed port with the printed command, the container's own disk
-# is small, a volume lies at /workspace, and the image's variables are read at the end of ~/.bashrc.
+# Tests --ssh with a container like RunPod's: root logs in at an exposed port with the command that
+# RunPod prints, the container's own disk is small, a volume is mounted at /workspace, and the
+# image's variables are set at the end of ~/.bashrc.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 server=$(realpath "$(dirname "$0")/../cli/hub_server.py")
@@ -51,7 +52,8 @@ advised=$(sed -n "s|.*/workspace has .*, so use: --ssh '\(.*\)'\$|\1|p" last.log
 [ -n "$advised" ] || fail "no argument with the volume is advised"
 $inside "$gradmill" pull good/base >/dev/null 2>&1 || fail "the base cannot be pulled"
 
-# A dry run needs only the base's config, and yet counts the download.
+# A dry run needs only the base model's config, but must still count the disk space for its
+# download.
 for link in laptop/.cache/huggingface/hub/models--good--base/snapshots/*/model.safetensors; do
     rm "$(realpath "$link")" "$link"
 done
@@ -66,7 +68,8 @@ laptop train job.json --ssh "$advised" --out model
 [ "$code" = 0 ] || fail "the advised argument has ended with $code"
 train_alone job
 says "params  $alone"
-# Only the variable of its login leads the pod to a Hub that it can reach.
+# The pod can reach a Hub only through the variable that its login sets, so this shows that it was
+# used.
 ls volume/.cache/huggingface/hub/models--good--base/snapshots/*/model.safetensors >/dev/null || fail "the base is not on the volume"
 ls volume/.cache/gradmill/ssh/programs/*/bin/gradmill >/dev/null || fail "the program is not on the volume"
 ! ls volume/.cache/gradmill/ssh/*/host.sh 2>/dev/null || fail "the job's files are left"
@@ -79,7 +82,7 @@ worker_has pod environ | grep -qx LD_LIBRARY_PATH=/usr/local/nvidia/lib64 || fai
 worker_has pod cmdline | grep -qx -e --threads || fail "--threads has not reached the worker"
 finish TERM up
 
-# The pool remembers the key, the folder and --threads, wherever it is started.
+# A restarted pool remembers the SSH key, the folder and --threads, even from another directory.
 rm up.log
 cd base || exit 1
 start up up --dir "$dir/lasting"

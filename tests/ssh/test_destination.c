@@ -12,7 +12,7 @@ static struct gm_ssh_destination parsed(const char *text)
     return destination;
 }
 
-/* What ssh gets, with a bar after each word. */
+/* Returns the arguments that ssh would get, each followed by "|". */
 static const char *words_of(const struct gm_ssh_destination *destination,
                             char out[static GM_SSH_TEXT_CHARS])
 {
@@ -111,7 +111,7 @@ Test(destination, what_could_become_an_option_or_a_command_is_refused)
     }
 }
 
-/* ---- every command of three pieces ---- */
+/* ---- every combination of three fragments of an ssh command ---- */
 
 static const char *const pieces[] = {"box",
                                      "me@box:/work",
@@ -165,7 +165,7 @@ Test(destination, only_the_five_fields_reach_ssh_and_the_advised_text_means_the_
     cr_assert_gt(accepted, 500);
 }
 
-/* Where a shell and OpenSSH would take this command. `ssh -G` contacts nobody. */
+/* Asks OpenSSH, through a shell, where these arguments would connect. `ssh -G` contacts nobody. */
 static bool route_ask(const char *arguments, char out[static GM_SSH_TEXT_CHARS])
 {
     char command[2 * GM_SSH_TEXT_CHARS], line[GM_SSH_TEXT_CHARS], word[32];
@@ -190,7 +190,8 @@ Test(destination, a_command_leads_where_it_leads_openssh)
     char text[GM_SSH_TEXT_CHARS], theirs[GM_SSH_TEXT_CHARS], ours[GM_SSH_TEXT_CHARS];
     if (!route_ask("box", theirs))
         cr_skip_test("ssh is not installed");
-    for (size_t i = 0; i < 3 * 4 * 5; i++) { /* the last option stands only behind a login */
+    /* The fifth entry of `options` is only used after the destination. */
+    for (size_t i = 0; i < 3 * 4 * 5; i++) {
         const char *before = options[i / 3 % 4], *after = options[i / 12];
         if (before == after)
             before = "";

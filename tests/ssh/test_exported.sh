@@ -1,5 +1,5 @@
 #!/bin/sh
-# An exported model trains over SSH, where its frozen tensors go through the tunnel.
+# Trains a model exported from PyTorch over SSH, so that its frozen tensors go through the tunnel.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 stored=$(realpath "$(dirname "$0")/../model/exported/tagger")

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A gateway chooses the container by the user's name, so two users at one address are two hosts, each with its own key.
+# An SSH gateway selects the container by user name, so two users at one address must count as two
+# hosts, each with its own worker key.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -27,6 +28,6 @@ rm said.log
 has_data gate || fail "the first container has no data"
 has_data second || fail "the second container has no data"
 
-# cancel logs in to each of them alone, and must still find its folder.
+# `cancel` logs in to each container separately, and must still find the job's folder there.
 ends 0 'cancelled the run' cancel model
 if has_data gate || has_data second; then fail "a container has kept the job's data"; fi

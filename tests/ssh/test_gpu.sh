@@ -1,5 +1,6 @@
 #!/bin/sh
-# Hosts with the stand-in for a CUDA driver: init writes a job for their cards, which train it to the CPU's weights.
+# Tests --ssh hosts with the fake CUDA driver. `init` writes a job for their GPUs, which must train
+# it to the same weights as the CPU.
 #
 #   test_gpu.sh GRADMILL FAKE-DRIVER
 # shellcheck source=tests/ssh/hosts.sh
@@ -11,7 +12,8 @@ cp -R "$driver" cuda
 base_make "$tests/e2e"
 sed 's/.*/{"text": "&"}/' text.txt | head -n 16 >texts.jsonl
 
-# A worker without a CPU would refuse GRADMILL_THREADS.
+# The host sets GRADMILL_THREADS, which must not reach a worker that uses only GPUs, since it would
+# refuse it.
 card="SetEnv GRADMILL_THREADS=1 LD_LIBRARY_PATH=$dir/cuda GM_FAKE_CUDA_CAPABILITY=89"
 host_make gpu "$card"
 host_own gpu
@@ -32,7 +34,8 @@ says 'untrusted key'
 host_make shared "$card GM_FAKE_CUDA_DEVICES=2"
 host_own shared
 host_boot shared
-# On a shared server the worker takes only the card that is named, and --threads is left to hosts that use their CPU.
+# On a shared server the worker takes only the named GPU, and --threads applies only to hosts that
+# use their CPU.
 start up up --ssh shared --device cuda:1 --threads 2 --listen tcp://127.0.0.1:7700
 until_true grep -q 'has arrived' up.log
 grep -q 'shared: 1 GPU: ' up.log || fail "other cards are counted"

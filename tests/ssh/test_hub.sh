@@ -1,5 +1,6 @@
 #!/bin/sh
-# A host takes a public base from the Hub, while the laptop does the same. Other bases go through the tunnel.
+# An SSH host downloads a public base model from the Hugging Face Hub itself, in parallel with the
+# laptop. Other base models go through the tunnel.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 server=$(realpath "$(dirname "$0")/../cli/hub_server.py")
@@ -12,7 +13,8 @@ base_bytes=$(wc -c <base/model.safetensors)
 downloads() { grep -c '^store GET' "$1-hub/log"; }
 sent() { ip -s -j link show lan | sed 's/.*"rx":{"bytes":\([0-9]*\).*/\1/'; }
 
-# run BASE HOST FOLDER: $tunnel_bytes is what the laptop has sent.
+# run BASE HOST FOLDER: trains an adapter on the host, and sets $tunnel_bytes to what the laptop has
+# sent.
 run() {
     cat >lora.json <<END
 { "name": "lora", "model": { "base": "$1" }, "adapter": { "rank": 1, "modules": ["c_attn"] },

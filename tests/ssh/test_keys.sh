@@ -1,6 +1,7 @@
 #!/bin/sh
-# train --ssh works on a file system without modes, as WSL2 shows a Windows drive. A pool that an earlier release has
-# left stopped, with its keys inside, continues.
+# `train --ssh` must work on a file system without permission bits, such as a Windows drive under
+# WSL2. It must also resume a run that an earlier release left stopped, with its keys inside the
+# run's folder.
 stored=$(realpath "$(dirname "$0")/../stored")
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
@@ -35,7 +36,7 @@ ends 0 'weights abandoned/checkpoint-[1-9]' fetch abandoned # The job asks for n
 ends 0 'box: ' cancel abandoned
 [ -f abandoned/model.safetensors ] || fail "a cancelled pool of an earlier release has left no weights"
 
-# A stored run whose keys are in the folder for state continues too.
+# Also resume a stored run whose keys are in ~/.local/state.
 rm -r stopped
 tar -xJf "$stored/stopped-ssh1-keys.txz"
 mv pools/* "$HOME/.local/state/gradmill/pools/"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A gross forger ends the command with 7 and gets no second key. Twins catch a forger of single elements.
+# An SSH host that forges results wholesale makes the command exit with 7, and is never given a new
+# key. A host that forges single elements is caught when a second host repeats its steps.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -16,7 +17,7 @@ ends 7 'liar: it is banned' train job.json --ssh liar --out gross
 [ ! -e gross/model.safetensors ] || fail "weights were written"
 until_true is_clean liar
 
-# Neither a new life nor another name makes it a stranger again.
+# Neither a new run nor another alias may let the banned host start afresh.
 host_own liar
 printf 'Host renamed\n  HostName 10.201.0.11\n  Port 2222\n  User renter\n' >>"$HOME/.ssh/config"
 ends 7 'renamed: it is banned' train job.json --ssh renamed --out gross

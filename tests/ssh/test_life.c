@@ -1,9 +1,10 @@
-/* Drives a host's life through random troubles, and holds it to four oracles:
-   1. Within the allowance for a cut link, a failure of the supervision loses no step.
+/* Drives the state machine that supervises an SSH host (its "life") through random failures, and
+   checks four properties, the oracles:
+   1. Within the allowed outage of a link, a failure of the supervision loses no step.
    2. No worker runs without a time limit, and a login removes expired data and says so.
-   3. Each message claims only what is true of the model.
-   4. Once a host has worked, only a ban or a new host key is final at once.
-   GM_LIFE_SEED=N replays one life and prints it. */
+   3. Each message claims only what is true of the simulated host.
+   4. Once a host has worked, only a ban or a new host key makes it be given up at once.
+   GM_LIFE_SEED=N replays one seed and prints its steps. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -21,7 +22,8 @@ struct run {
     struct gm_life_orders orders;
     enum gm_life_order last_order;
     bool is_lasting, has_worked, was_refused, was_elsewhere, warns_of_timer;
-    uint64_t failing_ms; /* since when nothing but refusals and failures have come; 0: not so */
+    /* The time since which every attempt was refused or failed, or 0 if the last one succeeded. */
+    uint64_t failing_ms;
 };
 
 static bool has(const char *text, const char *part)
@@ -34,7 +36,7 @@ static const struct node *node_after(const struct world *world, const char *text
     return &world->nodes[strstr(text, words)[strlen(words) + strlen("node")] - 'a'];
 }
 
-/* ---- oracle 3 ---- */
+/* ---- oracle 3: messages are true ---- */
 
 static bool ending_is_true(struct run *run, const char *text)
 {
@@ -53,7 +55,7 @@ static bool ending_is_true(struct run *run, const char *text)
     return has(text, "may still run") ? !node->has_worker : !world_has_worker(world);
 }
 
-/* A message that this function does not know counts as false. */
+/* Returns whether a message is true of the simulated host. An unknown message counts as false. */
 static bool is_true(struct run *run, const char *text)
 {
     const struct world *world = &run->world;
@@ -95,7 +97,7 @@ static void notes_check(struct run *run)
                  "expired data are removed without a word");
 }
 
-/* ---- oracles 1 and 4 ---- */
+/* ---- oracles 1 and 4: no lost steps, and no host given up early ---- */
 
 static void progress_note(struct run *run)
 {
@@ -129,8 +131,8 @@ static void loss_check(struct run *run)
                  GIVEN_UP_EARLY, "a host that has worked is given up within the allowance");
 }
 
-/* A worker that nothing keeps from its broker must get its tunnel back, and be watched, since its
-   time limit runs otherwise. */
+/* Checks that a worker gets its tunnel back and is watched once no failure prevents it, since its
+   time limit would otherwise run out. */
 static void supervision_check(struct run *run)
 {
     struct world *world = &run->world;
@@ -144,7 +146,7 @@ static void supervision_check(struct run *run)
                  "a worker is left unwatched");
 }
 
-/* ---- oracle 2 ---- */
+/* ---- oracle 2: every worker has a time limit ---- */
 
 static void aftermath_check(struct run *run)
 {
@@ -158,7 +160,7 @@ static void aftermath_check(struct run *run)
         world_expect(world, run->warns_of_timer, NO_LIMIT, "data stay, and no message says so");
 }
 
-/* ---- a life ---- */
+/* ---- simulating one seed ---- */
 
 static void step_print(const struct run *run)
 {

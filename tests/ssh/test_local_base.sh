@@ -1,6 +1,7 @@
 #!/bin/sh
-# The result of train --ssh is that of train, also over a base that lies beside a job file in another folder. Checking it
-# asks no broker, since the private pool is gone and the user's own broker never had the job.
+# `train --ssh` must give the same result as `train`, even with a base model that lies beside a job
+# file in another folder. `verify` must not contact a broker, since the temporary pool is gone and
+# the user's own broker never had the job.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Python's train takes hosts, also with a reward function, which runs on the laptop.
+# Tests Python's train() on SSH hosts, also with a reward function, which runs on the laptop.
 #
 #   test_python.sh GRADMILL LIBRARY
 # shellcheck source=tests/ssh/hosts.sh

@@ -1,5 +1,6 @@
 #!/bin/sh
-# What cannot work is refused with its cause, before anything large is transferred, and leaves nothing behind.
+# A `train --ssh` that cannot work must fail with the cause before anything large is transferred,
+# and leave nothing behind.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -73,7 +74,8 @@ ends 0 'device' train job.json --ssh moved --dry-run
 [ -d large/gradmill/ssh/programs ] || fail "XDG_CACHE_HOME is not followed"
 
 host_own box
-# A second account is a second host to a gateway, but here it leads to the same machine.
+# Behind a gateway a second account would be a second host, but here it leads to the same machine,
+# which must be noticed.
 sed -n 's/^renter/other/p' box.passwd >other && cat other >>box.passwd
 refused 2 'are the same host' --ssh box --ssh other@box --set verify.replicate=1
 ! grep -q GatewayPorts last.log || fail "a tunnel on the loopback is reported"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A stopped run has the weights that a local one would, and its folder can be asked, fetched and cancelled without a
-# broker. Its keys follow the folder when that moves, are not shared with a copy, and go with the pool.
+# A stopped `train --ssh` run has the same weights as a stopped local one, and `status`, `fetch` and
+# `cancel` work on its folder without a broker. Its keys follow the folder when that is moved, are
+# not shared with a copy, and are deleted with the pool.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -14,7 +15,7 @@ export GRADMILL_BROKER=tcp://127.0.0.1:1 # This is the user's own broker, which 
 
 newest_step() { find "$1" -name 'checkpoint-*' | sed 's/.*-//' | sort -n | tail -n 1; }
 
-# is_after STEP FOLDER: the folder has the weights that this machine gets in so many steps.
+# is_after STEP FOLDER: checks that FOLDER has the weights of local training after STEP steps.
 is_after() {
     [ -d "alone-$1" ] || "$gradmill" train job.json --set "train.steps=$1" --out "alone-$1" >/dev/null 2>&1
     cmp "alone-$1/model.safetensors" "$2/model.safetensors" || fail "$2 is not the model after step $1"
@@ -60,7 +61,7 @@ if [ -e moved/pool ] || [ -e moved/submission.txt ] || [ -n "$(ls "$pools")" ]; 
 ends 4 'If a copy of the run has ended' train job.json --ssh box --out copy
 [ -e copy/pool/state.db ] || fail "a pool is removed because its keys are missing"
 
-# A sweep loses its only host for good, since another machine answers at that address.
+# A sweep loses its only host for good, because the host key at that address changes.
 start said train job.json --ssh box --out runs --sweep train.optimizer.lr=1e-2,1e-3 --json
 until_true is_saying '"step":[0-9]\{3\}'
 host_halt box

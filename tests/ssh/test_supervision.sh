@@ -1,6 +1,7 @@
 #!/bin/sh
-# Puts the real host.sh through the troubles of life_model.c, and expects what the model does: refusals, a full disk,
-# another login node, killed processes, and folders that an earlier release has left (released_host.sh is its script).
+# Subjects the real host.sh to the failures that life_model.c simulates, and expects the same
+# behaviour: refused logins, a full disk, another login node, killed processes, and folders left by
+# an earlier release, whose script is released_host.sh.
 GM_E2E_PATIENCE_S=${GM_E2E_PATIENCE_S:-1200}
 released=$(realpath "$(dirname "$0")/released_host.sh")
 # shellcheck source=tests/ssh/hosts.sh
@@ -11,7 +12,7 @@ job_write short 4 2 0
 job_write job 1000000 2 0
 train_alone short
 
-# node_boot NAME: the host has a name of its own.
+# node_boot NAME: boots the host with NAME as its own host name.
 node_boot() {
     host_setup="$host_setup && exec unshare --uts sh -c 'echo $1 >/proc/sys/kernel/hostname &&
         exec /usr/sbin/sshd -D -e -f $dir/$1.config'"
@@ -37,7 +38,7 @@ nothing_lost() { # TROUBLE
     say "ok: $1 has lost no step"
 }
 
-# ---- an awkward home ----
+# ---- a home folder on FUSE, with leftovers of other runs ----
 
 # FUSE, like NFS, renames a file that is deleted while it is open.
 host_make odd 'SetEnv CDPATH=.:/usr'
@@ -69,7 +70,7 @@ says 'a login without a prompt is refused'
 unset SSH_ASKPASS SSH_ASKPASS_REQUIRE
 ssh-keygen -q -p -P secret -N '' -f "$HOME/.ssh/id_ed25519" >/dev/null
 
-# A changed host key would end a run at once, but a lasting pool keeps trying.
+# A changed host key would end a `train` run at once, but a pool started by `up` keeps trying.
 start said up --ssh odd
 until_true is_saying 'odd has arrived'
 mv "$HOME/.ssh/known_hosts" known_hosts
@@ -102,7 +103,7 @@ is_saying KillUserProcesses || fail "logind's setting is not reported"
 folder=$(echo "$dir"/one/.cache/gradmill/ssh/????????????????)
 ! grep -rqF "$(sed -n 2p "$(worker_key)")" one || fail "the host's disk has the worker's key"
 
-# Earlier releases gave up after five refusals.
+# The host must be retried after more than five refused logins, where earlier releases gave up.
 : >one.keys
 hang_up one
 is_refused() { is_saying . && [ "$(grep -c 'closed by authenticating user' one.log)" -ge 6 ]; }
@@ -126,7 +127,7 @@ name_lead "$first"
 until_true has_said 3 'the tunnel is back'
 nothing_lost "a login to another node"
 
-# This is what logind does at a logout.
+# Kill the user's processes on the host, as logind does at a logout.
 each_kill one 'host.sh [rj]\|gradmill worker'
 hang_up one
 until_true is_saying 'its worker and the timer for its files were killed, although it has not restarted'
@@ -143,7 +144,8 @@ says 'one: it is not cleaned up (this login has reached two, while its worker ru
 ! grep 'its worker has ended, and' last.log || fail "a running worker is said to have ended"
 has_worker one || fail "a worker that could not be drained is killed"
 
-# The task keeps its limit when either of its two guards is killed.
+# The worker's 12-hour limit must still apply when either of the two scripts that enforce it is
+# killed.
 for guard in janitor runner; do
     each_kill one "host.sh $guard"
     each_kill two 'host.sh janitor'
@@ -181,7 +183,8 @@ says "its worker has ended, and the job's files there are kept for 12 hours"
 
 # ---- a host that is given up ----
 
-# The next command refuses the host for its full disk, but first lets the worker hand in its steps.
+# The next command rejects the host because its disk is full, but first lets the running worker
+# upload its steps.
 train_start
 advances
 before=$(steps | tail -n 1)
@@ -201,7 +204,7 @@ say "ok: a host that is given up is drained first"
 kill -KILL "$(pid_of said)"
 said_wait
 until_true is_off laptop
-# The name leads to the same address, so that the command uses the same key and folder.
+# Move the address to the other node, so that the command uses the same key and folder there.
 ip -n one addr del "$first/24" dev eth0 && ip -n two addr add "$first/24" dev eth0 && ip neigh flush dev wan
 start said train job.json --ssh one --out model --json
 until_true is_saying 'That worker is to be replaced by one here'

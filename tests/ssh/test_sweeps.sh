@@ -1,5 +1,6 @@
 #!/bin/sh
-# Each job of a sweep leaves what train would, also if it diverges or a banned host has put it in doubt.
+# Each job of a sweep over SSH must leave the same files as `train`, even if it diverges, or becomes
+# doubtful because its host is banned.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A machine as Vast.ai describes it: the printed command forwards a port, there is a direct and a proxied address, and
-# ~/.bashrc puts every login into tmux unless ~/.no_auto_tmux exists.
+# Tests --ssh with a machine like Vast.ai's: the ssh command that it prints forwards a port, there
+# is a direct and a proxied address, and ~/.bashrc puts every login into tmux unless ~/.no_auto_tmux
+# exists.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 command -v tmux >/dev/null || exit 77
@@ -29,7 +30,7 @@ host_setup="mount -t tmpfs tmpfs /var/log" # sshd records a login that has a ter
 host_boot vast
 printed="ssh -p 2222 renter@$ip -L 8080:localhost:8080"
 
-# A person's login does end in tmux.
+# Check the setup: an interactive login must really end up in tmux.
 # shellcheck disable=SC2086 # these are the words of a command
 TERM=xterm $inside $printed -tt </dev/null >/dev/null 2>&1 &
 person=$!
@@ -61,7 +62,8 @@ laptop train job.json --ssh "$printed" --out waiting
 has_trained waiting job
 says 'the variables of its login shell could not all be read'
 
-# Some images lack the first line, and so run no command at all until the documented file is there.
+# Some images lack the first line of this .bashrc, and so run no command at all until
+# ~/.no_auto_tmux exists.
 sed -i '1d; /^echo/,$d' vast/.bashrc
 ends 3 'ssh_tmux' train job.json --ssh "$printed" --out blocked
 touch vast/.no_auto_tmux

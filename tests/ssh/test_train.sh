@@ -1,6 +1,6 @@
 #!/bin/sh
-# train --ssh through a jump host, with a configuration that would forward everything. The host gets the program once,
-# nothing else of the laptop's, and is left clean.
+# Tests `train --ssh` through a jump host, with an SSH configuration that would forward everything.
+# The host must get the program only once, get nothing else from the laptop, and be left clean.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -11,7 +11,8 @@ portable_make
 
 host_make jump
 host_boot jump
-# Every command of the host notes its environment and the host's ports. The login shell talks, as many do.
+# This wrapper logs the environment and the host's ports for every SSH command. It also prints a
+# greeting, as many login shells do.
 cat >spy <<'END'
 #!/bin/sh
 { env; ss -Hltn; } >>"$HOME/seen"
@@ -41,14 +42,14 @@ ssh-agent -D -a "$dir/agent" >/dev/null &
 echo $! >agent.pid
 export SSH_AUTH_SOCK="$dir/agent" DISPLAY=:0 LAPTOP_SENT=secret HF_TOKEN=secret
 
-# The configuration does leak through a plain ssh.
+# Check the setup: with a plain ssh, this configuration does leak variables and the agent.
 $inside ssh -o RemoteCommand=none -o ControlPath=none -o ForkAfterAuthentication=no box true </dev/null >/dev/null 2>&1
 for leak in LAPTOP_SENT LAPTOP_SET SSH_AUTH_SOCK; do
     grep -q $leak box/seen || fail "the test's configuration does not forward $leak"
 done
 : >box/seen
 
-# These are for the user's own broker.
+# These variables are meant for the user's own broker, and `train --ssh` must ignore them.
 export GRADMILL_STORE=postgres://nobody@127.0.0.1:1/none GRADMILL_BROKER=tcp://127.0.0.1:1
 laptop train job.json --ssh box --out model
 has_trained model job

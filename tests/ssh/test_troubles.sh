@@ -1,6 +1,7 @@
 #!/bin/sh
-# One job meets a cut link, a sleeping laptop, a rebooted host, Ctrl-C and a crash, and ends with the weights of train.
-# The broker has the defaults that train --ssh ships, so the first three come in the middle of a segment.
+# One `train --ssh` job suffers a cut link, a sleeping laptop, a rebooted host, Ctrl-C and a crash,
+# and must still give the weights of `train`. The broker has its default settings, so the first
+# three come in the middle of a segment of steps.
 GM_E2E_PATIENCE_S=${GM_E2E_PATIENCE_S:-2400}
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
@@ -27,7 +28,7 @@ nothing_lost() { # TROUBLE
 }
 train_start() { start said train job.json --ssh box --out model --json; }
 
-# The host computes a tenth of the time, so that the job outlasts its troubles.
+# Let the host compute only a tenth of the time, so that the job lasts through all the failures.
 while :; do
     for slow in $(worker_pid box); do
         kill -STOP "$slow" && sleep 0.9 && kill -CONT "$slow"
@@ -45,7 +46,8 @@ link_cut
 before=$(shown)
 until_true is_saying 'the connection is lost'
 sleep $((cut_s - 20))
-# The host never learns of the old connection's end, and keeps its port.
+# Keep dropping the old connection's packets, so that the host never learns of its end and keeps its
+# forwarded port.
 old=$(ip netns exec box ss -Htn state established '( sport = 2222 )' | sed 's/.*:\([0-9]*\) *$/\1/')
 nft flush chain ip router cut \; add rule ip router cut tcp sport "$old" drop \; add rule ip router cut tcp dport "$old" drop
 until_true is_saying 'the tunnel is back'
@@ -100,7 +102,7 @@ said_wait
 has_trained model job
 until_true is_clean box
 
-# A host that cannot be reached at the end is named, and cleans up by itself.
+# If a host is unreachable at the end, the command says so, and that the host cleans up by itself.
 start said train job.json --ssh box --out orphan --json
 advances
 link_cut

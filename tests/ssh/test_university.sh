@@ -1,6 +1,7 @@
 #!/bin/sh
-# A cluster as universities describe theirs: only the login node can be reached from outside, it has the scheduler's
-# commands and no GPU, and it shares a home with the compute nodes. That home lets no program run, but /scratch does.
+# Tests --ssh with a typical university cluster. Only the login node is reachable from outside. It
+# has the scheduler's commands and no GPU, and shares its home folder with the compute nodes.
+# Programs cannot be executed from that home, but can from /scratch.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"
@@ -8,7 +9,8 @@ portable_make
 job_write job 2 1 0
 train_alone job
 
-# Only the presence of sbatch counts, and the modules of a login put it on the PATH.
+# An empty sbatch is enough, since only its presence is checked. As with environment modules, the
+# login script puts it on the PATH.
 mkdir slurm home scratch
 install -m 755 /dev/null slurm/sbatch
 echo "PATH=\$PATH:$dir/slurm" >home/.profile
@@ -42,12 +44,14 @@ has_trained model job
 [ "$(ls "$folder/.cache/gradmill/ssh")" = programs ] || fail "the job's files are left"
 until_true is_clean node1
 
-# Where a second factor is asked for, people keep one login open for all of their tools.
+# Where logins need a second factor, people share one open connection (ControlMaster) among their
+# tools.
 printf 'Host login\n  ControlMaster auto\n  ControlPath %s/master\n  ControlPersist yes\n' "$dir" >>laptop/.ssh/config
 $inside ssh -n login true >/dev/null 2>&1
 : >login.keys
 ends 7 'Permission denied.*ControlMaster is not shared' train job.json --ssh login --out other
-# The jump is made by the user's own ssh, which does share it.
+# A jump through the login node works, since the user's own ssh makes it and does use that shared
+# connection.
 laptop train job.json --ssh "ssh -J login node2:$folder" --device cpu --threads 1 --out other
 $inside ssh -O exit login 2>/dev/null
 [ "$code" = 0 ] || fail "a jump through the open master has ended with $code"

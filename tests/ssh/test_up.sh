@@ -1,5 +1,6 @@
 #!/bin/sh
-# up --ssh is a lasting pool: it remembers its hosts, waits for one that is away, and admits no key but theirs.
+# `up --ssh` runs a permanent pool. It must remember its hosts, wait for one that is offline, and
+# admit only their keys.
 # shellcheck source=tests/ssh/hosts.sh
 . "$(dirname "$0")/hosts.sh"
 hosts_open "$@"

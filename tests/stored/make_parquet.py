@@ -48,7 +48,7 @@ with tempfile.TemporaryDirectory() as folder:
     pq.write_table(
         table.replace_schema_metadata({"huggingface": json.dumps(features)}), "a.parquet"
     )
-    # Both formats of conversion give this one the same size: 42.0 became "42".
+    # Both conversion formats give this table the same file size, since 42.0 became "42".
     pq.write_table(pa.table({"text": [Decimal(n) for n in range(40, 48)]}), "b.parquet")
     columns = {"instruction": "weight_kg", "output": "price", "note": None}
     train("trained", data="a.parquet", columns=columns)

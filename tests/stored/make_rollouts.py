@@ -1,7 +1,10 @@
-"""Makes a sample of a stopped GRPO run, its whole record and answers: make_rollouts.py GRADMILL N
+"""Makes a stored sample of a stopped GRPO run, with all its rollouts and answers.
 
-N is the version of the record. Sample 1 is of release d04f335, with prompts and answers that it
-misread. The package on the path gives the rewards, and the program checks all that it has recorded.
+make_rollouts.py GRADMILL N
+
+N is the version of the rollouts' format. Sample 1 comes from release d04f335, and has prompts and
+answers that this release misread. The Python package on the path computes the rewards, and GRADMILL
+verifies all that the package has recorded.
 """
 
 import json

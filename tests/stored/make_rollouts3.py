@@ -1,6 +1,7 @@
-"""Writes the record and the hash of the GRPO job in rollouts3/, with the package on the path.
+"""Writes the rollouts and the final hash of the GRPO job in rollouts3/, using the gradmill package
+on the Python path.
 
-Its updates share their prompts, so the hash changes with any rule that shapes or packs them.
+The job's updates share their prompts, so the hash changes with any rule that shapes or packs them.
 """
 
 import pathlib

@@ -1,7 +1,8 @@
-"""Makes a sample of a stopped run that continues an adapter: make_stopped.py GRADMILL NAME
+"""Makes a stored sample of a stopped run that continues an adapter: make_stopped.py GRADMILL NAME
 
-stopped-misread is made by release f218569, of files that it misread. stopped-overrides has the
-overrides of a config and a run.json. tests/cli/no_silent_loss.py resumes both.
+The sample stopped-misread comes from release f218569, with input files that this release misread.
+The sample stopped-overrides has overridden config fields and a run.json.
+tests/cli/no_silent_loss.py resumes both.
 """
 
 import json

@@ -1,6 +1,7 @@
-"""Makes a sample of a GRPO job with tools and of its record, with the package on the path.
+"""Makes a stored sample of a GRPO job with tools and its rollouts, using the gradmill package on
+the Python path.
 
-tests/rollout/record.sh repeats it.
+tests/rollout/record.sh repeats the job.
 """
 
 import json

@@ -1,7 +1,7 @@
-/* Decodes chats' answers with the tokenizer in the folder that is named. Each line of standard
-   input is a list of a prompt's ids and an answer's, and gives a line with the message. Fails if a
-   token changes text that an earlier one has given, which would garble a stream. With a second
-   argument, the answers are taken apart as `eval` does to match them. */
+/* Decodes chat answers with the tokenizer in the given folder. Each input line is a JSON list of a
+   prompt's ids and an answer's ids, and gives one output line with the message. The program fails
+   if a token changes text that was already emitted, which would garble a stream. With a second
+   argument, answers are parsed as `eval` does for matching them. */
 #include <stdio.h>
 
 #include "text/answer_text.h"

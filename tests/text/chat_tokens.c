@@ -1,5 +1,6 @@
-/* Prints the token that ends a turn under the chat template of the model in the named folder. Then,
-   for each list of messages on a line of standard input, a line of ids; learned ones have a "+". */
+/* Prints the end-of-turn token of the chat template of the model in the given folder. Then, for
+   each list of messages on an input line, it prints a line of token ids, with "+" on those that
+   count in the loss. */
 #include <stdio.h>
 
 #include "text/chat_json.h"

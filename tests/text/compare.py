@@ -1,6 +1,8 @@
-"""Our ids beside those of Hugging Face's tokenizers, for every way to put a space before a text.
+"""Compares our token ids with those of Hugging Face's tokenizers, for every way of prepending a
+space to a text.
 
-compare.py TOKENS FOLDER. Where transformers is installed, what its classes save is compared too.
+compare.py TOKENS FOLDER. If transformers is installed, the tokenizers that its classes save are
+compared too.
 """
 
 import importlib.util
@@ -17,7 +19,8 @@ HERE = pathlib.Path(__file__).parent
 MARK = "\u2581"
 PIECES = ["the", "light", "e", " ", " ", "  ", MARK, "\n", ".", "12", "\u00e9", "\u6c34"]
 PIECES += ["<|im_end|>", "<|end|>", "<plain>", "WORD", "<strip>", "<|"]
-# For the expressions: capitals, a title-case letter, letters without case, marks and contractions.
+# These pieces exercise the splitting regexes: capitals, a title-case letter, letters without case,
+# combining marks and contractions.
 PIECES += ["A", "LL", "\u01c5", "\u02b0", "\u0301", "'", "'s", "'Re", "/", "\r", ">", "> </"]
 ENDINGS = "(?i:'s|'t|'re|'ve|'m|'ll|'d)"
 LEAD = r"[^\r\n\p{L}\p{N}]?"
@@ -36,7 +39,7 @@ LFM2_5 += r"|\s*[\r\n]|\s+(?!\S)|\s"
 
 
 def family(name, merges=()):
-    """A vocabulary of this folder, with more merges and with added tokens of each kind."""
+    """Returns a tokenizer of this folder, extended with merges and each kind of added token."""
     file = json.loads((HERE / f"{name}.json").read_text())
     file.pop("normalizer", None)
     vocab = file["model"]["vocab"]
@@ -56,7 +59,9 @@ def family(name, merges=()):
 
 
 def published():
-    """The steps of published tokenizers. Most pairs of bytes merge, so a wrong border shows."""
+    """Returns tokenizers with the pre-tokenizer steps of published ones. Most byte pairs merge, so
+    that a wrong split changes the ids.
+    """
     names = list(family("gpt2")["model"]["vocab"])
     edges = {byte for piece in PIECES for byte in (piece.encode()[0], piece.encode()[-1])}
     pairs = list(itertools.product([names[byte] for byte in sorted(edges)], repeat=2))
@@ -142,7 +147,7 @@ def main(program, folder):
         path = folder / "tokenizer.json"
         path.write_text(json.dumps(file))
         theirs = Tokenizer.from_file(str(path))
-        if hasattr(theirs, "compile"):  # from tokenizers 1.0 on
+        if hasattr(theirs, "compile"):  # tokenizers needs this from version 1.0 on.
             theirs = theirs.compile()
         ours = subprocess.run(
             [program, path], input="\0".join(texts).encode(), stdout=subprocess.PIPE, check=False

@@ -1,6 +1,8 @@
-"""Our answers beside those that Hugging Face's tokenizers decode: compare_answers.py PROGRAM FOLDER
+"""Compares our decoded answers with those of Hugging Face's tokenizers.
 
-Where TRL is installed, the reasoning and the tool calls are compared with its parse_response too.
+compare_answers.py PROGRAM FOLDER
+
+If TRL is installed, the reasoning and the tool calls are also compared with its parse_response.
 """
 
 import importlib.util
@@ -18,8 +20,9 @@ SPACES = {"type": "Replace", "pattern": {"String": "\u2581"}, "content": " "}
 PIECES = [SPACES, {"type": "ByteFallback"}, {"type": "Fuse"}]
 STRIP = {"type": "Strip", "content": " ", "start": 1, "stop": 0}
 KINDS = [(name, LEVEL) for name in ("gpt2", "smollm2", "llama3", "qwen2")] + [
-    ("mistral", {"type": "Sequence", "decoders": [*PIECES, STRIP]}),  # also Llama 2 and Phi-3
-    ("mistral", {"type": "Sequence", "decoders": PIECES}),  # Gemma
+    # Llama 2 and Phi-3 use this decoder too.
+    ("mistral", {"type": "Sequence", "decoders": [*PIECES, STRIP]}),
+    ("mistral", {"type": "Sequence", "decoders": PIECES}),  # This is Gemma's decoder.
 ]
 GEMMA = ["<|channel>", "<channel|>", "<|tool_call>", "<tool_call|>", '<|"|>']
 QWEN = ["<think>", "</think>", "<tool_call>", "</tool_call>"]
@@ -51,7 +54,8 @@ def saved(name, decoder, special=(), visible=(), **config):
     (FOLDER / "tokenizer.json").write_text(json.dumps(file))
     tokenizer = Tokenizer.from_file(str(FOLDER / "tokenizer.json"))
     (FOLDER / "tokenizer_config.json").write_text(json.dumps(config))
-    return tokenizer.compile() if hasattr(tokenizer, "compile") else tokenizer  # from 1.0 on
+    # tokenizers needs compile() from version 1.0 on.
+    return tokenizer.compile() if hasattr(tokenizer, "compile") else tokenizer
 
 
 def ids(tokenizer, text):
@@ -72,7 +76,9 @@ def ours(pairs, *mode):
 
 
 def drawn(tokenizer, draw, marks):
-    """Texts and marks, with stray tokens between them and cut anywhere, also in a character."""
+    """Returns random tokens of texts and special marks, with stray tokens in between, and cut
+    anywhere, even inside a character.
+    """
     texts = [" ", "  the", "\n", "\u00e9", "\u6c34", "\U0001f30a", "<|im_end|>", *marks]
     tokens = []
     for _ in range(6):
@@ -120,7 +126,9 @@ def parts_compare():
 
 
 def matched_calls_compare():
-    """Only `eval` reads the calls of Ministral 3 and LFM2. A reward function gets their text."""
+    """Tests the tool calls of Ministral 3 and LFM2, which only `eval` parses. A reward function
+    gets them as plain text.
+    """
     marks = ["[TOOL_CALLS]", "[ARGS]", "<|tool_call_start|>", "<|tool_call_end|>"]
     lfm2 = "<|tool_call_start|>{}<|tool_call_end|>".format
     tide, ping = CALL, {"name": "a.ping", "arguments": {}}

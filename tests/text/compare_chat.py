@@ -1,8 +1,9 @@
-"""Tokens, masks and the end of a turn of each family's chat template, beside transformers.
+"""Compares the tokens, loss masks and end of turn of each family's chat template with transformers.
 
 compare_chat.py CHAT_TOKENS FOLDER [MODEL_FOLDER END_OF_TURN]...
 
-The templates are trl's copies. The vocabularies are small, with each family's steps and flags.
+The templates are TRL's copies. The vocabularies are small, but have each family's tokenizer steps
+and flags.
 """
 
 import importlib.util
@@ -18,7 +19,8 @@ from transformers import AutoTokenizer, TokenizersBackend
 IM = ["<|im_end|>", "<|endoftext|>", "<|im_start|>"]
 PHI = ["<|end|>", "<|endoftext|>", "<|user|>", "<|assistant|>", "<|system|>"]
 MISTRAL = ["[INST]", "</s>", "[/INST]", "[SYSTEM_PROMPT]", "[/SYSTEM_PROMPT]", "<s>"]
-# template, tokenizer, added tokens (the end of a turn, the end of a text, others), their flags
+# Each entry has a template, a tokenizer, its added tokens (end of turn, end of text, others) and
+# their flags.
 FAMILIES = [
     ("gemma3", "gemma", ["<end_of_turn>", "<eos>", "<start_of_turn>", "<bos>"], []),
     ("phi3", "phi3", PHI, ["rstrip"]),

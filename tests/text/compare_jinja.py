@@ -1,7 +1,7 @@
-"""Holds the Jinja interpreter to transformers, on trl's chat templates and on random templates.
+"""Compares the Jinja interpreter with transformers, on TRL's chat templates and on random ones.
 
-Both must give the same text and generation blocks, or both must fail. Only a random template may
-be refused as unsupported.
+Both must give the same text and generation blocks, or both must fail. Only a random template may be
+refused as unsupported.
 """
 
 import argparse

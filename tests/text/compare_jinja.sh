@@ -1,6 +1,6 @@
 #!/bin/sh
-# The Jinja interpreter beside transformers: compare_jinja.sh TEXT_JINJA_RENDER [OPTION...]
-# GM_PYTHON is a Python that has jinja2, transformers and trl; skipped where there is none.
+# compare_jinja.sh TEXT_JINJA_RENDER [OPTION...]: compares the Jinja interpreter with transformers.
+# GM_PYTHON names a Python that has jinja2, transformers and trl. Without one the test is skipped.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'from importlib.util import find_spec

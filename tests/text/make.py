@@ -26,7 +26,7 @@ MERGES = 120
 
 
 def byte_names():
-    """Bytes as GPT-2's vocabulary writes them: printable ones as they are, the others from U+0100 on."""
+    """Returns GPT-2's character for each byte: itself if printable, or else from U+0100 on."""
     names, others = {}, 0
     for byte in range(256):
         if 33 <= byte <= 126 or 161 <= byte <= 172 or byte >= 174:
@@ -38,7 +38,9 @@ def byte_names():
 
 
 def merges_learn(words, count):
-    """The most frequent pair of neighbours, again and again; the first by name among equals."""
+    """Learns BPE merges by repeatedly joining the most frequent adjacent pair. Ties go to the first
+    by name.
+    """
     merges = []
     for _ in range(count):
         pairs = {}
@@ -142,7 +144,7 @@ def families(text):
         {**level, "normalizer": {"type": "NFC"}, "pre_tokenizer": split(QWEN2)},
     )
     yield "mistral", mistral(text)
-    # These merges show where numbers, and the spaces before them, are cut.
+    # These merges reveal where numbers, and the spaces before them, are split.
     more = [[a, b] for a, b in ("12", "34", "56", "67", names[32] * 2)] + [["12", "3"]]
     merges = merges + [pair for pair in more if pair not in merges]
     vocab = vocabulary(names.values(), merges)
@@ -183,7 +185,7 @@ def mistral(text):
 
 
 def cases():
-    """What has gone wrong before in some tokenizer, and a mixture of it."""
+    """Returns test texts that have tripped up tokenizers before, and random mixtures of them."""
     pieces = [
         "the",
         " the",

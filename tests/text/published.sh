@@ -1,6 +1,7 @@
 #!/bin/sh
-# Ids of published vocabularies beside those of Hugging Face's tokenizers: published.sh TOKENS
-# Skipped without tokenizers and huggingface_hub (scripts/install-deps --all-tests), or without a network.
+# published.sh TOKENS: compares our token ids for published vocabularies with those of Hugging
+# Face's tokenizers. The test is skipped without tokenizers and huggingface_hub
+# (scripts/install-deps --all-tests), or without a network.
 set -eu
 python=build-hub/bin/python
 if ! $python -c 'import tokenizers, huggingface_hub' 2>/dev/null; then

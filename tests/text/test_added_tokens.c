@@ -1,4 +1,5 @@
-/* Added tokens are found as a plain search finds them, whatever they are, up to stated limits. */
+/* Checks that the tokenizer finds any set of added tokens exactly as a naive search does, up to its
+   stated limits. */
 #include "gm_test.h"
 
 #include <jansson.h>
@@ -14,7 +15,8 @@ static uint32_t draw(uint64_t *seed, uint32_t count)
     return (uint32_t)(*seed >> 33) % count;
 }
 
-/* A tokenizer of the letters "ab." and these added tokens. It takes `names`. */
+/* Makes a tokenizer with the characters "ab." and these added tokens. It takes ownership of
+   `names`. */
 static enum gm_status tokenizer_make(json_t *names, struct gm_tokenizer **out, struct gm_error *err)
 {
     struct gm_folder folder = gm_folder_new();
@@ -34,7 +36,8 @@ static enum gm_status tokenizer_make(json_t *names, struct gm_tokenizer **out, s
     return status;
 }
 
-/* The first of the longest names that `text` begins with; 0: none. */
+/* Returns the length of the longest added token that `text` begins with, or 0 if none. `id` gets
+   the first such token. */
 static size_t longest_at(const json_t *names, const char *text, uint32_t *id)
 {
     size_t longest = 0;
@@ -49,7 +52,8 @@ static size_t longest_at(const json_t *names, const char *text, uint32_t *id)
     return longest;
 }
 
-/* The last place between a letter and a full stop that no name reaches from before it. */
+/* Returns where the text may be split: the last position between a letter and a full stop that no
+   added token reaches from before. */
 static size_t part_expected(const json_t *names, const char *text)
 {
     size_t part = 0, reach = 0;

@@ -1,5 +1,5 @@
-/* Conversations as published models have seen them, and what of them is learned: between "[" and
-   "]" in what is expected. */
+/* Checks that conversations are rendered as published models saw them in training. In the expected
+   texts, what counts in the loss stands between "[" and "]". */
 #include "gm_test.h"
 
 #include "text/chat.h"
@@ -30,7 +30,7 @@ static struct gm_bytes bytes_of(const char *text)
     return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-/* The passage's text with its marks. */
+/* Returns the sample's text, with brackets around the parts that count in the loss. */
 static const char *shown(const struct gm_text_sample *passage)
 {
     static char out[4096];

@@ -23,7 +23,8 @@ static void forget(void)
     gm_buf_fini(&reads);
 }
 
-/* Leaves the results in the variables above. `text` starts with ">" and ends with a zero. */
+/* Renders a template into the globals `text`, `spans` and `reads`. `text` starts with ">" and ends
+   with a NUL. */
 static enum gm_status render(const char *source, json_t *variables)
 {
     forget();

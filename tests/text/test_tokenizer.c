@@ -1,5 +1,5 @@
-/* Ids are those of Hugging Face's tokenizers (make.py), whatever the family and the text; what a
-   tokenizer.json asks for and we do not have is refused by its name. */
+/* Checks that token ids match those of Hugging Face's tokenizers (recorded by make.py) for every
+   family and text. A feature of tokenizer.json that we lack must be refused by name. */
 #include "gm_test.h"
 
 #include <jansson.h>
@@ -75,7 +75,8 @@ Test(tokenizer, gives_the_ids_of_the_published_one)
     cases_run(ids_check);
 }
 
-/* A long text is given in parts, wherever a border is. */
+/* Checks that a text gives the same ids when it is encoded in two parts, split where
+   gm_tokenizer_part() allows. */
 static void parts_check(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
                         const json_t *ids)
 {
@@ -102,7 +103,7 @@ Test(tokenizer, gives_the_same_ids_for_a_text_in_parts)
     cases_run(parts_check);
 }
 
-/* A text of pieces that tokenizers treat specially, from a seed. */
+/* Makes a random text from pieces that tokenizers treat specially. */
 static size_t text_make(uint64_t *seed, char out[static 256])
 {
     static const char *const pieces[] = {"a",      "Zoo",        " ",          "  ",     "\n",
@@ -122,7 +123,8 @@ static size_t text_make(uint64_t *seed, char out[static 256])
     return size;
 }
 
-/* Whatever the text: its tokens say it again, and a part that may stand alone has its own. */
+/* For any text, decoding its tokens must give it back, and a part that may be split off must give
+   the same tokens on its own. */
 Test(tokenizer, loses_nothing)
 {
     static const char *const names[] = {"gpt2.json", "smollm2.json", "llama3.json"};

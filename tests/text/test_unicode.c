@@ -1,5 +1,5 @@
-/* UTF-8, classes of characters and normal forms, by cases that tell tables of different versions
-   and careless readers apart. */
+/* Tests UTF-8, character classes and normalization, with cases that expose outdated Unicode tables
+   and careless decoders. */
 #include "gm_test.h"
 
 #include "text/unicode.h"
@@ -18,11 +18,11 @@ Test(unicode, takes_valid_utf8_alone)
         {"", 0},
         {"a\u00e9\u65e5\U0001f469", 10},
         {"ab\xff", 2},
-        {"\xc0\xaf", 0},          /* longer than needed */
-        {"x\xe0\x80\x80", 1},     /* the same */
-        {"x\xed\xa0\x80", 1},     /* half of a pair of UTF-16 */
-        {"x\xf4\x90\x80\x80", 1}, /* behind the last character */
-        {"x\xe6\x97", 1},         /* cut off */
+        {"\xc0\xaf", 0},          /* an overlong encoding */
+        {"x\xe0\x80\x80", 1},     /* another overlong encoding */
+        {"x\xed\xa0\x80", 1},     /* a UTF-16 surrogate */
+        {"x\xf4\x90\x80\x80", 1}, /* beyond U+10FFFF */
+        {"x\xe6\x97", 1},         /* a truncated sequence */
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         cr_assert_eq(gm_utf8_valid_prefix_bytes(bytes_of(cases[i].text)), cases[i].valid,
@@ -53,7 +53,7 @@ Test(unicode, knows_classes_of_characters)
         {0x301, GM_CHAR_MARK},     {0x94d, GM_CHAR_MARK},   {' ', GM_CHAR_SPACE},
         {0x85, GM_CHAR_SPACE},     {0x3000, GM_CHAR_SPACE}, {0x180e, GM_CHAR_OTHER},
         {0x200b, GM_CHAR_OTHER},   {'_', GM_CHAR_OTHER},    {0x1f469, GM_CHAR_OTHER},
-        {0x1e030, GM_CHAR_LETTER}, /* of Unicode 15 */
+        {0x1e030, GM_CHAR_LETTER}, /* This letter is new in Unicode 15. */
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
         cr_assert_eq(gm_char_class(cases[i].code), cases[i].class, "U+%04X", cases[i].code);
@@ -63,11 +63,11 @@ Test(unicode, composes_and_orders)
 {
     static const char *const cases[][2] = {
         {"e\u0301", "\u00e9"},
-        {"\u212b", "\u00c5"},               /* a sign that is a letter */
-        {"q\u0307\u0323", "q\u0323\u0307"}, /* marks have an order */
-        {"\u1e9b\u0323", "\u1e9b\u0323"},   /* no letter has both */
-        {"\u1100\u1161\u11a8", "\uac01"},   /* Korean syllables are computed */
-        {"\u0958", "\u0915\u093c"},         /* never composed again */
+        {"\u212b", "\u00c5"},               /* The angstrom sign becomes a letter. */
+        {"q\u0307\u0323", "q\u0323\u0307"}, /* Combining marks are reordered. */
+        {"\u1e9b\u0323", "\u1e9b\u0323"},   /* No composed letter has both marks. */
+        {"\u1100\u1161\u11a8", "\uac01"},   /* Hangul syllables are composed by formula. */
+        {"\u0958", "\u0915\u093c"},         /* This letter is excluded from composition. */
         {"a\u0315\u0300\u05ae\u0300b", "\u00e0\u05ae\u0300\u0315b"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

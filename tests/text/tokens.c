@@ -1,6 +1,6 @@
-/* Prints the ids that the texts on standard input have with the tokenizer.json that is named: a
-   line for each text, and NUL between texts. Fails when a text has other ids in parts, or when
-   offsets into it cannot be mapped to its tokens, as training on chats needs. */
+/* Tokenizes the NUL-separated texts on standard input with the given tokenizer.json, and prints a
+   line of ids for each. Fails if a text gives other ids when it is encoded in parts, or if its byte
+   offsets cannot be mapped to tokens, which training on chats needs. */
 #include <stdio.h>
 #include <string.h>
 

@@ -5,7 +5,8 @@ gm_test(NAME test_tlog_leaf SOURCES test_leaf.c DEPENDS gm_tlog)
 gm_test(NAME test_tlog_entries SOURCES test_entries.c DEPENDS gm_tlog)
 gm_test(NAME test_tlog_replay SOURCES test_replay.c DEPENDS gm_tlog)
 gm_test(NAME test_tlog_witness SOURCES test_witness.c DEPENDS gm_tlog)
-# Its calls that change the disk are counted, and the process can end before any of them.
+# This test wraps the system calls that change the disk, so that it can kill the process before any
+# of them.
 gm_test(NAME test_tlog_writer SOURCES test_writer.c DEPENDS gm_tlog)
 if(TARGET test_tlog_writer)
   foreach(call write fsync rename mkdir unlink rmdir)
@@ -13,7 +14,7 @@ if(TARGET test_tlog_writer)
   endforeach()
 endif()
 
-# A broker's log as files, and who reads them.
+# log_sample writes a fake broker's transparency log, which the following tests read.
 gm_program(NAME log_sample SOURCES sample.c DEPENDS gm_tlog)
 gm_script_test(NAME log_verify SCRIPT verify.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:log_sample> LABELS asan)
 gm_script_test(NAME log_ledger_py SCRIPT ledger_py.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:log_sample>)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Go's own code for such logs reads ours: signature, tiles, and proofs that we made.
+# Checks that Go's own transparency log library accepts our log's signature, tiles and proofs.
 #
 #   foreign.sh LOG_SAMPLE
 set -eu
@@ -13,7 +13,7 @@ trap 'rm -rf "$folder"' EXIT
 GO111MODULE=off GOPATH=$library GOCACHE=$folder/cache GOFLAGS='' \
     go build -o "$folder/reader" tests/tlog/foreign.go
 
-# The old size may be a power of two, whose proof is shorter.
+# The old sizes include powers of two, whose consistency proofs are shorter.
 "$1" write "$folder/log" 8 1
 for old in 1 100 256 512 700 1024 1025; do
     "$1" prove "$folder/log" $old >"$folder/proofs"

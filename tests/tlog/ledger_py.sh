@@ -1,5 +1,6 @@
 #!/bin/sh
-# examples/ledger.py, which knows nothing of our code, finds the same days in a log:
+# Checks that examples/ledger.py, which shares no code with gradmill, finds the same days in a
+# transparency log.
 #
 #   ledger_py.sh GRADMILL LOG_SAMPLE
 set -eu

@@ -1,12 +1,12 @@
-/* A broker's log, made up: deposits, budgets, pay, releases, fees,
-   settlements.
+/* Writes a fake broker's transparency log, with deposits, budgets, pay, releases from escrow, fees
+   and settlements.
 
-     log_sample write DIR DAYS TURN   goes on until there are so many days. From day 3 on another
-                                      TURN is another history, as who rewrites a log would tell it
-     log_sample note DIR PUBLIC       notes how far that log is
-     log_sample prove DIR OLD         proofs, for others to check: of leaves, and that OLD are there
+     log_sample write DIR DAYS TURN   extends the log to DAYS days; from day 3 on, another TURN
+                                      gives another history, as if the log had been rewritten
+     log_sample note DIR PUBLIC       records the current checkpoint of the log in PUBLIC
+     log_sample prove DIR OLD         prints inclusion proofs, and a consistency proof from size OLD
 
-   DIR/mine/DAY has the tokens of entries that touch what the first key, DIR/mine/key, holds. */
+   DIR/mine/DAY has the signed entries that affect the accounts of the first key, DIR/mine/key. */
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -29,11 +29,11 @@ enum {
     JOB = HELD + KEYS,
     HOUSE = JOB + JOBS,
     CHAIN
-}; /* sorted */
+}; /* These indexes follow the sort order of the accounts' names. */
 
 static struct gm_tlog_writer *writer;
 static const char *folder;
-static struct gm_tlog_row accounts[ACCOUNTS]; /* of the day */
+static struct gm_tlog_row accounts[ACCOUNTS]; /* Each account's row for the current day. */
 static int64_t balances[ACCOUNTS];
 static uint64_t leaf_count, seed;
 
@@ -51,7 +51,8 @@ static int64_t draw(int64_t below)
     return (int64_t)((seed >> 33) % (uint64_t)below);
 }
 
-/* As a broker that starts again: what lies there already must be what it has. */
+/* Appends a leaf, or, like a restarted broker, checks that the leaf already at that position is the
+   same. */
 static void leaf_add(struct gm_buf *leaf)
 {
     struct gm_error err = {0};
@@ -89,7 +90,7 @@ static void token_write(unsigned day, const struct gm_hash *entry, struct gm_byt
     file_write(name, token);
 }
 
-/* Credits go from one account to another, a hundredth of them to the house if there is a fee. */
+/* Logs a transfer between two accounts. With `fee`, a hundredth of it goes to the operator. */
 static void move(struct gm_buf *leaf, unsigned day, int from, int to, int64_t nano, bool fee)
 {
     uint64_t token[4] = {day, (uint64_t)draw(INT32_MAX), (uint64_t)nano, leaf_count};
@@ -175,7 +176,8 @@ static void accounts_name(void)
     accounts[OUTSIDE].account = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);
     accounts[HOUSE].account = gm_account_make(GM_ACCOUNT_OPERATOR, NULL);
     uint8_t last = 0;
-    for (unsigned key = 0, tried = 0; key < KEYS; tried++) { /* ascending */
+    /* Search for keys in ascending order, so that the accounts stay sorted. */
+    for (unsigned key = 0, tried = 0; key < KEYS; tried++) {
         struct gm_key pair;
         gm_key_from_seed(&pair,
                          (const uint8_t[GM_KEY_SIZE]){(uint8_t)tried, (uint8_t)(tried >> 8)});
@@ -205,7 +207,7 @@ static void history_write(unsigned days, uint64_t turn)
     file_write("key", (struct gm_bytes){(const uint8_t *)hex, 64});
 }
 
-/* How far another log is, as brokers that share a market note it. */
+/* Appends a leaf with another log's checkpoint, as brokers that share a market do. */
 static void other_note(const char *other)
 {
     struct gm_error err = {0};
@@ -259,7 +261,7 @@ static void proofs_print(uint64_t old)
         proof_print(files, head.size, ranges, gm_merkle_inclusion_ranges(index, head.size, ranges));
     }
     size_t count = gm_merkle_consistency_ranges(old, head.size, ranges);
-    size_t known = ranges[0].begin == 0; /* RFC 6962 leaves it out */
+    size_t known = ranges[0].begin == 0; /* RFC 6962 omits the old tree's root from the proof. */
     (void)printf("old %" PRIu64, old);
     proof_print(files, head.size, &(struct gm_merkle_range){0, old}, 1);
     (void)printf("grown %" PRIu64, old);

@@ -2,8 +2,8 @@
 
 #include "tlog/assent.h"
 
-/* Terms with this price, signed by the key of that number; 0 of the operators 1, 2 and 3 need to
-   agree to what follows, or two. */
+/* Adds terms with this price, signed by key number `who`. They require `needed` of the operators 1,
+   2 and 3 to agree to the next terms, either none or two. */
 static enum gm_status add(struct gm_tlog_assent *assent, int who, uint64_t price, uint64_t from_s,
                           uint64_t needed)
 {
@@ -27,19 +27,23 @@ Test(log_assent, asks_as_many_operators_as_the_terms_before_say)
 {
     struct gm_tlog_assent assent = {.count = 0};
     cr_assert_eq(add(&assent, 0, 1, 10, 0), GM_OK);
-    cr_assert_eq(add(&assent, 0, 2, 20, 2), GM_OK); /* nobody had a say yet */
+    /* The previous terms required no operator's assent. */
+    cr_assert_eq(add(&assent, 0, 2, 20, 2), GM_OK);
     cr_assert_eq(add(&assent, 1, 3, 0, 2), GM_OK);
-    cr_assert_eq(add(&assent, 1, 3, 0, 2), GM_OK); /* once more, and once counted */
+    cr_assert_eq(add(&assent, 1, 3, 0, 2), GM_OK); /* A repeated signature counts only once. */
     struct gm_tlog_assent one = assent;
     cr_assert_eq(add(&one, 0, 3, 30, 2), GM_UNTRUSTED);
-    cr_assert_eq(add(&assent, 4, 3, 0, 2), GM_OK); /* a stranger's counts for nothing */
+    cr_assert_eq(add(&assent, 4, 3, 0, 2), GM_OK); /* Key 4 is no operator, so it does not count. */
     struct gm_tlog_assent stranger = assent;
     cr_assert_eq(add(&stranger, 0, 3, 30, 2), GM_UNTRUSTED);
     cr_assert_eq(add(&assent, 3, 3, 0, 2), GM_OK);
     struct gm_tlog_assent other = assent;
-    cr_assert_eq(add(&other, 0, 4, 30, 2), GM_UNTRUSTED); /* than what was signed */
+    /* This price differs from the one signed. */
+    cr_assert_eq(add(&other, 0, 4, 30, 2), GM_UNTRUSTED);
     struct gm_tlog_assent nobody = assent;
-    cr_assert_eq(add(&nobody, 0, 3, 30, 0), GM_UNTRUSTED); /* nor may they be left out */
+    /* Dropping the operators also differs from what they signed. */
+    cr_assert_eq(add(&nobody, 0, 3, 30, 0), GM_UNTRUSTED);
     cr_assert_eq(add(&assent, 0, 3, 30, 2), GM_OK);
-    cr_assert_eq(add(&assent, 0, 3, 40, 2), GM_UNTRUSTED); /* signatures serve once */
+    /* The signatures are valid for one change only. */
+    cr_assert_eq(add(&assent, 0, 3, 40, 2), GM_UNTRUSTED);
 }

@@ -1,10 +1,10 @@
-/* Tokens that somebody holds are looked for in a log by their SHA-256. */
+/* Tests finding a user's signed ledger entries in a transparency log by their SHA-256. */
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "tlog/entries.h"
 #include "trust/token/token.h"
 
-/* Of "abc" (FIPS 180-2) and of "a". */
+/* The SHA-256 hashes of "abc" (FIPS 180-2) and of "a". */
 #define ABC "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
 #define A   "ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb"
 

@@ -1,10 +1,10 @@
-/* Leaves as bytes, and the balances that they add up to. */
+/* Tests the encoding of the transparency log's leaves, and the balances that they add up to. */
 #include <string.h>
 
 #include "gm_test.h"
 #include "tlog/books.h"
 
-static struct gm_leaf leaf; /* too large for a stack */
+static struct gm_leaf leaf; /* A leaf is too large for the stack. */
 
 static struct gm_tlog_row row(enum gm_account_kind kind, uint8_t id, int64_t change_nano)
 {
@@ -62,19 +62,19 @@ Test(leaf, other_forms_are_refused)
                                           "8201" CHAIN "00",
                                           "8301" CHAIN "00",
                                           "821801" CHAIN,
-                                          "850219514a000080", /* no rows */
+                                          "850219514a000080", /* a day without rows */
                                           "850219514a010181844104"
-                                          "1901f401" CHAIN, /* part 1 of 1 */
+                                          "1901f401" CHAIN, /* part index 1 of only 1 part */
                                           "850219514a000281844104"
-                                          "1901f401" CHAIN, /* a part that is not full */
+                                          "1901f401" CHAIN, /* a first part that is not full */
                                           "85021a002cc0a1000181844104"
-                                          "1901f401" CHAIN, /* the year 10000 */
+                                          "1901f401" CHAIN, /* a day in the year 10000 */
                                           "850219514a00018184420400"
-                                          "1901f401" CHAIN, /* an id where there is none */
+                                          "1901f401" CHAIN, /* an id where the account has none */
                                           "850219514a000181844105"
-                                          "1901f401" CHAIN, /* no such account */
+                                          "1901f401" CHAIN, /* an unknown kind of account */
                                           "850219514a0001828441040101" CHAIN
-                                          "8441000101" CHAIN, /* not sorted */
+                                          "8441000101" CHAIN, /* rows that are not sorted */
                                           "850219514a0001828441040101" CHAIN "8441040101" CHAIN};
     struct gm_error err = {0};
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
@@ -109,7 +109,7 @@ Test(leaf, a_day_of_the_longest_rows_fits_its_parts)
     gm_buf_fini(&out);
 }
 
-/* Names of chains' addresses are twice as long, and each counts as two. */
+/* The account of a blockchain address has a name twice as long, so its row counts as two. */
 Test(leaf, a_day_of_settlements_fits_its_parts)
 {
     enum { ROWS = GM_LEAF_ROWS_MAX + 3 };
@@ -208,7 +208,8 @@ Test(books, parts_of_a_day_follow_one_another)
     } next[] = {{GM_LEAF_ENTRY, 0, 0, 0, GM_UNTRUSTED},
                 {GM_LEAF_DAY, 6, 1, GM_ACCOUNT_FREE, GM_UNTRUSTED},
                 {GM_LEAF_DAY, 5, 0, GM_ACCOUNT_FREE, GM_UNTRUSTED},
-                {GM_LEAF_DAY, 5, 1, GM_ACCOUNT_OUTSIDE, GM_UNTRUSTED}, /* again */
+                /* This account was already in the day's first part. */
+                {GM_LEAF_DAY, 5, 1, GM_ACCOUNT_OUTSIDE, GM_UNTRUSTED},
                 {GM_LEAF_DAY, 5, 1, GM_ACCOUNT_FREE, GM_OK}};
     for (size_t i = 0; i < sizeof next / sizeof *next; i++) {
         books = half;

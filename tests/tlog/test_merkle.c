@@ -1,11 +1,12 @@
-/* Trees and proofs of RFC 6962: its own examples, published roots, and each proof of small trees.
- */
+/* Tests RFC 6962 Merkle trees and proofs with the RFC's examples, published roots, and every proof
+   of small trees. */
 #include <string.h>
 
 #include "gm_test.h"
 #include "tlog/merkle.h"
 
-/* The leaves that Certificate Transparency's own tests use, and the roots of the first 0 to 8. */
+/* The leaves of Certificate Transparency's own tests, followed by the roots of their first 0 to
+   8. */
 static const char *const leaves[] = {"",
                                      "00",
                                      "10",
@@ -43,7 +44,7 @@ Test(merkle, gives_the_published_roots)
     }
 }
 
-/* RFC 6962, 2.1.3: the subtrees of a tree of 7 leaves by their letters, and proofs made of them. */
+/* Returns the letter by which RFC 6962, 2.1.3 names this subtree of its 7-leaf example. */
 static char letter(struct gm_merkle_range range)
 {
     static const struct gm_merkle_range of[] = {{0, 1}, {1, 2}, {2, 3}, {3, 4}, {4, 5}, {5, 6},
@@ -67,7 +68,8 @@ static const char *letters(const struct gm_merkle_range *ranges, size_t count)
 Test(merkle, makes_the_proofs_of_the_rfc)
 {
     struct gm_merkle_range ranges[GM_MERKLE_PROOF_MAX];
-    /* The first one is what the checker has: the leaf; and k, the old root of 4 leaves. */
+    /* Each string begins with the hash that the verifier already has: the leaf, or "k" for the old
+       root of 4 leaves. */
     cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(0, 7, ranges)), "abhl");
     cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(3, 7, ranges)), "dcgl");
     cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(4, 7, ranges)), "efjk");
@@ -110,7 +112,8 @@ Test(merkle, every_proof_leads_to_the_roots_and_none_with_another_hash)
 
 Test(merkle, tiles_lead_to_the_root_of_all_leaves)
 {
-    enum { LEAVES = 66000 }; /* more than 256 tiles */
+    /* These leaves fill more than 256 tiles, and so a tile of the second level. */
+    enum { LEAVES = 66000 };
     static struct gm_hash row[LEAVES];
     for (uint32_t i = 0; i < LEAVES; i++) {
         row[i] = gm_merkle_leaf((struct gm_bytes){(const uint8_t *)&i, sizeof i});

@@ -1,4 +1,4 @@
-/* Signed notes: the examples that others published, both ways, and what is refused. */
+/* Tests signed notes: verifying and reproducing published examples, and refusing malformed ones. */
 #include <stdio.h>
 #include <string.h>
 
@@ -112,11 +112,9 @@ Test(note, log_and_witness_sign_as_others_do)
 Test(note, a_verifier_key_has_one_form)
 {
     static const char *const refused[] = {
-        "",
-        "+",
-        "PeterNeumann",
-        "PeterNeumann+c74f20a3",
-        "PeterNeumann+c74f20a4+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW", /* the hash */
+        "", "+", "PeterNeumann", "PeterNeumann+c74f20a3",
+        /* This key's hash is wrong. */
+        "PeterNeumann+c74f20a4+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW",
         "PeterNeumann+C74F20A3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW",
         "Peter Neumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW",
         "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW\n",

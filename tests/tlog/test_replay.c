@@ -1,5 +1,6 @@
-/* A replay tells each day's balances, whether somebody's tokens are all of a day, and whether
-   another log is still what this one noted of it. */
+/* Tests replaying a transparency log. The replay reports each day's balances, whether a user holds
+   all of a day's entries, and whether another log still matches the checkpoint that this one
+   recorded. */
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "tlog/files.h"
@@ -39,7 +40,8 @@ static void leaf_add(struct log *log)
     log->leaf.size_bytes = 0;
 }
 
-/* A day on which the key got credits from outside, by one token for each letter. */
+/* Adds a day on which the key received credits from outside, with one ledger entry for each letter
+   of `tokens`. */
 static void day_add(struct log *log, uint64_t day, const char *tokens, int64_t nano)
 {
     struct gm_hash chain = {{0}};
@@ -131,7 +133,8 @@ Test(replay, finds_that_another_log_is_not_what_was_noted_of_it)
     day_add(&other, 11, "b", 5);
     gm_leaf_put_other_checkpoint(&log.leaf, text);
     leaf_add(&log);
-    uint8_t *root = note.data + text.size_bytes - 10; /* a digit of its base64 */
+    /* This points at a base64 digit of the checkpoint's root. */
+    uint8_t *root = note.data + text.size_bytes - 10;
     *root = *root == 'A' ? 'B' : 'A';
     gm_leaf_put_other_checkpoint(&log.leaf, text);
     leaf_add(&log);

@@ -1,4 +1,5 @@
-/* The witness cosigns a log that has only grown, and nothing else, also after a restart. */
+/* Checks that the witness cosigns a log only if it has been appended to and not rewritten, even
+   after a restart. */
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "tlog/files.h"
@@ -12,13 +13,12 @@ struct scene {
     struct gm_witness witness;
     struct gm_vkey vkey;
     char log[GM_FOLDER_PATH_SIZE];
-    struct gm_buf empty; /* the checkpoint of the log without leaves */
+    struct gm_buf empty; /* The checkpoint of the empty log. */
     struct gm_error err;
     bool grown;
 };
 
-/* Puts another log in the place of the last one, under the same key. It has a leaf for each letter.
- */
+/* Replaces the log with another under the same key, with one leaf for each letter of `leaves`. */
 static void log_become(struct scene *s, const char *leaves)
 {
     struct gm_tlog_writer *writer;
@@ -43,7 +43,7 @@ static void restart(struct scene *s)
     cr_assert_eq(gm_witness_open(&s->witness, s->state.path, NULL), GM_OK);
 }
 
-/* The witness has signed these leaves, and was started again since. */
+/* Sets up a witness that has cosigned a log with these leaves, and has been restarted since. */
 static void scene_init(struct scene *s, const char *leaves)
 {
     struct gm_bytes note;

@@ -1,4 +1,5 @@
-/* A log on the disk: of all sizes, damaged, and killed between any two changes of it. */
+/* Tests writing a transparency log to disk: with many sizes, with damaged files, and with the
+   process killed between any two changes to the disk. */
 #include <sys/wait.h>
 
 #include "gm_folder.h"
@@ -7,12 +8,12 @@
 #include "tlog/scan.h"
 #include "tlog/writer.h"
 
-/* ---- the disk, which ends the process before a change that was drawn ---- */
+/* ---- wrapped system calls that kill the process before a chosen change ---- */
 
-enum { DONE, CANNOT, KILLED, NAMED_TOO_EARLY }; /* how a process ended */
+enum { DONE, CANNOT, KILLED, NAMED_TOO_EARLY }; /* The exit codes of the child process. */
 
-static int changes_left = -1; /* -1: all that come */
-static bool unsynced;         /* something that a power cut would take */
+static int changes_left = -1; /* The disk changes allowed before the kill, or -1 for no limit. */
+static bool unsynced;         /* Something has been written that a power cut would lose. */
 
 static void change(void)
 {
@@ -21,7 +22,8 @@ static void change(void)
     changes_left -= changes_left > 0;
 }
 
-/* What a name is given to, and all before it, must have been synced. */
+/* Counts a change that creates a name, such as a rename. The data and all earlier changes must have
+   been synced by then. */
 static void naming(void)
 {
     change();
@@ -30,7 +32,8 @@ static void naming(void)
     unsynced = true;
 }
 
-/* The linker gives these names to the calls of the code under test, and to libc's. */
+/* With --wrap, the linker sends the tested code's calls to these functions, and makes libc's
+   available as __real_*. */
 ssize_t disk_write(int fd, const void *data, size_t size_bytes) __asm__("__wrap_write");
 int disk_fsync(int fd) __asm__("__wrap_fsync");
 int disk_rename(const char *from, const char *to) __asm__("__wrap_rename");
@@ -52,7 +55,7 @@ ssize_t disk_write(int fd, const void *data, size_t size_bytes)
     return libc_write(fd, data, size_bytes);
 }
 
-int disk_fsync(int fd) /* which would only take time */
+int disk_fsync(int fd) /* A real fsync would only slow the test down. */
 {
     (void)fd;
     unsynced = false;
@@ -88,7 +91,8 @@ int disk_rmdir(const char *path)
 
 /* ---- logs ---- */
 
-/* A leaf says where it stands and, as it may have to be added again, in which round it was. */
+/* Appends `count` leaves. Each holds its index and the round in which it was added, since a lost
+   leaf may be added again. */
 static void add(struct gm_tlog_writer *writer, unsigned count, unsigned round)
 {
     while (count-- > 0) {
@@ -107,7 +111,8 @@ static struct gm_tlog_writer *reopen(struct gm_tlog_writer *writer, const struct
 }
 
 enum { LEAVES_MAX = 70000 };
-static uint32_t rounds[LEAVES_MAX]; /* 0: the leaf was not seen before */
+/* The round in which each leaf was added, or 0 if it has not been seen yet. */
+static uint32_t rounds[LEAVES_MAX];
 
 static enum gm_status take(void *ctx, uint64_t index, struct gm_bytes leaf, struct gm_error *err)
 {
@@ -122,7 +127,7 @@ static enum gm_status take(void *ctx, uint64_t index, struct gm_bytes leaf, stru
     return GM_OK;
 }
 
-/* As a stranger reads it. */
+/* Reads and verifies the public log as an outsider would. */
 static enum gm_status look(const struct gm_folder *folder, struct gm_checkpoint *out,
                            struct gm_error *err)
 {
@@ -172,7 +177,8 @@ Test(log_writer, logs_of_1_to_70000_leaves)
         cr_assert(gm_hash_equal(&hash, &wanted));
     }
     gm_tlog_writer_close(writer);
-    /* The example of c2sp.org/tlog-tiles. What full tiles replace is gone. */
+    /* These paths are the example of c2sp.org/tlog-tiles. Partial tiles that full ones replace must
+       be gone. */
     static const char *const there[] = {"public/tile/0/272",
                                         "public/tile/0/273.p/112",
                                         "public/tile/1/000",
@@ -248,7 +254,8 @@ Test(log_writer, a_file_that_is_changed_cut_or_gone_is_named)
     }
     cr_assert_eq(look(&folder, &checkpoint, NULL), GM_OK);
 
-    /* Nor does a broker go on from damage, or begin anew because its key is gone. */
+    /* The writer must not continue from a damaged log either, or start a new one because its key is
+       gone. */
     struct gm_error err = {0};
     gm_folder_write(&folder, "public/tile/entries/002.p/88", "", 0);
     cr_assert_eq(gm_tlog_writer_open(folder.path, &writer, &err), GM_INVALID);
@@ -258,7 +265,8 @@ Test(log_writer, a_file_that_is_changed_cut_or_gone_is_named)
     gm_folder_free(&folder);
 }
 
-/* A child adds and publishes twice, and dies before the change of that number; -1: never. */
+/* Forks a child that adds leaves and publishes them twice, but dies before disk change
+   `change_number`, unless that is -1. Returns whether it died. */
 static bool write_and_die(const struct gm_folder *folder, unsigned count, unsigned round,
                           int change_number)
 {
@@ -285,7 +293,8 @@ static bool write_and_die(const struct gm_folder *folder, unsigned count, unsign
     return WEXITSTATUS(how) == KILLED;
 }
 
-/* All that was signed is there, and stays. */
+/* Returns the log's size after such a child, and checks that every leaf that was ever signed is
+   still there. */
 static uint64_t size_after(const struct gm_folder *folder, uint64_t before, unsigned count)
 {
     struct gm_checkpoint checkpoint = {.size = 0};
@@ -300,7 +309,8 @@ static uint64_t size_after(const struct gm_folder *folder, uint64_t before, unsi
 
 Test(log_writer, killed_before_any_change_it_goes_on_from_the_last_checkpoint)
 {
-    static const unsigned before[] = {0, 126}; /* the first start; a tile becomes full */
+    /* Test both a new log, and one in which a tile becomes full. */
+    static const unsigned before[] = {0, 126};
     for (size_t i = 0; i < 2; i++) {
         bool killed = true;
         int change_number = 0;

@@ -1,5 +1,6 @@
 #!/bin/sh
-# What `gradmill log` says of a made-up broker's log, and of one that was changed:
+# Tests the output of `gradmill log` for a fake broker's transparency log, both intact and tampered
+# with.
 #
 #   verify.sh GRADMILL LOG_SAMPLE
 set -eu
@@ -52,7 +53,7 @@ expect 0 '"before_nano":[1-9]' log verify log/public --since 2026-12-26 --json
 expect 2 'needs a day such as' log verify log/public --since 26.12.2026 --json
 expect 4 'no settlement is of 2026-12-23' log verify log/public --claims 2026-12-23 --out claims
 
-# ---- logs of one market ----
+# ---- logs of several brokers that record each other's checkpoints ----
 "$sample" write first 2 1
 "$sample" write second 3 1
 cp -r second older

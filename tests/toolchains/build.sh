@@ -12,7 +12,7 @@ fail() {
     exit 1
 }
 
-# The user's build goes on after a warning, so the log is what tells.
+# A user's build does not fail on warnings, so search its log for them.
 warnings_refuse() { ! grep -A 6 'warning[:# ]' build/build.log || fail "the build has warnings"; }
 
 version_expect() { # PATTERN
@@ -32,7 +32,7 @@ ubuntu22_check() {
     LD_LIBRARY_PATH=build/tests/cuda/fake/lib build-venv/bin/gradmill devices --no-test | grep '^cuda:0' ||
         fail "pip has built no CUDA kernels"
 
-    # Its kernels are for the host's card, and not for the one that this machine shows.
+    # The portable build's kernels must be for the remote host's GPU, not for this machine's.
     XDG_CACHE_HOME=$PWD/cache ./run portable 89 550 | tee portable.log
     grep -q 'CUDA kernels: sm_89 .*driver 525' portable.log || fail "the portable build is not for that host"
     ! grep 'needs glibc' portable.log || fail "the portable build needs a newer system"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# A build's broker and worker finish a job in shards and in segments. Another build replays, and has the same hash alone.
+# Checks that one build's broker and worker finish a job in shards and in segments. A reference
+# build replays their results, and must give the same hash in local training.
 #
 #   pool.sh GRADMILL REFERENCE DEVICE
 # shellcheck source=tests/e2e/market.sh

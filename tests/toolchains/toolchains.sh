@@ -28,8 +28,8 @@ END
     done
 }
 
-# Ubuntu 22.04. Its nng, libsodium and libcbor are those of Debian 12. The machine shows a T4 with a driver
-# that is too old for nvcc 13.
+# Imitates Ubuntu 22.04, but with Debian 12's nng, libsodium and libcbor. The machine appears to
+# have a T4 whose driver is too old for nvcc 13.
 use_ubuntu22() {
     environment_make env gcc=11.4 gxx=11.4 sqlite=3.37 libhwloc=2.7
     environment_make tools cmake=3.22 python=3.10
@@ -47,11 +47,12 @@ use_ubuntu24() {
     ubuntu_gcc_make 3
 }
 
-# Fedora and Arch, with the newest of the packages that docs/reference/install.md names.
+# Imitates Fedora and Arch, with the newest versions of the packages that docs/reference/install.md
+# names.
 use_newest() {
     environment_make env gcc gxx binutils cmake ninja pkg-config nng libsodium libhwloc libxml2-devel sqlite jansson \
         libcbor zlib pocl-cpu=7
-    # conda-forge has no Criterion.
+    # Borrow the system's Criterion test library, since conda-forge has none.
     mkdir "$home/bin/include"
     ln -s /usr/include/criterion "$home/bin/include/"
     printf 'Name: criterion\nDescription:\nVersion: 2\nCflags: -isystem %s\nLibs: %s -Wl,--allow-shlib-undefined\n' \

@@ -1,5 +1,5 @@
-/* Each assertion of gm_test.h with a claim that is just false: assertions.sh expects all to fail.
- */
+/* Uses each assertion macro of gm_test.h on a claim that is only just false. assertions.sh expects
+   all of them to fail. */
 #include "gm_test.h"
 
 #include <math.h>

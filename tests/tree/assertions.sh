@@ -1,5 +1,6 @@
 #!/bin/sh
-# Criterion hears of every failed assertion, with its place and its message: assertions.sh PROGRAM
+# assertions.sh PROGRAM: checks that Criterion reports every failed assertion, with its location and
+# message.
 set -eu
 claims=$(grep -c '^FALSE_CLAIM' tests/tree/assertions.c)
 if said=$(GM_SKIPS=fail LC_ALL=C "$1" --color=never 2>&1); then

@@ -1,11 +1,12 @@
 #!/bin/sh
-# No call cycle crosses the top folders of a library. layers.sh sees includes; this sees the symbols of the built
-# objects, and so also calls through a header that every folder may include.
+# Checks that there is no call cycle between a library's top folders. layers.sh checks includes,
+# while this reads the symbols of the built objects, and so also sees calls through a header that
+# every folder may include.
 #
 #   calls.sh OBJECT:OBJECT:...
 set -eu
 
-# One line for each symbol that one folder takes from another: "caller callee symbol".
+# Prints "caller callee symbol" for each symbol that one folder uses from another.
 calls() {
     echo "$1" | tr ':' '\n' | xargs nm -A -g | awk '
         { folder = $1; sub(/\/[^\/]*$/, "", folder); sub(/.*\.dir(\/\.)?/, ".", folder) }

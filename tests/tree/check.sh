@@ -1,6 +1,6 @@
 #!/bin/sh
-# `./run check` on a project of four tests: what it reports, its parts, and what a continued run keeps. Then the real
-# build, in which each test must belong to one part.
+# Tests `./run check` on a toy project with four tests: its report, its parts, and what a continued
+# run keeps. Then checks that each test of the real build belongs to exactly one part.
 #
 #   check.sh BUILD
 set -eu
@@ -78,7 +78,7 @@ expect 0 broker market
 said 'failed earlier on the same sources: broker'
 expect 0 "broker guide links" market
 
-# The hit rate, from what compilers log meanwhile.
+# The report shows the compiler cache's hit rate, from the statistics log written during the build.
 cat >>CMakeLists.txt <<'END'
 file(WRITE $ENV{CCACHE_STATSLOG} "# a.c\ndirect_cache_hit\n# b.c\ncache_miss\ndirect_cache_miss\nkernel_hit\n")
 END
@@ -97,7 +97,8 @@ echo edited >>src/source.c
 ! ./run check --landing >"$work/said" 2>&1 || fail "a rewritten file was not noticed"
 said 'FAILED: src/source.c was rewritten'
 
-# ctest writes its log beside the first file that it reads, and the build's own log is in use.
+# List the tests from a separate folder, because ctest writes its log beside the first file that it
+# reads, and the build's own log is in use.
 echo "subdirs(\"$build\")" >"$work/CTestTestfile.cmake"
 names() { ctest --test-dir "$work" -N "$@" | sed -n 's/^ *Test *#[0-9]*: //p'; }
 names | sort >"$work/all"

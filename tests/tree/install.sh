@@ -1,6 +1,6 @@
 #!/bin/sh
-# cmake --install puts the program, the library, the manual page and the licence below the prefix it is told, and
-# below DESTDIR where packages are made.
+# Checks that `cmake --install` puts the program, the library, the manual page and the licence under
+# the given prefix, and under DESTDIR for packaging.
 #
 #   install.sh CMAKE BUILD-FOLDER PROGRAM LIBRARY
 set -eu
@@ -8,7 +8,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 version=$("$3" --version)
 
-# installed_check PREFIX: all is there, and the program starts from there.
+# installed_check PREFIX: checks that all files are installed under PREFIX, and that the program
+# runs from there.
 installed_check() {
     [ "$("$1/bin/gradmill" --version)" = "$version" ]
     grep -q '^\.SS worker' "$1/share/man/man1/gradmill.1"

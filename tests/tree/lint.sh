@@ -14,7 +14,8 @@ tools=build-lint/bin # scripts/install-deps --lint
 
 [ $# -gt 0 ] || { sed -n '5,7s/^#//p' "$0"; exit 2; }
 if [ "$1" = --list ]; then
-    # Commit by commit: over the whole span, a file that changed much and also moved looks like a new one.
+    # Follow renames commit by commit, since over the whole range a file that both moved and changed
+    # much would look new.
     {
         git ls-tree -r --name-only "$released" | sed 's/^/O\t/'
         git log --reverse -M -l0 --diff-filter=RD --name-status --format= "$released..HEAD"
@@ -24,7 +25,8 @@ if [ "$1" = --list ]; then
     exit 0
 fi
 
-# The new files that NAMES, a pattern, or their first line tell to be of a language.
+# Prints the files to be linted whose name matches the pattern NAMES, or whose "#!" line names
+# INTERPRETER.
 of() { # NAMES [INTERPRETER]
     # shellcheck disable=SC2016 # awk's variables
     find . -type f ! -path './.git/*' ! -path './build*' ! -path './dist/*' | sed 's,^\./,,' |
@@ -33,8 +35,9 @@ of() { # NAMES [INTERPRETER]
             'FILENAME ~ names || $0 ~ first { print FILENAME } { nextfile }'
 }
 
-# A header stands alone, unless only a GPU's or Windows' compiler takes it; a source is read as this machine compiles it,
-# and where it does not, not at all. A new path in an #include line is no change.
+# Prints the changed C files for clang-tidy. Headers are checked on their own, unless only a GPU or
+# Windows compiler accepts them. Sources are checked only if this build compiles them. A changed
+# path in an #include line does not count as a change.
 sources() { # BUILD
     of '[.][ch]$' | changed_only .clang-tidy -I '^#include "' | while read -r file; do
         case $file in
@@ -54,7 +57,8 @@ over() { # FILES COMMAND...
     echo "$files" | xargs -P "$(nproc)" -n 1 "$@"
 }
 
-# Only if what is read is what is committed, and the build has every source.
+# Lints, and records this commit as clean. That requires no uncommitted changes, and a build that
+# has every source.
 record() { # BUILD
     if ! grep -qs '^GM_BENCH:BOOL=ON' "$1/CMakeCache.txt" || ! grep -qs '^GM_TESTS:STRING=ON' "$1/CMakeCache.txt"; then
         echo "lint.sh: configure $1 with -DGM_TESTS=ON -DGM_BENCH=ON first"
@@ -71,14 +75,16 @@ record() { # BUILD
 
 case $1 in
     --record) record "${2:-build}" ;;
-    # For a header it borrows the options of a source with a similar name, which may see other layers.
+    # For a header, clang-tidy borrows the options of a source with a similar name, whose include
+    # path may lack the needed layers.
     clang-tidy)
         over "$(sources "$2")" clang-tidy -p "$2" --quiet \
             --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests"
         ;;
     shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh' | changed_if_few .shellcheckrc)" shellcheck -x ;;
     ruff) over "$(of '[.]py$' python)" $tools/ruff check --quiet --line-length 100 --cache-dir build-lint/ruff ;;
-    # What a test imports, or a file of the list, is read and not judged.
+    # mypy reads the modules that tests import and the files in unlinted.txt, but reports no errors
+    # in them.
     mypy)
         # The package is checked as a whole, against the types of what it imports.
         over python/gradmill $tools/mypy --strict --python-executable build-python/bin/python \

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Which nvcc is taken or fetched for a driver and a card, on a machine of fake commands. toolchain_ubuntu22 fetches
-# a real one.
+# Tests which nvcc the build chooses or downloads for a given driver and GPU, using fake commands.
+# The test toolchain_ubuntu22 downloads a real one.
 # shellcheck disable=SC2016 # the commands' own variables
 set -eu
 work=$(mktemp -d)
@@ -54,7 +54,7 @@ expect 580 "8.6 6.1" 'build-nvcc-12/bin/nvcc$'
 expect 580 "8.6 3.5" 'build-nvcc/.*/nvcc$'
 expect 515 8.6 'CUDA toolkit 11'
 
-# The machine's own is taken if it suits.
+# An installed nvcc is used if it suits the driver and the GPU.
 nvcc_new nvcc 12.4 50
 expect 580 8.9 "${work##*/}/bin/nvcc$"
 [ ! -e build-nvcc/installed ]
@@ -67,20 +67,21 @@ expect 515 8.6 "${work##*/}/bin/nvcc$"
 nvcc_new nvcc 12.0 50 'echo "#error -- unsupported GNU version!"; exit 1'
 expect 580 8.9 'build-nvcc/.*/nvcc$'
 
-# A failed download leaves a build for the CPU.
+# If downloading nvcc fails, the build falls back to the CPU only.
 command_new pip 'exit 1'
 expect 580 8.9 'unsupported GNU version'
 ! grep 'CUDA toolkit' said || exit 1 # another toolkit would bring no g++
 [ "$(env -i PATH="$work/bin" scripts/cuda-here 2>/dev/null)" = -DGM_CUDA=OFF ]
 
-# The nvcc that was fetched is not recommended again when it is the one that fails.
+# If the downloaded nvcc is the one that fails, the message must not advise downloading it.
 rm "$work/bin/nvcc"
 nvcc_new from-pypi 13.0 75 'echo "error: exception specification is incompatible with that of previous function"; exit 1'
 command_new pip 'to=${0%/bin/pip}/lib/python3.10/site-packages/nvidia/cu13/bin; mkdir -p "$to" && cp "$PATH/from-pypi" "$to/nvcc"'
 expect 580 8.9 'toolkit 13 in its latest release'
 ! grep 'NVCC_CCBIN\|fetch nvcc from PyPI' said || exit 1
 
-# The build for a host takes an nvcc that suits the host's driver, although this machine's driver and nvcc are newer.
+# A build for a remote host uses an nvcc that suits that host's driver, although this machine's
+# driver and nvcc are newer.
 nvcc_new nvcc 13.0 75
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.22)

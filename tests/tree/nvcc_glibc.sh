@@ -1,10 +1,11 @@
 #!/bin/sh
-# The real nvcc is accepted, and the build compiles kernels with it, beside the math.h of a newer glibc.
+# Checks that the build accepts the real nvcc and compiles kernels with it, despite the math.h of a
+# newer glibc.
 #
 #   nvcc_glibc.sh CMAKE
 #
-# One header stands in for that glibc. It declares what 2.41 and 2.43 add under _GNU_SOURCE, and gives the errors that
-# their real headers give.
+# One header imitates that glibc. It declares what 2.41 and 2.43 add under _GNU_SOURCE, and causes
+# the same errors as their real headers.
 set -eu
 cmake=$1 root=$PWD
 work=$(mktemp -d)
@@ -38,14 +39,14 @@ glibc_declare 'defined __USE_GNU' "$new"
 grep -q 'exception specification is incompatible' "$work/log" || fail "the stand-in gives another error: $(cat "$work/log")"
 [ -z "$(nvcc_fault "$nvcc")" ] || fail "$(nvcc_fault "$nvcc")"
 
-# The build's own rule runs on one file of kernels, since all of them take minutes.
+# Run the build's real rule on just one file of kernels, since all of them take minutes.
 "$cmake" -S . -B "$work/build" -G Ninja -DGM_TESTS=OFF -DGM_CUDA=ON -DGM_NVCC="$nvcc" -DGM_CUDA_ARCHITECTURES=89 \
     -DGM_CUDA_PTX=OFF >"$work/log" 2>&1 || fail "$(cat "$work/log")"
 echo '#include "kernels/optimizer.cl"' >"$work/build/src/backends/cuda/kernels.cu"
 "$cmake" --build "$work/build" --target gm_cuda_fatbin >"$work/log" 2>&1 || fail "$(cat "$work/log")"
 [ -s "$work/build/src/backends/cuda/kernels.fatbin" ] || fail "the build has made no kernels"
 
-# Each fault that remains gets the advice that cures it.
+# For each failure that the build cannot work around, it must give the right advice.
 glibc_declare 1 "$new"
 advice_expect "conflict with this system's glibc"
 glibc_declare 1 'not C++'

@@ -1,14 +1,14 @@
 #!/bin/sh
-# What a decider's archive calls beyond itself is in pure.txt: no clock, file, thread or chance reaches
-# it unseen.
+# Checks that the static library of a pure state machine calls only the external symbols in
+# pure.txt, so that it cannot use a clock, files, threads or randomness unnoticed.
 #
-#   pure.sh PURE... --impure OTHER     each PURE is held to the list; that OTHER fails it proves the test
+#   pure.sh PURE... --impure OTHER     each PURE must pass; OTHER must fail, to test the check
 set -eu
 here=$(CDPATH='' cd -- "$(dirname "$0")" && pwd)
 allowed=$(sed '/^#/d; s/[[:space:]].*//' "$here/pure.txt" | paste -sd '|' -)
 
-# One line per symbol that the archive neither defines nor may call. Hardened builds call strcpy
-# __strcpy_chk.
+# Prints each symbol that the archive uses but neither defines nor may call. Hardened builds turn
+# strcpy into __strcpy_chk, for example.
 strangers() {
     {
         nm --defined-only "$1" 2>/dev/null | awk 'NF == 3 { print "=", $3 }'

@@ -6,12 +6,13 @@
 set -eu
 here=$(CDPATH='' cd -- "$(dirname "$0")" && pwd)
 
-# The values of the table's lines of one kind, as alternatives of a regular expression.
+# Prints the values of the table's lines of one kind, joined into a regular expression's
+# alternatives.
 listed() { # KIND TABLE
     sed -n "s/^$1 \([^:]*\).*/\1/p" "$here/$2" | tr ' ' '\n' | sed 's/[.]/[.]/g' | paste -sd '|' -
 }
 
-# Prints one line for each fault, and fails if there is one.
+# Prints each forbidden use of the operating system, and fails if there is one.
 uses_check() ( # ROOT
     cd "$1"
     files=$(find src kernels include -name '*.[ch]' | grep -vE "^($(listed folder system_headers.txt))" | sort)

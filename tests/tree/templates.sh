@@ -1,6 +1,7 @@
 #!/bin/sh
-# Every template for a scheduler, a cloud or Compose is listed in tests/e2e/templates.txt, with a test that is registered
-# and that checks at its end whether it has run them all.
+# Checks that every template for a scheduler, a cloud or Compose is listed in
+# tests/e2e/templates.txt, with a registered test that finally checks that it has run all its
+# templates.
 set -eu
 table=$(grep -v '^#' tests/e2e/templates.txt)
 templates=$(find examples/batch examples/cloud examples/*.yaml docker/compose* -type f)

@@ -1,4 +1,5 @@
-/* Addresses on chains as people write them, the hash beneath them, and accounts that name them. */
+/* Tests parsing blockchain addresses, the Keccak hash behind their checksums, and the ledger
+   accounts that name them. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -18,8 +19,8 @@ static void expect_keccak(struct gm_bytes text, const char *hex)
     cr_assert_str_eq(gm_hash_hex(found, &hash), hex);
 }
 
-/* Those of the empty text and "abc" stand in Ethereum's own tests; the others, around the length of
-   a block, are what pycryptodome gives. */
+/* The hashes of "" and "abc" are from Ethereum's own tests. The others, for lengths around one
+   block, are from pycryptodome. */
 Test(chain, keccak_has_the_padding_that_ethereum_has)
 {
     uint8_t bytes[256];
@@ -74,7 +75,7 @@ Test(chain, capital_letters_of_an_address_are_its_checksum)
         cr_assert_eq(parse(8453, wrong[i], address), GM_INVALID, "%s", wrong[i]);
 }
 
-/* The mint of USDC, and RFC 8032's first test key. */
+/* The test addresses are USDC's mint and the first test key of RFC 8032. */
 Test(chain, solana_has_addresses_in_base58)
 {
     static const struct {
@@ -99,7 +100,8 @@ Test(chain, solana_has_addresses_in_base58)
         cr_assert_str_eq(gm_chain_address_text(text, GM_CHAIN_SOLANA, address), known[i].text);
     }
     cr_assert(gm_chain_address_is_wallet(GM_CHAIN_SOLANA, address));
-    for (uint8_t first = 0; first < 33; first++) { /* zeros in front are digits, too */
+    /* Leading zero bytes must survive base58 encoding. */
+    for (uint8_t first = 0; first < 33; first++) {
         memset(address, 0, sizeof address);
         memset(address + first, 200, sizeof address - first);
         (void)gm_chain_address_text(text, GM_CHAIN_SOLANA, address);
@@ -170,7 +172,8 @@ Test(chain, a_payout_is_signed_and_names_a_wallet)
         token.data[i] ^= 1;
     }
     token.size_bytes = 0;
-    payout.chain = GM_CHAIN_SOLANA; /* these bytes are no point of the curve */
+    /* These bytes are not a point on the curve, so they cannot be a Solana wallet. */
+    payout.chain = GM_CHAIN_SOLANA;
     cr_assert_eq(gm_payout_token_sign(&payout, &key, &token, NULL), GM_OK);
     cr_assert_eq(gm_payout_token_open(&read, gm_buf_view(&token), &err), GM_INVALID);
     gm_buf_fini(&token);

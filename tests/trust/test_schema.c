@@ -1,4 +1,5 @@
-/* Tables of fields: known bytes in both directions, and what a reader refuses. */
+/* Tests the table-driven CBOR codec: encoding to and decoding from known bytes, and the input that
+   it refuses. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -13,7 +14,7 @@ struct point {
     int64_t y;
 };
 
-/* Its members are in another order than its fields. */
+/* This struct's members are deliberately in another order than the fields of its table. */
 struct sample {
     uint64_t numbers[2][2];
     struct point points[2];

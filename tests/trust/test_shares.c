@@ -1,4 +1,5 @@
-/* Enough shares give the secret, whichever they are; one less does not. */
+/* Tests Shamir secret sharing: any set of enough shares gives the secret, and one share fewer does
+   not. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -18,7 +19,8 @@ Test(trust_shares, are_points_of_a_polynomial_over_the_published_field)
     cr_assert_eq(share[2], 0);
 }
 
-/* Those that the bits name. */
+/* Copies the shares selected by the mask `bits` and their numbers, and returns how many there
+   are. */
 static int shares_pick(uint8_t shares[COUNT][BYTES], unsigned bits, uint8_t *out, uint8_t *numbers)
 {
     int count = 0;

@@ -1,5 +1,5 @@
-/* Tokens in files of many: all that were written come back, whatever a power cut does to the last
-   one, and beside them those of older folders, each in a file of its own. */
+/* Tests the folder that stores many signed tokens per file. All must be read back, except a last
+   one that a power cut has torn, along with those that older versions stored one per file. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -12,7 +12,7 @@
 
 enum { TOKENS = 300, BYTES = 700 };
 
-/* Any item will do: what it says is not looked at here. */
+/* Makes a dummy token. Any CBOR item will do, since the folder does not look at its content. */
 static struct gm_buf token_make(uint32_t number)
 {
     uint8_t bytes[BYTES] = {0};
@@ -33,7 +33,7 @@ static void tokens_write(struct gm_token_writer *writer, uint32_t first, uint32_
     }
 }
 
-/* They come in their order. */
+/* A callback that checks that tokens are read in the order in which they were written. */
 static enum gm_status token_expect(void *ctx, const char *file, struct gm_bytes token,
                                    struct gm_error *err)
 {
@@ -67,7 +67,7 @@ Test(token_folder, gives_back_what_every_run_wrote_but_what_was_torn)
     gm_token_writer_close(&first);
     folder_expect(&folder, TOKENS);
 
-    /* The last one goes but for a byte; another run begins in the same second. */
+    /* Truncate the last token to one byte, and then start another writer in the same second. */
     cr_assert_eq(truncate(gm_folder_path(&folder, "5.cborseq"),
                           (off_t)first.size_bytes - BYTES + (TOKENS - 1) % 100),
                  0);

@@ -6,7 +6,7 @@ target_link_libraries(gm_test_kit PRIVATE gm_options)
 
 gm_test(NAME windows_fused SOURCES test_fused.c DEPENDS gm_base)
 
-# The stand-in for the GPU counters lies beside the one test that is to find it.
+# The fake pdh.dll, with the GPU counters, goes into a folder with only the test that must load it.
 gm_test(NAME windows_wddm SOURCES test_wddm.c DEPENDS gm_limits_server)
 add_library(fake_pdh SHARED fake_pdh.c)
 set_target_properties(fake_pdh PROPERTIES PREFIX "" OUTPUT_NAME pdh)
@@ -18,7 +18,8 @@ gm_test(NAME windows_files SOURCES test_files.c DEPENDS gm_base)
 gm_test(NAME windows_processes SOURCES test_processes.c DEPENDS gm_base)
 gm_test(NAME windows_foreign SOURCES test_foreign.c DEPENDS gm_train)
 
-# zip_story(NAME SCRIPT [ARGS...] LABELS ...): its first arguments are the zip and a Linux program of the same sources.
+# zip_story(NAME SCRIPT [ARGS...] LABELS ...) adds a script test whose first arguments are the
+# Windows zip and a Linux build of the same sources.
 set(GM_LINUX_PROGRAM ${PROJECT_SOURCE_DIR}/build/src/cli/gradmill CACHE FILEPATH "the peer of the zip in its tests")
 add_dependencies(landing zip)
 function(zip_story name script)

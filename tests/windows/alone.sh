@@ -1,6 +1,7 @@
 #!/bin/sh
-# The zip by itself: at every level of this CPU it passes the self-test and ends released runs in their hashes. It
-# refuses what needs Linux, and a double click writes the GPU report. This also runs on a real Windows.
+# Tests the Windows zip on its own. At every SIMD level of this CPU it must pass the self-test, and
+# finish stored runs of earlier releases with their known hashes. It must refuse what needs Linux,
+# and a double click must write the GPU report. This also runs on a real Windows.
 #
 #   alone.sh ZIP
 set -eu
@@ -14,7 +15,7 @@ for licence in "$unpacked"/licences/*; do
     grep -qi 'copyright' "$licence" || fail "$licence is no licence"
 done
 
-# The levels are those that the system reports, whatever the program thinks.
+# Take the SIMD levels from /proc/cpuinfo, independently of the program's own detection.
 levels=scalar
 ! grep -qw avx2 /proc/cpuinfo || levels="$levels avx2"
 ! grep -qw avx512bw /proc/cpuinfo || levels="$levels avx512"

@@ -1,8 +1,8 @@
-/* Plays what Wine lacks or a script cannot do, for service.sh:
+/* Simulates desktop events for service.sh that Wine lacks or a script cannot cause:
 
-     desk sleep|wake|shutdown   tells the worker so, as Windows would, and waits for its answer
+     desk sleep|wake|shutdown   notifies the worker as Windows would, and waits for its answer
      desk crash                 ends the worker as an access violation would
-     desk game                  fills the screen without any input, until it is killed */
+     desk game                  runs full screen without any input, until it is killed */
 #include <string.h>
 
 #include <windows.h>

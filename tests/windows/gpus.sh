@@ -1,7 +1,8 @@
 #!/bin/sh
-# A job ends in Linux's hash through the stand-in for NVIDIA's driver, and through OpenCL, which Wine hands to PoCL.
+# On Windows a job must give the same hash as on Linux, both through the fake NVIDIA driver and
+# through OpenCL, which Wine passes on to PoCL.
 #
-#   gpus.sh ZIP LINUX-PROGRAM opencl|FOLDER-OF-THE-STAND-IN
+#   gpus.sh ZIP LINUX-PROGRAM opencl|FOLDER-OF-THE-FAKE-DRIVER
 set -eu
 # shellcheck source=tests/windows/lib.sh
 . tests/windows/lib.sh
@@ -24,7 +25,8 @@ export GM_FAKE_CUDA_CAPABILITY=89
 unset CUDA_VISIBLE_DEVICES
 cuda_kernels_need
 
-# Anybody may have written to the current folder, or to one on the PATH.
+# The driver's DLL must not be loaded from the current folder or the PATH, where anybody may have
+# put it.
 cp "$3"/*.dll .
 WINEPATH=$(windows_path "$PWD")
 export WINEPATH

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A program that stands in a folder keeps it in place. An old checkpoint then stays, and the run goes on. For best/ the
-# run ends, and says how to continue.
+# Windows cannot move or delete a folder that is some program's working directory. If that is an old
+# checkpoint, it stays and the run continues. If it is best/, the run ends and says how to continue.
 #
 #   held_folder.sh ZIP LINUX-PROGRAM HOLD.EXE
 set -eu
@@ -9,7 +9,8 @@ set -eu
 export GRADMILL_THREADS=1 GRADMILL_DEVICE=cpu
 hold=$3
 
-# Stops a run after its first step, and stands in one of its folders until descriptor 9 is closed.
+# Stops a run after its first step, and keeps a program running inside one of its folders until
+# descriptor 9 is closed.
 stop_and_hold() { # JOB FOLDER
     until [ -d "$1/$2" ]; do on_linux expect 75 . train "$1.json" --out "$1" --for 1ms; done
     mkfifo "$1.release"

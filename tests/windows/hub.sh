@@ -1,5 +1,6 @@
 #!/bin/sh
-# The Hub's cache is shared with huggingface_hub, which keeps no blobs where it cannot make links.
+# Checks that the Windows build shares its model cache with huggingface_hub, which keeps no blobs
+# where it cannot make symbolic links.
 #
 #   hub.sh ZIP LINUX-PROGRAM
 set -eu
@@ -18,7 +19,7 @@ first_line_wait $server port.txt
 port=$(cat port.txt)
 export HF_ENDPOINT="http://127.0.0.1:$port" HF_HUB_DISABLE_SYMLINKS=1
 
-# Prints where their client has put or found a file.
+# Prints the path at which huggingface_hub has downloaded or found a file.
 theirs() { # HOME FILE
     HF_HOME=$PWD/$1 "$python" -c 'import huggingface_hub, sys
 print(huggingface_hub.hf_hub_download("org/model", sys.argv[1]))' "$2"

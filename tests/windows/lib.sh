@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# tests/cli/lib.sh for a story whose arguments are ZIP [LINUX-PROGRAM]. Its helpers run the zip's program, and the
-# story's folder has spaces and accents in its name.
+# Adapts tests/cli/lib.sh for a test whose arguments are ZIP [LINUX-PROGRAM]. Its helpers then run
+# the Windows program from the zip, in a folder with spaces and accents in its name.
 linux=${2:+$(realpath "$2")}
 zip=$(realpath "$1")
 # shellcheck source=tests/windows/zip.sh

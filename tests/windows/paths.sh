@@ -1,6 +1,6 @@
 #!/bin/sh
-# Paths as Windows' users write them give Linux's results, a job file means the same on both systems, and keys and
-# other people's files are not trusted more than on Linux.
+# Checks that paths in Windows' spelling give the same results as on Linux, that a job file means
+# the same on both systems, and that keys and other people's files get no more trust than on Linux.
 #
 #   paths.sh ZIP LINUX-PROGRAM
 set -eu
@@ -17,14 +17,14 @@ whole=$(windows_path "$PWD/$deep")
 in_json=$(printf '%s' "$whole" | sed 's/\\/\\\\/g')
 hash=$(on_linux params "$deep/job.json" "$deep/linux")
 
-# The same files come of a long path with backslashes, also when they replace earlier ones.
+# A long path with backslashes must give the same files, also when overwriting earlier ones.
 expect 0 "$hash" train "$whole\\job.json" --out "$typed\\run\\"
 expect 0 "$hash" train "$typed\\job.json" --out="\\\\?\\$whole\\run" --overwrite
 names() { (cd "$1" && find . ! -name 'events.*' | sort); }
 [ "$(names "$deep/run")" = "$(names "$deep/linux")" ] || fail "the results have other files: $(names "$deep/run")"
 expect 0 "$(on_linux params "$deep/pattern.json" "$deep/parts")" train "$typed\\pattern.json" --out parts
 
-# A job may name a drive in Windows' spelling, and its result does not tell where that was.
+# A job file may use an absolute Windows path, which must not leak into its result.
 cp "$deep/text.txt" .
 for name in job relative; do
     [ $name = job ] && data=$(windows_path "$PWD/text.txt" | sed 's/\\/\\\\/g') || data='sub\\text.txt'
@@ -42,7 +42,7 @@ on_linux expect 0 . verify drive --data text.txt --input "config=$deep/config.js
 echo '{}' >drive/Adapter_Config.JSON
 expect 7 'Adapter_Config.JSON: a loader may read it' verify drive
 
-# `init` writes slashes and escapes, so that Linux reads its job.
+# `init` writes forward slashes and escapes glob characters, so that the job also works on Linux.
 mkdir "$deep/texts"
 cp text.txt "$deep/texts/train.txt"
 tar -xJf "$sources/tests/stored/version3.txz" -C "$deep" --no-same-owner base
@@ -51,12 +51,14 @@ expect 0 . init "$typed\\base" "$typed\\texts" --out made.json
 expect 0 "$(on_linux params made.json made --set train.steps=1)" train made.json --out made-too --set train.steps=1
 on_linux expect 0 . verify made-too --base "$deep/base" --data text.txt --replay all
 
-# Windows would log in to the server that a stranger's adapter names. This path has that form, but names no host.
+# Opening a UNC path from an untrusted adapter would make Windows log in to that server, so it is
+# refused. This path has that form, but names no host.
 mkdir adapter
 printf '{"base_model_name_or_path": "\\\\\\\\.\\\\none\\\\base"}' >adapter/adapter_config.json
 expect 7 'is on another machine' generate adapter --prompt a
 
-# Wine keeps an access list as a mode, in which it gives the user's rights to their group too.
+# Wine stores an ACL as a Unix mode that gives the group the user's rights, so check only the bits
+# for others.
 expect 0 . key new "$typed\\secret.key"
 [ "$(stat -c %a "$deep/secret.key" | cut -c3-)" = 0 ] || fail "others may read the key"
 expect 0 . key show "$whole\\secret.key"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# The README's lines without --ssh, with the published model from huggingface.co. Given the Linux program, they end in
-# its hash, and each system replays the other's result. Without it, this also runs on a real Windows.
+# Runs the README's commands, without --ssh, on the published model from huggingface.co. If the
+# Linux program is given, the hash must match its own, and each system must replay the other's
+# result. Without it, this also runs on a real Windows.
 #
 #   readme.sh ZIP [LINUX-PROGRAM]
 set -eu
@@ -11,7 +12,7 @@ if ! curl -fsIL -m 60 "${HF_ENDPOINT:-https://huggingface.co}/$model/resolve/mai
 fi
 # shellcheck source=tests/windows/lib.sh
 . tests/windows/lib.sh
-# Only the system's certificates count, which Wine takes from Linux.
+# Use only the system's CA certificates, which Wine takes from Linux.
 unset HF_HUB_CACHE HUGGINGFACE_HUB_CACHE SSL_CERT_FILE SSL_CERT_DIR REQUESTS_CA_BUNDLE CURL_CA_BUNDLE
 cache=$PWD/cache
 HF_HOME=$(windows_path "$cache")
@@ -23,7 +24,7 @@ chmod +x bin/gradmill
 cp -R "$unpacked/examples" .
 tr -d '\r' <"$unpacked/README.md" | sed -n '/^head -n /,/^```/p' | sed '$d; s/ --ssh [^ ]*//' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
-# The whole job takes minutes, and is run four times.
+# Shorten the job in quick test runs, since it takes minutes and is run four times.
 short=${GM_TRIALS:+--set train.steps=4}
 [ -z "$short" ] || export GRADMILL_THREADS=1
 sed -i "s/^gradmill init .*/& $short/" lines.sh

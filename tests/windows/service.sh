@@ -1,6 +1,7 @@
 #!/bin/sh
-# An owner installs the service from the zip, uses the machine and the tray icon, and removes the service.
-# The icon is found and clicked by its colour, on a real X server. Its screenshots stay beside the zip.
+# Installs the Windows service from the zip, simulates an owner who uses the machine and the tray
+# icon, and removes the service. The icon is found by its colour and clicked, on a real X server.
+# Screenshots are left beside the zip.
 #
 #   service.sh ZIP LINUX-PROGRAM DESK
 . tests/e2e/market.sh
@@ -12,7 +13,7 @@ zip_open "$1" "$dir"
 desk=$3 shots=$(dirname "$1") screen=$PWD/tests/windows/screen.py
 green=2ea043 blue=3b82f6 grey=8b949e red=e5484d
 
-# The task and the user's folders are in the prefix, so this story has one of its own.
+# The scheduled task and the user's folders live in the Wine prefix, so this test has its own.
 export GM_WINE_PREFIX="$dir/wine" OCL_ICD_VENDORS=/dev/null
 unset XDG_CONFIG_HOME XDG_STATE_HOME
 wine_end() { env -u TMPDIR WINEPREFIX="$GM_WINE_PREFIX" wineserver -k; return "$1"; }
@@ -26,7 +27,7 @@ icon_is() { place=$(python3 "$screen" "$dir/Xvfb_screen0" find "$1"); }
 icon_is_gone() { ! icon_is $green && ! icon_is $blue && ! icon_is $grey && ! icon_is $red; }
 # The menu is white, and lies below the icon.
 menu_is_open() { white=$(python3 "$screen" "$dir/Xvfb_screen0" find ffffff) && [ "${white#* }" -gt $((${place#* } + 25)) ]; }
-# Opens the menu of the icon that was last found, and chooses the command with that number from the end.
+# Opens the tray icon's menu, and chooses the NUMBERth command from the bottom.
 menu_choose() { # NUMBER [SCREENSHOT]
     # shellcheck disable=SC2086 # two coordinates
     xdotool mousemove $place click 3
@@ -65,7 +66,8 @@ mv "$dir/gradmill-tray.exe" "$unpacked"
 install "$line" --idle 3s
 grep -qF -e "--label \"Zoë's \"\"PC\"\" & " "$dir/said.log" || fail "cmd.exe cannot read the options as they are shown"
 ! grep -i 'systemd\|sway' "$dir/said.log" || fail "the installation speaks of Linux"
-# Wine keeps a task's settings, but drops its triggers and actions, which test_service checks in the text.
+# Wine keeps a scheduled task's settings but drops its triggers and actions, so test_service checks
+# those in the task's XML.
 task | grep -q '<StopIfGoingOnBatteries>false' || fail "the Task Scheduler lacks the task"
 until_true icon_is $green
 tr '\0' '\n' <"/proc/$(worker_pid)/cmdline" | grep -qxF -e "$label" || fail "an option has not arrived unchanged"
@@ -74,7 +76,7 @@ ln -s "$log" "$dir/service.log"
 
 # ---- The mouse, a game, sleep and a shutdown ----
 
-# Wine sees input only in its own windows.
+# Move the mouse onto the icon, since Wine sees input only in its own windows.
 # shellcheck disable=SC2086
 xdotool mousemove $place
 until_true icon_is $blue
@@ -136,7 +138,7 @@ worker_is_gone || fail "the worker outlives its service"
 [ -z "$(task)" ] || fail "the task is still there"
 until_true icon_is_gone
 
-# ---- A worker that was started by hand has the folder ----
+# ---- Installing while a manually started worker uses the folder ----
 
 machine_run hand "$exe" worker --join "$line" --dir "$dir/hand" --device cpu --threads 1
 until_true "$exe" top --dir "$dir/hand" >/dev/null 2>&1

@@ -1,6 +1,6 @@
 #!/bin/sh
-# What cmd.exe, Windows PowerShell and Windows' editors make of a user's words is refused with its cause, and the
-# commands that Gradmill proposes survive those shells.
+# Arguments and files that cmd.exe, Windows PowerShell or Windows' editors have mangled must be
+# refused with the cause, and the commands that Gradmill suggests must work in those shells.
 #
 #   shells.sh ZIP LINUX-PROGRAM
 set -eu
@@ -38,7 +38,7 @@ expect 0 '^usage: ' '/?'
 expect 0 '^example: ' train '/?'
 expect 0 '"####' eval --help-all
 
-# The advice has no quotes for a shell to lose, and it works.
+# The suggested options must contain no quotes that a shell could strip, and must work.
 tar -xJf "$sources/tests/stored/version3.txz" --no-same-owner base
 echo '{% for m in messages %}{{ m.content }}{{ eos_token }}{% endfor %}' >base/chat_template.jinja
 { echo text,category && seq 20 | sed 's/.*/number &,odd/'; } >labels.csv
@@ -52,7 +52,7 @@ expect '[03]' 'without the column "label"' init base numbers.csv --out numbers.j
 printf 'text\ncaf\351 noir\n' >excel.csv
 expect 3 'CSV UTF-8' init base excel.csv --out excel.json
 
-# No pip on Windows has the Python package.
+# The Python package is not available on Windows, so messages must advise WSL2 instead of pip.
 echo PAR1 >table.parquet
 expect 3 WSL2 init base table.parquet --out table.json
 ! grep pip said.txt || fail "init advises pip"

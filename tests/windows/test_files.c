@@ -1,5 +1,5 @@
-/* What only Windows has about files: its spelling of paths, other programs' holds, and access
-   lists. The tests of tests/base run here too. */
+/* Tests what is specific to files on Windows: the spelling of paths, files that other programs hold
+   open, and ACLs. The tests of tests/base run on Windows too. */
 #include "base/os_fixture.h"
 
 #include <pthread.h>
@@ -18,7 +18,7 @@ static wchar_t *wide_of(const char *path, wchar_t out[static GM_WIDE_PATH_MAX])
     return out;
 }
 
-/* ---- spelling ---- */
+/* ---- the spelling of paths ---- */
 
 Test(paths, each_kind_has_its_root_its_name_and_its_folder)
 {
@@ -71,7 +71,7 @@ Test(paths, backslashes_work_and_no_name_reaches_a_stream_or_linuxs_folders)
     gm_scratch_remove(folder);
 }
 
-/* ---- holds ---- */
+/* ---- files that other programs hold open ---- */
 
 static void *scanner_main(void *handle)
 {
@@ -113,7 +113,8 @@ Test(holds, a_scanner_is_waited_for_by_whatever_needs_its_file)
     gm_scratch_remove(folder);
 }
 
-/* Wine moves a folder with open files in it, so the way that Windows needs is called directly. */
+/* Wine can move a folder with open files in it, so call the fallback that real Windows needs
+   directly. */
 Test(holds, a_folder_moves_by_its_entries_or_stays_whole)
 {
     char *folder = folder_new();
@@ -126,7 +127,7 @@ Test(holds, a_folder_moves_by_its_entries_or_stays_whole)
     HANDLE held =
         CreateFileW(WIDE(IN(folder, "best/z")), GENERIC_READ, 0, NULL, OPEN_EXISTING, 0, NULL);
     cr_assert_eq(gm_folder_move_by_entries(IN(folder, "best"), IN(folder, "old")),
-                 ERROR_SHARING_VIOLATION); /* This takes all the patience for a hold. */
+                 ERROR_SHARING_VIOLATION); /* The call uses up its whole retry time. */
     cr_assert(gm_path_is_file(IN(folder, "best/a")) && gm_path_is_file(IN(folder, "best/sub/b")));
     cr_assert(!gm_path_is_taken(IN(folder, "old")) && CloseHandle(held));
     cr_assert_eq(gm_folder_move_by_entries(IN(folder, "best"), IN(folder, "old")), ERROR_SUCCESS);
@@ -153,7 +154,8 @@ static void *watch_main(void *arg)
     return NULL;
 }
 
-/* Its user may well kill a program that seems to hang. */
+/* No entry may move while one is still held, since the user may kill a program that seems to
+   hang. */
 Test(holds, a_folder_is_whole_while_it_waits_for_a_file)
 {
     char *folder = folder_new();
@@ -172,9 +174,10 @@ Test(holds, a_folder_is_whole_while_it_waits_for_a_file)
     gm_scratch_remove(folder);
 }
 
-/* ---- rights ---- */
+/* ---- access control lists ---- */
 
-/* Asks the system, and not the layer, whether the list has one entry, which is the owner's. */
+/* Checks through the Windows API, and not our own wrappers, that the ACL has a single entry, for
+   the owner. */
 static void is_owners_alone(HANDLE handle)
 {
     PSECURITY_DESCRIPTOR descriptor;
@@ -192,7 +195,8 @@ static void is_owners_alone(HANDLE handle)
     (void)LocalFree(descriptor);
 }
 
-/* Makes attributes from a descriptor's text. The test's end frees them. */
+/* Returns security attributes for an SDDL string. They are freed only when the test's process
+   ends. */
 static SECURITY_ATTRIBUTES rights_of(const char *text)
 {
     SECURITY_ATTRIBUTES rights = {.nLength = sizeof rights};
@@ -220,7 +224,7 @@ Test(rights, a_key_in_a_folder_that_everybody_may_read_is_private_and_other_file
     gm_scratch_remove(scratch);
 }
 
-/* Wine turns a file's list into a mode, but keeps that of an event as it is. */
+/* Wine turns a file's ACL into a Unix mode, so test with an event object, whose ACL it keeps. */
 Test(rights, a_list_is_private_unless_a_stranger_may_read_write_or_change_it)
 {
     static const struct {
@@ -260,9 +264,10 @@ Test(rights, a_control_pipe_is_its_users_alone_and_an_impostors_is_refused)
     HANDLE pipe = CreateFileA(name, GENERIC_READ, 0, NULL, OPEN_EXISTING, 0, NULL);
     is_owners_alone(pipe);
     cr_assert(CloseHandle(pipe));
-    gm_channel_server_free(server); /* It leaves its file, as a killed one does. */
+    gm_channel_server_free(server); /* The server leaves its file behind, as a killed one would. */
 
-    /* Wine lets a test name another owner, but Windows does so only for a privileged one. */
+    /* Wine lets any process give a pipe another owner, but Windows allows that only with
+       privileges. */
     SECURITY_ATTRIBUTES guests = rights_of("O:BGD:(A;;FA;;;WD)");
     pipe = CreateNamedPipeA(name, PIPE_ACCESS_DUPLEX, 0, 1, 0, 0, 0, &guests);
     const bool has_impostor = pipe != INVALID_HANDLE_VALUE;

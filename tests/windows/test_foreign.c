@@ -1,4 +1,5 @@
-/* A stranger's result cannot send Windows to a server. Nothing here looks at the paths. */
+/* Checks that an untrusted result cannot make Windows contact a server through a UNC path. None of
+   these paths is ever opened. */
 #include "base/os_fixture.h"
 
 #include "model/pretrained.h"

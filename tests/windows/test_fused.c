@@ -1,5 +1,5 @@
-/* The C library's fused multiply-add gives the bits of the instruction, also on a CPU without it.
- */
+/* Checks that the C library's fused multiply-add gives the same bits as the FMA instruction, even
+   on a CPU without it. */
 #include <math.h>
 #include <stdint.h>
 #include <string.h>
@@ -29,7 +29,8 @@ static uint64_t draw(uint64_t *state)
     return *state >> 32;
 }
 
-/* Few set bits make ties common, which random significands would hardly ever meet. */
+/* Returns a random number with few set bits. That makes rounding ties common, which random
+   significands hardly ever hit. */
 static double number_draw(uint64_t *state, int digits, int exponent)
 {
     double significand = 1;
@@ -45,7 +46,8 @@ static bool same(double a, double b)
 
 Test(fused, a_subnormal_result_is_rounded_once)
 {
-    /* The product is just below half of the smallest step, and is lost in a sum of doubles. */
+    /* The product is just below half the smallest subnormal, so adding in double and rounding twice
+       would go wrong. */
     const float c = 0x1p-127f + 0x1p-149f;
     cr_assert(library_fmaf(0x1.000002p-75f, 0x1.fffffcp-76f, c) == c);
     cr_assert(gm_fmaf_emulate(0x1.000002p-75f, 0x1.fffffcp-76f, c) == c);
@@ -66,7 +68,7 @@ Test(fused, floats_of_every_size_give_the_bits_of_the_instruction)
     }
 }
 
-/* merge_lora sums products of floats in doubles. */
+/* The LoRA merge kernel sums products of floats in doubles, so test doubles in that range. */
 Test(fused, doubles_in_the_range_of_such_products_do_too)
 {
     if (!gm_cpu_level_available(GM_CPU_AVX2))

@@ -1,5 +1,5 @@
-/* Children, requests to stop, the console, DLLs and sockets on Windows. The child is this program
-   itself, which plays the role that its first argument names. */
+/* Tests child processes, stop requests, the console, DLL loading and sockets on Windows. The child
+   is this program itself, in the role that its first argument names. */
 #include "base/os_fixture.h"
 
 #include <winsock2.h>
@@ -28,7 +28,7 @@ static struct gm_child child_start(const char *const *words, const char *log)
     return child;
 }
 
-/* ---- the roles ---- */
+/* ---- the child's roles ---- */
 
 static int words_print(int count, char **words)
 {
@@ -54,7 +54,7 @@ static int overdue_code(void *ctx)
     return 75;
 }
 
-/* A stubborn one hears the request, and never finishes. */
+/* Waits for a request to stop. A `stubborn` child receives it, but never finishes. */
 static int request_await(bool stubborn)
 {
     struct gm_stop stop;
@@ -68,7 +68,7 @@ static int request_await(bool stubborn)
     return 10 + (int)stop.request;
 }
 
-/* It leaves a process behind that has its output. */
+/* Starts a grandchild that inherits this process's standard output, and outlives it. */
 static int orphan_leave(void)
 {
     char command[] = "child --role sleep";
@@ -79,7 +79,8 @@ static int orphan_leave(void)
     return !CreateProcessA(_pgmptr, command, NULL, NULL, TRUE, 0, NULL, NULL, &start, &started);
 }
 
-/* It has a hidden console of its own, types a line into it, and prints what the layer reads. */
+/* Types a line into this process's own hidden console, and prints what gm_stdio_line_read()
+   gets. */
 static int console_use(void)
 {
     static const wchar_t keys[] = L"\x00e4\x4e2d\r";
@@ -98,7 +99,8 @@ static int console_use(void)
     HANDLE screen = CreateFileA("CONOUT$", GENERIC_READ, 3, NULL, OPEN_EXISTING, 0, NULL);
     wchar_t shown[2];
     DWORD mode;
-    /* Unbuffered, Wine writes byte by byte, and its console does not join the bytes. */
+    /* Buffer stderr, since Wine otherwise writes byte by byte, and its console does not reassemble
+       UTF-8. */
     cr_assert_eq(setvbuf(stderr, NULL, _IOFBF, BUFSIZ), 0);
     (void)fputs("\xc3\xa9\n\xd0\xb6\n", stderr);
     (void)fflush(stderr);
@@ -190,7 +192,7 @@ Test(child, killing_the_group_ends_what_an_ended_child_has_left_behind)
     struct gm_child child = child_start(WORDS("orphan"), NULL);
     cr_assert(gm_child_wait(&child) == 0 && child.group != 0);
     gm_child_kill_group(&child);
-    child_says(&child, ""); /* The output ends only if the orphan has. */
+    child_says(&child, ""); /* The output reaches its end only once the orphan has been killed. */
 }
 
 Test(child, a_log_is_appended_to)
@@ -230,7 +232,7 @@ Test(console, letters_beyond_ascii_are_shown_and_read)
     child_says(&child, "e9 436, sequences 1, terminals 101, wide 1, \xc3\xa4\xe4\xb8\xad\n");
 }
 
-/* ---- where code comes from ---- */
+/* ---- where programs and DLLs are loaded from ---- */
 
 /* Copies a file into a new folder, which becomes the current one. */
 static char *planted(const char *from, const char *name)
@@ -255,7 +257,7 @@ Test(code, a_program_is_found_on_the_path_and_never_in_the_current_folder)
     gm_scratch_remove(folder);
 }
 
-/* This program's file is a module that can be loaded, and Windows' usual search does load it. */
+/* This program's own file serves as the DLL, and Windows' default search order would load it. */
 Test(code, a_dll_in_the_current_folder_or_on_the_path_is_not_loaded)
 {
     char *folder = planted(_pgmptr, "planted.dll");
@@ -266,7 +268,8 @@ Test(code, a_dll_in_the_current_folder_or_on_the_path_is_not_loaded)
     HMODULE usual = LoadLibraryA("planted.dll");
     cr_assert(usual != NULL && FreeLibrary(usual));
     OK(gm_process_start(&err));
-    cr_assert_null(LoadLibraryA("planted.dll")); /* Now a driver would not find it either. */
+    /* After gm_process_start(), a driver's own LoadLibrary call does not find it either. */
+    cr_assert_null(LoadLibraryA("planted.dll"));
     cr_assert(gm_library_entry_find(gm_library_open("version.dll"), "VerQueryValueW", &function));
     cr_assert(SetCurrentDirectoryA(gm_user_temporary()));
     gm_scratch_remove(folder);
@@ -305,7 +308,8 @@ Test(sockets, a_connection_is_found_by_its_ports_watched_and_waited_for)
     cr_assert_eq(getsockopt(ours, SOL_SOCKET, SO_KEEPALIVE, (char *)&keeps_alive, &size), 0);
     cr_assert(keeps_alive && !gm_socket_has_timed_out(ours));
 
-    /* Each of these would wait for a day if a state that has lasted went unnoticed. */
+    /* Each wait must return at once, since the socket is still ready. An edge-triggered wait would
+       block for a day. */
     struct gm_socket_waiter *waiter = gm_socket_waiter_new();
     cr_assert_eq(send(theirs, "x", 1, 0), 1);
     for (int i = 0; i < 2; i++) {

@@ -1,6 +1,6 @@
-/* --yield, --yield-to, --gpu-alone and the free memory of a card under WDDM. The card is a device
-   that the test registers, its counters come from fake_pdh.c, and its programs are real processes.
- */
+/* Tests --yield, --yield-to, --gpu-alone and a GPU's free memory under Windows' driver model, WDDM.
+   The GPU is a device that the test registers, its counters come from fake_pdh.c, and its programs
+   are real processes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -57,7 +57,8 @@ static void card_register(void)
     SetupDiDestroyDeviceInfoList(set);
 }
 
-/* Starts a copy of cmd.exe under another name, which never runs and ends with the test. */
+/* Starts a copy of cmd.exe under this file name, suspended until it is killed at the test's end,
+   and returns its process id. */
 static unsigned program_start(const char *file)
 {
     static HANDLE job;
@@ -92,7 +93,8 @@ static void uses_reset(void)
     cr_assert(SetEnvironmentVariableA("GM_FAKE_PDH", counts));
 }
 
-/* The desktop has thirty small programs and a compositor, and this worker fills the card. */
+/* Sets up a desktop with thirty small programs and a compositor, and a worker that fills the
+   GPU. */
 static void begin(void)
 {
     card_register();

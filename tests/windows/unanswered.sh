@@ -1,12 +1,13 @@
 #!/bin/sh
-# A worker outlives attempts to connect that time out, as behind a firewall. Unless it is corrected, nng crashes then.
+# A Windows worker must survive connection attempts that time out, as behind a firewall. Without our
+# patch, nng crashes then.
 #
 #   unanswered.sh ZIP
 set -eu
 # shellcheck source=tests/windows/lib.sh
 . tests/windows/lib.sh
 
-# Linux drops further attempts once a listener's queue is full.
+# Make a port that never answers: Linux drops connection attempts once a listener's backlog is full.
 python3 -c '
 import signal, socket
 server = socket.create_server(("127.0.0.1", 0), backlog=0)

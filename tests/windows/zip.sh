@@ -1,14 +1,16 @@
 # shellcheck shell=sh
-# Unpacks the zip as a user would, for the stories beside this file. They run from the root of the sources.
+# Helpers that unpack the Windows zip as a user would. The tests that use them run from the root of
+# the sources.
 #
 #   zip_open ZIP FOLDER    sets $unpacked, and $exe to a command that runs its gradmill.exe
 #   windows_path PATH      prints an absolute path with its drive and backslashes
 
-# Only Git Bash on Windows has cygpath.
+# Use Wine unless this is a real Windows, where Git Bash has cygpath.
 wine=$PWD/tests/windows/wine
 ! command -v cygpath >/dev/null || wine=
 
-# Once it is loaded, PoCL takes the signal by which Wine completes a connection, and a worker never reaches its broker.
+# Hide OpenCL. Once PoCL is loaded, it takes over the signal by which Wine completes a connection,
+# and a worker never reaches its broker.
 export OCL_ICD_VENDORS=/dev/null
 
 zip_open() {

@@ -1,5 +1,5 @@
-/* The connections under sessions: how long they are believed in, where they go, and what people are
-   told of them. What a real line does to them is tried in tests/e2e/test_far.sh. */
+/* Tests the TCP connections beneath sessions: keepalives, the choice among brokers' addresses, and
+   the messages that users get. tests/e2e/test_far.sh tests them over a bad network link. */
 #include "gm_test.h"
 
 #include <netinet/in.h>
@@ -13,7 +13,7 @@
 
 enum { DESCRIPTORS = 1024, SILENCE_MS_MAX = 60000, TOLD_MAX = 8 };
 
-/* ---- life ---- */
+/* ---- keepalives ---- */
 
 static int option_of(int fd, int level, int name)
 {
@@ -53,7 +53,7 @@ Test(line, both_ends_are_watched_by_their_systems)
     net_close(&net);
 }
 
-/* ---- what is told ---- */
+/* ---- messages about a connection ---- */
 
 struct told {
     pthread_mutex_t lock;
@@ -156,7 +156,8 @@ Test(line, a_broker_at_every_address_answers_at_each)
     net_close(&net);
 }
 
-/* The first refuses, and is passed by on either port. */
+/* The first address refuses connections, and must be skipped on both the control port and the blob
+   port. */
 Test(line, brokers_that_stand_in_for_each_other_are_tried_in_turn)
 {
     struct net net;
@@ -178,7 +179,8 @@ Test(line, brokers_that_stand_in_for_each_other_are_tried_in_turn)
     net_close(&net);
 }
 
-/* Who asks just after a broker went may be told no more than that, and asks once more. */
+/* Sends a request just after a broker has gone away. It may fail with GM_PEER once, and is then
+   retried. */
 static void ask_after_loss(struct gm_client *client, enum gm_port port, uint8_t name)
 {
     struct gm_error err = {.status = GM_OK};
@@ -188,7 +190,7 @@ static void ask_after_loss(struct gm_client *client, enum gm_port port, uint8_t 
     net_ask_job(client, port, name);
 }
 
-/* The client was told of the first one alone. */
+/* The client is configured with only the first broker, and must learn of the standby from it. */
 Test(line, a_broker_names_those_that_stand_in_for_it)
 {
     struct net first, second;
@@ -249,7 +251,7 @@ static void desk_open(struct net *net, uint32_t desk, const char *brokers)
     net_reopen(net);
 }
 
-/* The first one stays there all the time, but has another desk. */
+/* The first broker stays up throughout, but serves another partition ("desk"). */
 Test(line, who_was_at_a_desk_follows_it_to_another_broker)
 {
     struct net nets[3];
@@ -282,7 +284,7 @@ Test(line, who_was_at_a_desk_follows_it_to_another_broker)
         net_close(&nets[i]);
 }
 
-/* Every broker names the two others, in an order of its own. */
+/* Every broker lists the two others, each in a different order. */
 Test(line, every_desk_is_found_when_no_broker_names_itself)
 {
     struct net nets[3];

@@ -1,5 +1,5 @@
-/* A link over a stream whose reads and writes complete when the test says so. That fixes an order
-   of events which real threads produce only rarely. */
+/* Tests a link over a fake stream whose reads and writes complete only when the test says so. That
+   forces orders of events which real threads produce only rarely. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -49,8 +49,9 @@ static void writes_complete(void)
     }
 }
 
-/* The link frames a Close after it has decided to end, and before it queues the frame. The linker
-   sends that call here, where earlier writes complete as they could on another thread. */
+/* The link builds a WebSocket Close frame after it has decided to end, and before it queues that
+   frame. The linker redirects that call here, where earlier writes complete, as they could on
+   another thread. */
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 __typeof__(gm_websocket_frame_put) __real_gm_websocket_frame_put, __wrap_gm_websocket_frame_put;
 

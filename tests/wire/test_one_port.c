@@ -86,7 +86,8 @@ static bool blobs_greet(struct raw *raw, const struct net *net)
 
 Test(one_port, stalled_uploads_take_no_connection_from_control_messages)
 {
-    static const uint8_t begun[100] = {[5] = 0x10, [8] = 0x80}; /* of a frame of 1 MiB */
+    /* These bytes are only the beginning of a 1 MiB frame. */
+    static const uint8_t begun[100] = {[5] = 0x10, [8] = 0x80};
     struct net net;
     struct raw stalled[2], late;
     one_port_open(&net, 2, 0);
@@ -101,8 +102,8 @@ Test(one_port, stalled_uploads_take_no_connection_from_control_messages)
         net_ask_job(clients[i], GM_PORT_CONTROL, 1);
         cr_assert_not(raw_ready(&stalled[i], 0), "it is still open");
     }
-    /* Nor do the control connections, of which there are as many as there may be, keep blobs out.
-     */
+    /* Conversely, control connections that are at their limit must not keep blob connections
+       out. */
     raw_close(&stalled[0]);
     net_ask_job(clients[0], GM_PORT_BLOBS, 2);
     raw_close(&stalled[1]);
@@ -168,7 +169,7 @@ static void *upload_main(void *arg)
     return NULL;
 }
 
-/* Returns when the piece is on its way. */
+/* Starts a rate-limited upload in a thread, and returns once it is under way. */
 static void upload_begin(struct upload *upload, const struct net *net, uint64_t bytes_per_s,
                          uint32_t wait_ms)
 {
@@ -179,7 +180,7 @@ static void upload_begin(struct upload *upload, const struct net *net, uint64_t 
         gm_clock_wait_ms(1);
 }
 
-/* At this rate the piece would take 17 minutes. */
+/* At this rate limit, the upload would take 17 minutes. */
 Test(one_port, control_messages_and_downloads_pass_a_throttled_upload)
 {
     static struct upload upload;
@@ -202,8 +203,8 @@ Test(one_port, control_messages_and_downloads_pass_a_throttled_upload)
     net_close(&net);
 }
 
-/* It takes longer than its caller waits, than the broker waits for a stranger, and than it takes
-   other requests to move the replay window past it. */
+/* The upload takes longer than its caller's timeout and the broker's timeout for unauthenticated
+   peers, and other requests meanwhile move the replay window past it. */
 Test(one_port, a_throttled_upload_arrives_however_long_it_takes)
 {
     static struct upload upload;
@@ -226,14 +227,16 @@ Test(one_port, the_meter_keeps_to_its_rate_and_saves_nothing_up)
         uint64_t now_ns = 0;
         for (int second = 0; second < 3; second++) {
             const uint64_t before = meter.sent_bytes, burst = gm_meter_burst_bytes(&meter);
-            now_ns += (uint64_t)MINUTE_MS * 1000000; /* of rest */
-            gm_meter_sent(&meter, rate / 4, now_ns); /* control messages */
+            /* A minute of idle time must not build up an allowance. */
+            now_ns += (uint64_t)MINUTE_MS * 1000000;
+            /* Control messages use a quarter of the rate. */
+            gm_meter_sent(&meter, rate / 4, now_ns);
             for (const uint64_t end_ns = now_ns + 1000000000; now_ns < end_ns;) {
                 const uint64_t wait_ms = gm_meter_wait_ms(&meter, now_ns);
                 if (wait_ms == 0)
                     gm_meter_sent(&meter, burst, now_ns);
                 else
-                    now_ns += (wait_ms + 2) * 1000000; /* timers are late */
+                    now_ns += (wait_ms + 2) * 1000000; /* Assume that timers fire 2 ms late. */
             }
             cr_assert_ge(meter.sent_bytes - before, rate);
             cr_assert_le(meter.sent_bytes - before, rate + rate / 50 + burst);
@@ -256,7 +259,7 @@ Test(one_port, the_counters_agree_with_what_a_relay_saw)
     gm_reply_fini(&reply);
     relay_cut(&relay);
     struct gm_traffic traffic;
-    do { /* a write may be counted after its answer has come */
+    do { /* Poll, since a write may be counted only after its reply has arrived. */
         gm_clock_wait_ms(1);
         traffic = gm_client_traffic(client);
     } while (traffic.sent_bytes + traffic.received_bytes < relay.log.size_bytes);
@@ -288,7 +291,8 @@ Test(one_port, anonymous_keys_keep_half_of_the_connections)
         gm_clock_wait_ms(10);
     }
     for (int i = 0; i < KNOWN + ANONYMOUS; i++) {
-        net_ask_job(clients[i], GM_PORT_CONTROL, 2); /* those that were closed connect again */
+        /* Clients whose connections were closed must reconnect. */
+        net_ask_job(clients[i], GM_PORT_CONTROL, 2);
         gm_client_close(clients[i]);
     }
     net_close(&net);

@@ -118,7 +118,8 @@ static void failure_told(void *ctx, const char *text)
     gm_client_stop(trial->client);
 }
 
-/* `expected` is part of the message; NULL: it works. */
+/* Connects through the proxy. `expected` is part of the expected error message, or NULL for
+   success. */
 static void connect_through(const struct net *net, const char *credentials,
                             const struct tinyproxy *proxy, const char *expected)
 {
@@ -161,11 +162,13 @@ Test(proxy, one_allowed_port_is_enough_and_refusals_are_explained)
     net_close(&net);
 }
 
-/* A firewall: the listening socket silently drops all packets but the proxy's. */
+/* Imitates a firewall: the broker's listening socket silently drops all packets except the
+   proxy's. */
 static void firewall_raise(const struct net *net)
 {
     struct sock_filter rules[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)SKF_NET_OFF + 12), /* the source address */
+        /* Load the IPv4 source address. */
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)SKF_NET_OFF + 12),
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, INADDR_LOOPBACK + 1, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
         BPF_STMT(BPF_RET | BPF_K, 0),

@@ -1,5 +1,6 @@
-/* Released brokers send no reason codes, and released clients look for words. The texts here are
-   those of the releases, so they must not follow a change in reasons.h. */
+/* Released brokers send no reason codes, so clients recognize reasons by their wording, and
+   released clients still do. The texts here are those of the releases, so they must not follow a
+   change in reasons.h. */
 #include "gm_test.h"
 
 #include <string.h>

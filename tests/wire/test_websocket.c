@@ -1,5 +1,5 @@
-/* WebSocket by the examples of RFC 6455, and on a broker's port. tests/e2e/test_https.sh has nginx.
- */
+/* Tests WebSocket with the examples of RFC 6455, and on a broker's port. tests/e2e/test_https.sh
+   tests it through nginx. */
 #include <stdio.h>
 #include <string.h>
 
@@ -74,13 +74,13 @@ Test(websocket, a_ping_may_come_between_fragments)
 Test(websocket, what_the_rfc_forbids_ends_the_connection)
 {
     static const uint8_t frames[][10] = {
-        {0x82, 0x81, 1, 2, 3, 4}, /* a server masks */
-        {0xc2, 1},                /* an extension */
-        {0x81, 1},                /* text */
-        {0x80, 1},                /* a continuation of nothing */
-        {0x02, 0, 0x82, 1},       /* a message inside another */
-        {0x09, 1},                /* a fragment of a ping */
-        {0x89, 126, 0, 126},      /* a long ping */
+        {0x82, 0x81, 1, 2, 3, 4}, /* a masked frame from a server */
+        {0xc2, 1},                /* an extension's reserved bit */
+        {0x81, 1},                /* a text frame */
+        {0x80, 1},                /* a continuation without a first fragment */
+        {0x02, 0, 0x82, 1},       /* a new message inside a fragmented one */
+        {0x09, 1},                /* a fragmented ping */
+        {0x89, 126, 0, 126},      /* a ping of more than 125 bytes */
         {0x8b, 1},                /* an unknown control frame */
         {0x82, 127, 0x80},        /* a negative length */
     };

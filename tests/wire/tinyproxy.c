@@ -25,7 +25,8 @@ static struct sockaddr_in address_free(void)
     return at;
 }
 
-/* False: it has ended, as when somebody else took the port. */
+/* Waits until the proxy listens. Returns false if it has exited, for example because its port was
+   taken. */
 static bool listening_await(pid_t pid, const struct sockaddr_in *at)
 {
     while (waitpid(pid, NULL, WNOHANG) == 0) {
@@ -52,7 +53,8 @@ static bool start(struct tinyproxy *proxy, const char *settings)
     const int fd = fileno(file);
     proxy->pid = fork();
     if (proxy->pid == 0) {
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* a test that fails leaves nothing behind */
+        /* Kill the proxy when the test dies, so that a failing test leaves nothing behind. */
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
         (void)dup2(fd, STDIN_FILENO);
         (void)execl(program, program, "-d", "-c", "/dev/stdin", (char *)NULL);
         _exit(1);

@@ -11,7 +11,8 @@ struct tinyproxy {
     char name[32]; /* "127.0.0.1:port" */
 };
 
-/* `settings` are more lines of its configuration. Skips the test if it is not installed. */
+/* Starts the proxy, with `settings` as extra lines of its configuration. Skips the test if
+   tinyproxy is not installed. */
 void tinyproxy_open(struct tinyproxy *proxy, const char *settings);
 void tinyproxy_close(struct tinyproxy *proxy);
 

@@ -6,7 +6,7 @@
 #include "trust/audit_seed.h"
 #include "trust/blake3/blake3.h"
 
-enum { TASKS = 3 }; /* two gradients and the update */
+enum { TASKS = 3 }; /* Each step has two gradient tasks and the update. */
 
 static struct gm_hash name_of(uint32_t index, uint32_t what)
 {
@@ -20,7 +20,7 @@ static void nonce_of(const struct run *run, uint32_t count, uint8_t out[GM_TOKEN
     gm_segment_nonce_back(out, run->segment.count - count);
 }
 
-/* ---- what the worker does ---- */
+/* ---- recording the worker's actions ---- */
 
 static void commit_note(struct run *run, const struct gm_msg_commit *commit)
 {
@@ -81,7 +81,7 @@ void wait_ms(struct run *run, uint64_t ms)
     actions_note(run);
 }
 
-/* ---- life ---- */
+/* ---- setup and teardown ---- */
 
 void run_lease(struct run *run, enum gm_segment_purpose purpose, uint32_t count, uint32_t audit_ppm,
                uint64_t segment_bytes)
@@ -140,7 +140,7 @@ void run_close(struct run *run)
     stage_close(&run->stage);
 }
 
-/* ---- the device and the line ---- */
+/* ---- events from the device and the network ---- */
 
 void step_done(struct run *run, uint64_t after_ms)
 {

@@ -1,5 +1,5 @@
-/* What a bucket is to somebody with an address: a blob that is read in ranges, by HTTP, with faults
-   on order. One thread. */
+/* A single-threaded HTTP server that imitates an S3 bucket's presigned URL. It serves one blob in
+   ranges, and injects faults on request. */
 #ifndef GM_TEST_WORKER_SHELF_H
 #define GM_TEST_WORKER_SHELF_H
 
@@ -11,19 +11,20 @@
 enum shelf_fault {
     SHELF_RIGHT,
     SHELF_REFUSES,
-    SHELF_SENDS_ON, /* to a place where the blob would be */
+    SHELF_SENDS_ON, /* Redirects to another URL that has the blob. */
     SHELF_LIES,
-    SHELF_CUTS,    /* hangs up halfway */
-    SHELF_IS_DEAF, /* gives the whole blob, whatever is asked for */
+    SHELF_CUTS,    /* Closes the connection halfway through the reply. */
+    SHELF_IS_DEAF, /* Ignores the Range header, and sends the whole blob. */
     SHELF_FAULTS,
 };
 
 struct shelf {
     char url[96];
-    struct gm_bytes blob; /* set before anybody asks */
+    struct gm_bytes blob; /* The blob to serve. Set it before the first request. */
     atomic_int fault;
-    atomic_uint asked, sent_on; /* questions in all, and those that followed where they were sent */
-    atomic_bool told;           /* one of them said who asks */
+    /* The number of all requests, and of those that followed a redirect. */
+    atomic_uint asked, sent_on;
+    atomic_bool told; /* A request has carried an Authorization or Cookie header. */
     int listener;
     pthread_t thread;
 };

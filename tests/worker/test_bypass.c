@@ -1,5 +1,5 @@
-/* Blobs that a worker fetches past its broker, from a bucket that is right, wrong, or not to be
-   reached: the bytes are always those of the blob. */
+/* Tests a worker that downloads blobs straight from an S3 bucket, bypassing its broker. Whether the
+   bucket is correct, faulty or unreachable, the worker must end up with the right bytes. */
 #include "../wire/tinyproxy.h"
 #include "gm_test.h"
 
@@ -23,7 +23,7 @@ struct way {
     struct shelf shelf;
     struct gm_hash root;
     struct gm_transfer transfer;
-    char told[GM_ERROR_TEXT_SIZE]; /* last */
+    char told[GM_ERROR_TEXT_SIZE]; /* The last message that the transfer reported. */
     atomic_uint tellings;
 };
 
@@ -34,7 +34,8 @@ static void told_note(void *ctx, const char *text)
     (void)atomic_fetch_add(&way->tellings, 1);
 }
 
-/* `broker`: how the worker thinks that it reaches its broker. */
+/* Sets up a broker, a bucket and a client. `broker` is the address at which the worker believes its
+   broker to be. */
 static void way_open(struct way *way, const char *broker)
 {
     struct gm_curl curl;
@@ -109,7 +110,7 @@ Test(bypass, whatever_is_wrong_there_the_broker_gives_the_rest)
         cr_assert_eq(atomic_load(&way.tellings), 1, "several ways, one trouble");
         cr_assert_not_null(strstr(way.told, reasons[fault]), "%s", way.told);
         cr_assert_null(strstr(way.told, "signature"), "an address is a key: %s", way.told);
-        /* The next blob is not asked for there. */
+        /* After a failure, the worker must not ask the bucket for the next blob. */
         const unsigned asked = atomic_load(&way.shelf.asked);
         blob_comes(&way);
         cr_assert_eq(atomic_load(&way.shelf.asked), asked);
@@ -120,14 +121,16 @@ Test(bypass, whatever_is_wrong_there_the_broker_gives_the_rest)
 Test(bypass, a_broker_elsewhere_opens_no_way_into_this_network)
 {
     static struct way way;
-    way_open(&way, "tcp://192.0.2.1:7700"); /* an address of documentation: nobody has it */
+    /* This address is reserved for documentation, so nobody has it. */
+    way_open(&way, "tcp://192.0.2.1:7700");
     blob_comes(&way);
     cr_assert_eq(atomic_load(&way.shelf.asked), 0);
     cr_assert_eq(way.depot.pieces_given, PIECES);
     way_close(&way);
 }
 
-/* The proxy would connect for anybody, so the guard has to look at the URL. */
+/* The proxy would connect to any address, so the guard against local addresses must check the URL
+   itself. */
 Test(bypass, a_proxy_carries_downloads_but_opens_no_way_into_this_network)
 {
     static struct way way;

@@ -1,4 +1,5 @@
-/* A worker's accepted work, from its tokens, and the pay formula. */
+/* Tests how a worker totals its accepted work from its signed results and verdicts, and the pay
+   formula. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -76,7 +77,8 @@ Test(earnings, a_damaged_or_repeated_verdict_does_not_count)
 Test(earnings, a_verdict_without_its_result_is_of_an_earlier_run)
 {
     begin();
-    keep(verdict(3, GM_FINDING_ACCEPTED)); /* fetched after a restart */
+    /* This verdict was fetched after a restart, so its result is unknown. */
+    keep(verdict(3, GM_FINDING_ACCEPTED));
     cr_assert_eq(gm_earnings_sum(&earnings).earlier, 1);
     gm_buf_fini(&token);
 }

@@ -1,5 +1,5 @@
-/* Tensors that the executor keeps in host memory: each side has its own limit, and a tensor moves
-   between the two without being fetched again. */
+/* Tests tensors that the executor keeps in host memory. Device and host each have their own limit,
+   and a tensor moves between them without being fetched again. */
 #include "gm_test.h"
 
 #include "backend/registry.h"
@@ -17,7 +17,7 @@ static struct {
     float data[COUNT];
 } the;
 
-/* The host has room for two tensors. */
+/* Opens an executor whose host memory has room for two tensors. */
 static void set_up(void)
 {
     const struct gm_device_options options = {.thread_count = 1,

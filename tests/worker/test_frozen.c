@@ -1,5 +1,5 @@
-/* Weights that nobody trains, as a worker keeps them: on its disk, for the next job and the next
-   process, and mended when the disk lost them. */
+/* Tests how a worker caches frozen weights on its disk, for later jobs and restarts, and fetches
+   them again if they are damaged or lost. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -9,7 +9,8 @@
 #include "gm_folder.h"
 #include "source/market_source.h"
 
-enum { SIDE = 600, PIECES = 2 }; /* of a weight, 1.4 MB in its tiles */
+/* A test weight takes 1.4 MB in its tiled layout, which is two pieces of a transfer. */
+enum { SIDE = 600, PIECES = 2 };
 enum { PATIENCE_MS = 60000, LARGE_BYTES = 5 * GM_BLOB_PIECE_BYTES + 12345 };
 
 struct way {
@@ -31,7 +32,7 @@ static void way_close(struct way *way)
     depot_close(&way->depot);
 }
 
-/* A worker's process: what it keeps is in the folder when the next one comes. */
+/* Stands for one run of a worker's process. Its cache stays in the folder for the next. */
 struct process {
     struct gm_blob_store *store;
     struct gm_data_sets sets;
@@ -68,7 +69,7 @@ static struct gm_hash weight_put(struct way *way, uint32_t number, struct gm_inp
     return blobs_put_tensor(&way->depot.blobs, &input->desc, data);
 }
 
-/* Reads weight `number`, and says how many pieces came for it. */
+/* Reads weight `number`, and returns how many pieces were downloaded for it. */
 static uint64_t weight_get(struct process *process, struct way *way, uint32_t number)
 {
     static float data[SIDE * SIDE];
@@ -85,7 +86,7 @@ static uint64_t weight_get(struct process *process, struct way *way, uint32_t nu
     return way->depot.pieces_given - before;
 }
 
-/* What a disk may do to a file while nobody looks. */
+/* Corrupts or removes a cached weight's file, as a failing disk might. */
 static void weight_hurt(struct way *way, const struct gm_folder *folder, uint32_t number,
                         bool remove_it)
 {
@@ -143,7 +144,8 @@ Test(source, half_of_a_weight_is_not_fetched_again_by_the_next_process)
     const struct gm_hash large = depot_blob(&way.depot.blobs, LARGE_BYTES, 1);
     way_open(&way);
     process_begin(&process, &way, &folder);
-    way.depot.stop_at = way.depot.heard + 4; /* the tree and two pieces came */
+    /* Stop the download after the Merkle tree and two pieces. */
+    way.depot.stop_at = way.depot.heard + 4;
     cr_assert_eq(gm_data_sets_read(&process.sets, &way.transfer, &large, 0, &byte, 1, &err),
                  GM_CANCELLED);
     cr_assert_eq(way.depot.pieces_given, 2);

@@ -2,7 +2,8 @@
 
 #include "worker/watchdog.h"
 
-/* Whether it hangs after so many seconds of this sight. */
+/* Returns whether the watchdog reports a hang after seeing the same readings for this many
+   seconds. */
 static bool hangs_after(struct gm_watchdog *watchdog, struct gm_watchdog_sight *sight, int seconds)
 {
     bool hung = gm_watchdog_hang_check(watchdog, sight);

@@ -1,4 +1,5 @@
-/* How a worker declines work, by a minimum price that changes or by its policy, and tells why. */
+/* Tests how a worker declines work, because of a changing minimum price or its owner's policy, and
+   reports why. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -50,7 +51,8 @@ static void asking_open(struct stage *stage, struct gm_policy *policy)
     greeted(stage);
 }
 
-/* Returns whether the log's line is a warning. */
+/* Has the policy's external program decline a lease with this status. Returns whether the worker
+   logs that as a warning. */
 static bool program_ends(struct stage *stage, enum gm_status status, const char *text)
 {
     leased(stage, 1);

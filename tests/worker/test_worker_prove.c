@@ -1,4 +1,5 @@
-/* What a worker decides that has one proof of capacity to give, and a person who waits for it. */
+/* Tests the state machine of a worker that runs only to deliver one proof of capacity, while a user
+   waits for the result. */
 #include "gm_test.h"
 
 #include <string.h>
@@ -15,7 +16,8 @@ static void proof_open(struct stage *stage)
     asks(stage, GM_MESSAGE_PROVE_ASK);
 }
 
-/* The chain is leased as it was asked for, but for its steps. */
+/* Grants the lease for the proof's chain of matmuls as requested, except that it has `steps`
+   steps. */
 static void chain_leased(struct stage *stage, uint64_t steps)
 {
     lease_make(stage, 1);
@@ -54,7 +56,7 @@ static void verdict(struct stage *stage, enum gm_verdict_state state)
     answer(stage, (struct gm_message){.type = GM_MESSAGE_VERDICT, .verdict = {.state = state}});
 }
 
-/* Soon after, and never for a lease. */
+/* Checks that the worker soon asks for the verdict, and not for another lease. */
 static void verdict_asked(struct stage *stage)
 {
     (void)asked_again_after(stage);
@@ -87,7 +89,7 @@ Test(worker_prove, asks_for_a_challenge_and_ends_when_it_is_judged)
         verdict(&stage, GM_VERDICT_PENDING);
         verdict_asked(&stage);
     }
-    refuse(&stage, GM_BUSY, 100); /* it is closing, and comes again */
+    refuse(&stage, GM_BUSY, 100); /* The broker is shutting down, but will come back. */
     verdict_asked(&stage);
     verdict(&stage, GM_VERDICT_ACCEPTED);
     ended(&stage, GM_OK);
@@ -159,7 +161,7 @@ Test(worker_prove, outlives_a_broker_that_is_started_anew)
     stage_close(&stage);
 }
 
-/* ---- why there is no proof ---- */
+/* ---- the reasons reported when there is no proof ---- */
 
 Test(worker_prove, says_why_it_was_not_challenged)
 {
@@ -240,7 +242,8 @@ Test(worker_prove, gives_the_lease_back_when_its_device_fails)
                                           .status = GM_UNTRUSTED,
                                           .text = "a wrong result"});
     asks(&stage, GM_MESSAGE_RELEASE);
-    unreached(&stage); /* which is not the reason */
+    /* The broker is unreachable too, but the reported reason must be the device's failure. */
+    unreached(&stage);
     ended_for(&stage, GM_UNTRUSTED, "a wrong result");
     stage_close(&stage);
 }

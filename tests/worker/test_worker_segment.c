@@ -1,4 +1,4 @@
-/* What a worker decides in a segment. */
+/* Tests the decisions of a worker's state machine while it runs a segment of consecutive steps. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -33,7 +33,8 @@ static struct gm_message error_make(enum gm_status status)
                                .error = {.status = status, .text = gm_message_text("because")}};
 }
 
-/* Up to the state's upload from its host copy; gives that upload's number. */
+/* Advances the worker until it uploads the state from a host copy and frees the device. Returns
+   that upload's number. */
 static uint64_t turn_passed(struct run *run)
 {
     receipted(&run->stage);
@@ -49,7 +50,7 @@ static void evidence_all_moves(struct run *run)
         evidence_moves(run);
 }
 
-/* ---- the usual course ---- */
+/* ---- the normal course of a segment ---- */
 
 Test(worker_segment, long_steps_are_committed_at_once_and_the_next_segment_need_not_wait)
 {
@@ -190,7 +191,7 @@ Test(worker_segment, after_a_segment_that_does_not_fit_it_asks_for_shards)
     run_close(&run);
 }
 
-/* ---- a broker that is away ---- */
+/* ---- an unreachable broker ---- */
 
 Test(worker_segment, an_outage_costs_only_time_even_for_a_worker_that_drains)
 {
@@ -268,7 +269,7 @@ Test(worker_segment, what_the_broker_has_lost_is_sent_again_once)
     run_close(&run);
 }
 
-/* ---- early ends ---- */
+/* ---- segments that end early ---- */
 
 Test(worker_segment, the_owner_ends_a_segment_without_losing_its_steps)
 {
@@ -358,7 +359,7 @@ Test(worker_segment, a_failed_step_is_retried_or_ends_the_segment_and_a_lost_dev
     run_close(&run);
 }
 
-/* ---- a broker that asks for what it may not ---- */
+/* ---- a broker that breaks the protocol ---- */
 
 Test(worker_segment, a_segment_is_refused_unless_it_was_asked_for)
 {
@@ -414,7 +415,8 @@ Test(worker_segment, a_verdict_is_still_asked_for_after_hours)
 
 /* ---- replicas of DiLoCo ---- */
 
-/* The third replica of the first round, after its first step. No test reaches the last one. */
+/* Sets up a worker that has done the first step of the first round's third DiLoCo replica. No test
+   reaches the replica's last step. */
 static void replica_open(struct run *run, enum gm_segment_purpose purpose)
 {
     run_lease(run, purpose, FIRST_STEP / 2, SOME_PPM, PLENTY);
@@ -473,7 +475,8 @@ Test(worker_segment, a_replica_that_the_broker_ends_or_that_is_replayed_is_attes
     }
 }
 
-/* Its benchmark makes a step 5 s. */
+/* Sets up a DiLoCo replica for a worker with `left_ms` to run, whose benchmark predicts 5 s per
+   step. */
 static void replica_open_with(struct run *run, enum gm_segment_purpose purpose, uint64_t left_ms)
 {
     run_lease(run, purpose, FIRST_STEP / 2, 0, PLENTY);

@@ -1,4 +1,5 @@
-/* When a worker closes its device for the owner, and how it opens the device again. */
+/* Tests when a worker closes its device to give it back to the owner, and how it reopens the
+   device. */
 #include <string.h>
 
 #include "gm_test.h"
@@ -18,7 +19,7 @@ static void outcome(struct stage *stage, enum gm_worker_event_kind kind, uint64_
     step(stage, (struct gm_worker_event){.kind = kind, .number = number});
 }
 
-/* The owner's game starts in the second step, which is abandoned. */
+/* Tells the worker to yield to the owner's game during its second step, which it abandons. */
 static void game_starts(struct run *run)
 {
     say(run, GM_WORKER_YIELD);
@@ -35,7 +36,8 @@ Test(yield, a_device_without_results_is_closed_at_once_and_then_offers_what_is_f
     struct stage stage;
     stage_open(&stage);
     greeted(&stage);
-    /* A device that was lost as often would be given up. */
+    /* Close the device 30 times. A device that had failed that often would be given up, but
+       yielding is no failure. */
     for (uint8_t i = 1; i <= 30; i++) {
         struct gm_worker_offer offer = offer_make(&stage);
         offer.memory_bytes -= i;
@@ -247,7 +249,8 @@ Test(yield, a_shard_is_answered_for_and_its_upload_moves_to_ram)
     }
 }
 
-/* The other hand has ended or uploads too, so nobody has the turn. */
+/* The device's other worker instance has ended or is uploading too, so neither is using the
+   device. */
 Test(yield, a_free_device_is_closed_by_a_worker_that_uploads_or_has_drained)
 {
     for (int drained = 0; drained < 2; drained++) {

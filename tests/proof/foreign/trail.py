@@ -1,8 +1,10 @@
-"""Draws by the trail, as docs/internals/format-audit.md says, for programs of a few operations; prints what
-tests/golden/audit_trail.txt holds, given its first line, or with "outputs" what audit_outputs.txt
-holds. Shares no code with Gradmill.
+"""An independent implementation of an audit's sampling "by the trail", written from
+docs/internals/format-audit.md, for programs of a few operations. It shares no code with Gradmill.
 
   trail.py FILE [outputs]
+
+Given the first line of tests/golden/audit_trail.txt, it prints that file's contents, or with
+"outputs" those of audit_outputs.txt.
 """
 import struct
 import sys
@@ -17,7 +19,7 @@ Tile = tuple[int, int, int, int, int]
 
 
 class Words:
-    """The line of words, and numbers out of it."""
+    """The stream of pseudo-random words from a seed, and bounded numbers drawn from it."""
 
     def __init__(self, seed: bytes) -> None:
         self.seed, self.block, self.left = seed, 0, list[int]()
@@ -37,7 +39,7 @@ class Words:
 
 
 class Program:
-    """Shapes, costs and commit bits of the operations; values by number."""
+    """A decoded program: its operations' shapes, costs and commit bits. Values are numbered."""
 
     def __init__(self, encoded: bytes) -> None:
         text = cbor2.loads(encoded)
@@ -46,7 +48,8 @@ class Program:
         self.results = [entry[0] for entry in text[5] if entry[0] >= self.inputs]
         self.shapes = [tuple(entry[2]) for entry in text[3]]
         self.own = [entry[0] != 1 or i in self.carries for i, entry in enumerate(text[3])]
-        self.ops: list[tuple[int, list[int], int, int]] = []  # number, operands, first output, commits
+        # Each entry is (opcode, operands, first output, commit bits).
+        self.ops: list[tuple[int, list[int], int, int]] = []
         self.writer: dict[int, int] = {}
         self.flops: list[int] = []
         for op, operands, attributes, dims, commit in text[4]:
@@ -84,7 +87,7 @@ class Program:
         return [v for v, writer in self.writer.items() if writer == op]
 
     def groups(self) -> list[tuple[int, int]]:
-        """(operation, weight)"""
+        """Returns (operation, sampling weight) for each operation with a committed output."""
         taken, found = set[int](), list[tuple[int, int]]()
         for n, (_, _, _, commit) in enumerate(self.ops):
             if commit == 0:
@@ -95,7 +98,7 @@ class Program:
         return found
 
     def back(self, op: int) -> set[int]:
-        """The operation and those without committed outputs that it is computed from."""
+        """Returns the operation, and those without committed outputs that it is computed from."""
         before = {self.writer[v] for v in self.ops[op][1] if v >= self.inputs}
         return {op}.union(*(self.back(n) for n in before if self.ops[n][3] == 0))
 
@@ -195,7 +198,7 @@ def draw(program: Program, seed: bytes, iterations: int, outputs: bool) -> list[
             tiles.append(tile(iteration, statistic, number // 256, 256 + number % 256))
             break
 
-    if outputs:  # of a program so small that the whole trail is taken, wherever it starts
+    if outputs:  # The program is so small that the whole trail is taken, wherever it starts.
         chunks = [(v, chunk) for v in program.results for chunk in range(program.chunks(v))]
         wide = set[tuple[int, int]]()
         for _ in range(max(SAMPLES, 8)):

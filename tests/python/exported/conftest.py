@@ -1,4 +1,4 @@
-"""What the tests of `gradmill.export` share. They need PyTorch, transformers, PEFT and timm."""
+"""Fixtures for the tests of `gradmill.export`, which need PyTorch, transformers, PEFT and timm."""
 
 import copy
 import json

@@ -1,4 +1,4 @@
-"""The published checkpoints that docs/reference/pytorch.md promises, against PyTorch's training."""
+"""Compares training of the checkpoints that docs/reference/pytorch.md lists with PyTorch's."""
 
 import peft
 import pytest
@@ -9,9 +9,10 @@ import transformers
 
 MINILM = "sentence-transformers/all-MiniLM-L6-v2"
 TEXTS = ["Where is my card?", "I was charged twice for one payment, and want my money back.", "Hi"]
-# One step shows the gradient. The rate is high so that rounding the weights does not hide it.
+# One step is enough to compare gradients. The learning rate is high, so that rounding of the
+# weights does not hide them.
 ONE_STEP = {"steps": 1, "lr": 1.0}
-# The error is about 2e-6, but some thousandths whenever rounding flips a ReLU.
+# The error is normally about 2e-6, but some thousandths whenever rounding flips a ReLU.
 RELUS = {"tolerance": 3e-2}
 Classifier = transformers.AutoModelForSequenceClassification
 

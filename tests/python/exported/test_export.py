@@ -1,4 +1,4 @@
-"""What `export` and `load_into` say, refuse and write."""
+"""Tests the messages, refusals and output files of `export` and `load_into`."""
 
 import copy
 import json
@@ -50,7 +50,7 @@ def texts(count=30):
 
 
 def refused(message, model, rows, loss=classify, **more):
-    """A refusal leaves no file behind."""
+    """Expects `export` to fail with this message, and to leave no file behind."""
     with pytest.raises(gradmill.InputError, match=message) as caught:
         gradmill.export(model, rows, loss=loss, out="deep/job", **more)
     assert not list(pathlib.Path().iterdir())
@@ -157,7 +157,9 @@ def test_models_that_are_refused():
 
 
 class Reversed(torch.autograd.Function):
-    """torch.export records the forward pass, and drops this gradient."""
+    """A function with a custom gradient, which torch.export drops since it records only the forward
+    pass.
+    """
 
     @staticmethod
     def forward(_, x):
@@ -262,7 +264,7 @@ def test_data_that_is_refused():
     rows = points(40)
     rows[37][0][2] = torch.nan
     refused("row 37: .*NaN", mlp(), rows)
-    # Only a late row shows that this divides by something of the whole batch.
+    # This loss divides by the whole batch's maximum, which only a late row reveals.
     rows = [(torch.tensor([1.0, 0, 0, 9 if at == 36 else 1]), 0) for at in range(40)]
     refused("depends on the other rows", mlp(), rows, lambda m, x, y: classify(m, x / x.max(), y))
 
@@ -278,7 +280,9 @@ def test_every_row_is_stored_once_and_in_order(count):
 
 
 class Augmenting(torch.utils.data.Dataset):
-    """It makes its images when they are read, and each draw differs in one pixel."""
+    """A dataset that generates its images when they are read, with one pixel differing in each
+    read.
+    """
 
     def __init__(self, count):
         self.count, self.draws = count, 0
@@ -374,7 +378,8 @@ def test_dropout_has_the_models_rate():
         model, [torch.ones(1)] * 4, loss=lambda m, x: m(x).square().mean(), out="job"
     )
     loss = gradmill.train(job, out="result", steps=1).history[0]["loss"]
-    assert loss == pytest.approx(1 / 0.75, rel=0.03)  # That is over six standard deviations.
+    # The tolerance is over six standard deviations.
+    assert loss == pytest.approx(1 / 0.75, rel=0.03)
 
 
 def test_the_model_is_left_as_it_was_and_the_export_repeats():

@@ -1,4 +1,4 @@
-"""The Python of the guide and of the reference page, as it stands."""
+"""Runs the Python code of the PyTorch guide and of its reference page, unchanged."""
 
 import csv
 import json
@@ -44,9 +44,9 @@ def test_the_guide():
     answers = transformers.pipeline("text-classification", "classifier")(list(held_out["text"]))
     right = [a["label"] == names["labels"][label] for a, label in zip(answers, held_out["label"])]
     print(f"{sum(right)} of {len(right)} are right")
-    assert sum(right) > len(right) / 4  # Guessing gets one in 77.
+    assert sum(right) > len(right) / 4  # With 77 classes, guessing gets one in 77 right.
 
-    # The program has no PyTorch, and gives the hash of the package.
+    # The command-line program, which has no PyTorch, must give the same hash as the Python package.
     run = gradmill.train("banking", out="short", steps=2, batch=4, eval_batches=1)
     words = ["train", run.job_file, "--out", "again", "--json"]
     lines = subprocess.check_output([os.environ["GM_PROGRAM"], *words]).splitlines()

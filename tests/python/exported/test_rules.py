@@ -1,4 +1,6 @@
-"""Every rule, and small random models of the supported classes, against PyTorch's training."""
+"""Compares training with PyTorch's, for every rule that exports a PyTorch operation and for small
+random models of the supported classes.
+"""
 
 import itertools
 import json
@@ -96,7 +98,7 @@ def test_sentence_embeddings_with_a_contrastive_loss(trains_like_pytorch, caplog
 
     trains_like_pytorch(bert(transformers.BertModel), texts(lambda ids, _: ids.roll(1)), loss)
     assert "one shard at a time" in caplog.text
-    # The mask is stored before it is expanded.
+    # The files are small, because the attention mask is stored before it is expanded.
     assert sum(path.stat().st_size - 128 for path in pathlib.Path("job").glob("*.npy")) < 4 * 200
 
 
@@ -175,14 +177,17 @@ def attention(h, **options):
 
 
 def single_tokens(m, x):
-    """Slices move up through what only they read, and stop at what others read too."""
+    """Tests moving slices earlier in the graph: through values that only they read, but not past a
+    value with other readers.
+    """
     shared = F.linear(x, m.w[0]).tanh()
     inner = F.layer_norm(F.linear(shared, m.w[1], m.v).relu() + shared, [6])[:, 1:4]
     return [(inner * 2).tanh()[:, 1], (shared * x)[:, -1], shared.flatten(1), (x @ x).tanh()[:, 0]]
 
 
 LATER = torch.ones(4, 4, dtype=torch.bool).tril()
-# Each gets the weights, and a tensor (batch, 4, 6, 6) that depends on them.
+# Each expression gets the model `m` with its weights, and a tensor `h` of shape (batch, 4, 6, 6)
+# that depends on them.
 EXPRESSIONS = {
     "views": lambda m, h: [
         h.flatten(1).unflatten(1, [12, 12]).unsqueeze(1).squeeze(1).clone(),
@@ -322,7 +327,7 @@ TWO_WAYS = ("transposes", "broadcasts", "sums", "repeats and crops")
 def test_expressions(name, precision, trains_like_pytorch):
     def loss(model, x):
         parts = (EXPRESSIONS | NEWER_EXPRESSIONS)[name](model, x * model.w)
-        # Every element gets another weight, so that one in a wrong place changes the loss.
+        # Every element gets a different weight, so that a misplaced one changes the loss.
         weights = [
             torch.arange(p[0].numel()).view(p[0].shape).add(at).cos() for at, p in enumerate(parts)
         ]
@@ -349,7 +354,8 @@ def shares(y):
 
 
 CLASSES = torch.arange(1.0, 7.0)
-# Each gets logits (batch, 6, 4) and labels (batch, 4). The flag says whether it couples samples.
+# Each loss function gets logits (batch, 6, 4) and labels (batch, 4). The flag says whether the loss
+# couples the samples of a batch.
 LOSSES = {
     "pixels": (lambda z, y: F.cross_entropy(z, ignoring(y)), False),
     "ignore_index": (lambda z, y: F.cross_entropy(z, y, ignore_index=1), False),

@@ -1,4 +1,4 @@
-"""A tiny chat model, a Hub on the loopback that serves it, and a market of real processes."""
+"""Fixtures: a tiny chat model, a fake Hugging Face Hub that serves it, and a real broker."""
 
 import contextlib
 import json
@@ -31,7 +31,7 @@ CONFIG = {
 
 
 def command(*words):
-    """The last line of the program's JSON output."""
+    """Runs gradmill with --json, and returns the last line of its output, parsed."""
     words = [os.environ["GM_PROGRAM"], *map(str, words), "--json"]
     output = subprocess.run(words, check=True, stdout=subprocess.PIPE, timeout=120).stdout
     return json.loads(output.splitlines()[-1])
@@ -107,7 +107,7 @@ def job(base, chats):
 
 
 def free_ports():
-    """The first of two. They are below those that the system gives to outgoing connections."""
+    """Returns the first of two adjacent free ports, below the system's ephemeral range."""
     for port in range(10000 + os.getpid() % 10000 * 2, 32000, 2):
         with socket.socket() as control, socket.socket() as blobs, contextlib.suppress(OSError):
             control.bind(("127.0.0.1", port))
@@ -118,7 +118,7 @@ def free_ports():
 
 @pytest.fixture(scope="session")
 def market(tmp_path_factory):
-    """A broker with a price. A worker with the key `house` is trusted."""
+    """Starts a broker that charges for work, and trusts workers with the key `house`."""
     home = tmp_path_factory.mktemp("market")
     program = os.environ["GM_PROGRAM"]
     for name in ("broker", "house"):

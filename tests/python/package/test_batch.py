@@ -20,7 +20,9 @@ def grpo(base):
 
 
 def requeued(function, **keywords):
-    """The result, and how many calls it took. The limit allows each call one step."""
+    """Calls `function` until it is no longer preempted by a time limit that allows one step per
+    call. Returns its result and the number of calls.
+    """
     for calls in range(1, 30):
         try:
             return function(**keywords, for_="1ms"), calls

@@ -1,4 +1,4 @@
-"""gradmill.evaluate. The figures themselves are tested in tests/cli/eval.py."""
+"""Tests gradmill.evaluate. The values of its metrics are tested in tests/cli/eval.py."""
 
 import json
 import pathlib

@@ -1,4 +1,4 @@
-"""`merge --gguf` without PyTorch. tests/model/compare_gguf.py compares it with llama.cpp's way."""
+"""Tests `merge --gguf` without PyTorch. tests/model/compare_gguf.py compares it with llama.cpp."""
 
 import json
 import os
@@ -59,7 +59,8 @@ def test_the_file_has_the_merged_weights_in_every_type(adapter):
         assert found.tensor_type.name.lower() == kind and len(tensors()) == len(stored)
         values = gguf.dequantize(found.data, found.tensor_type).ravel()
         assert np.abs(values - down).max() <= error * np.abs(down).max()
-    # Its rows are too short for Q8_0, and each head's two halves are interleaved.
+    # The query matrix stays in f16, since its rows are too short for Q8_0. GGUF interleaves the two
+    # halves of each head.
     order = [0, 4, 1, 5, 2, 6, 3, 7, 8, 12, 9, 13, 10, 14, 11, 15]
     wanted = query.reshape(16, 16)[order].astype(np.float16)
     assert np.array_equal(tensors()["blk.0.attn_q.weight"].data, wanted)
@@ -124,7 +125,8 @@ def test_every_form_of_the_modelfile_replays_and_no_other(adapter, base, chats):
     path = pathlib.Path("merged/provenance.json")
     record = path.read_text()
     path.write_text(record.replace('"plain": false', '"plain": true'))
-    gradmill.merge("merged", gguf=True, overwrite=True)  # The Modelfile now follows the lie.
+    # This regenerates the Modelfile from the falsified provenance.
+    gradmill.merge("merged", gguf=True, overwrite=True)
     with pytest.raises(gradmill.Error, match='recorded "samples"'):
         verify("merged")
     path.write_text(record)

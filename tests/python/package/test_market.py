@@ -171,7 +171,8 @@ def test_a_buyer_steers_its_jobs(market, broker, job):
     by_job, by_id = first.explain(), broker.explain(first.id[:12])
     assert re.sub(r"\d+ s\b", "", by_job) == re.sub(r"\d+ s\b", "", by_id) != ""
     assert first.budget(0.5, id="more")["budget"] == "1.5"
-    assert first.budget(0.5, id="more")["budget"] == "1.5"  # booked once
+    # Repeating the request with the same id adds nothing.
+    assert first.budget(0.5, id="more")["budget"] == "1.5"
     assert first.budget(redo="30%")["budget"] == "1.5"
     with pytest.raises(gradmill.RefusedError):
         first.budget(1e6)

@@ -1,4 +1,4 @@
-"""The public names are promised for good: names.txt may gain lines and arguments, but lose none."""
+"""Keeps the public API stable: names.txt may gain names and arguments, but never lose any."""
 
 import inspect
 import os

@@ -1,4 +1,4 @@
-"""What a notebook needs after a first run, and messages in Python's terms."""
+"""Tests what a notebook user does after a first run, and that messages use Python's terms."""
 
 import json
 import logging

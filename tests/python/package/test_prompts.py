@@ -1,4 +1,4 @@
-"""What GRPO and batch generation make of a record, and of an answer."""
+"""Tests how GRPO and batch generation turn records into prompts, and parse the answers."""
 
 import json
 import pathlib
@@ -40,7 +40,7 @@ def prompt(base, row, **settings):
 
 
 def record_draw(draw):
-    """A supervised record in any format, with settings of its job."""
+    """Returns a random supervised record in a supported format, with job settings for it."""
     words = [" ".join(draw.sample([*tiny_chat.WORDS, "é", "\n", "4"], 3)) for _ in range(3)]
     turns = [said(role, text) for role, text in zip(("user", "assistant", "user"), words)]
     turns = turns[draw.choice((0, 2)) :]
@@ -197,7 +197,7 @@ def test_reasoning_is_told_from_the_content():
 
 @pytest.mark.parametrize("version", [1, 2])
 def test_stored_runs_go_on_as_their_build_read_them(version, caplog):
-    """tests/stored/make_rollouts.py has made the samples."""
+    """The stored runs were written by tests/stored/make_rollouts.py."""
     with tarfile.open(TESTS / f"stored/stopped-rollouts{version}.txz") as archive:
         archive.extractall()
     params = pathlib.Path("params").read_text()

@@ -1,4 +1,4 @@
-"""Results are verified from Python."""
+"""Tests verifying a result's provenance through the Python API."""
 
 import os
 import pathlib

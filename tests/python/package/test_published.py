@@ -1,4 +1,6 @@
-"""`init` takes tables as they are published, from Python and through `gradmill-convert`."""
+"""Tests that `init` accepts datasets in their published form, from Python and through
+`gradmill-convert`.
+"""
 
 import json
 import os

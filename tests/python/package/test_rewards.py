@@ -1,4 +1,4 @@
-"""Several reward functions, their columns, and rewards on held-out prompts."""
+"""Tests GRPO with several reward functions, their columns, and rewards on held-out prompts."""
 
 import contextlib
 import json
@@ -32,7 +32,7 @@ def first(completion_ids):
 
 
 def peak(answer, trainer_state):
-    """Makes step 2 the best, and step 6 worse than the start."""
+    """A reward that peaks at step 2, and is worse at step 6 than at the start."""
     return [-abs(trainer_state.global_step - 2)] * len(answer)
 
 
@@ -145,7 +145,9 @@ def test_the_dry_run_finds_mistakes(grpo, change, message):
 
 @contextlib.contextmanager
 def shifts(market):
-    """A worker that leaves when weights are wanted, so it uploads them without waiting 30 s."""
+    """Runs a worker that exits and restarts whenever the buyer wants weights, so that it uploads
+    them at once instead of after 30 s.
+    """
     leave, over = threading.Event(), threading.Event()
 
     def work():
@@ -210,7 +212,8 @@ def test_the_best_step_outlasts_a_lost_record(market, broker, held):
             with pytest.raises(gradmill.InputError, match=advice):
                 train(**held | failing_at(3), **more)
             best = weights(more["out"] + "/best")
-            for _ in range(2):  # The second time, the fed job is at its last batch.
+            # In the second pass, the job at the broker is already at its last batch.
+            for _ in range(2):
                 pathlib.Path(more["out"], "rollouts.jsonl").unlink()
                 run = train(**held, **more)
                 assert (run.step, run.result["best_step"]) == (6, 2)
@@ -235,7 +238,7 @@ def test_a_fed_run_forgets_an_abandoned_best_step_and_warns_once(market, broker,
         return [None if step == 2 else -step] * len(answer)
 
     held |= {"reward": falling, "reward_weights": None, "steps": 4, "early_stopping": 1}
-    with pytest.raises(gradmill.Error):  # A refusal leaves the folder free.
+    with pytest.raises(gradmill.Error):  # A refused job must not claim the output folder.
         broker.train(**held, budget=10**6, out="fed")
     with shifts(market) as on_event:
         assert broker.train(**held, budget=1, out="fed", on_event=on_event).step == 4

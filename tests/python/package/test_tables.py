@@ -1,4 +1,6 @@
-"""Every command reads a table alike, and a value arrives as its text or is refused."""
+"""Checks that all commands read a table the same way, and that each value either keeps its text or
+is refused.
+"""
 
 import json
 import os
@@ -26,7 +28,9 @@ def texts(report):
 
 
 def readings(base, table, columns=COLUMNS):
-    """The first sample through `init`, and through `train` from a file and from memory."""
+    """Yields functions that read the first sample: through `init`, and through `train` from a file
+    and from memory.
+    """
     pq.write_table(table, "t.parquet")
     pyarrow.feather.write_feather(table, "t.arrow")
     settings = {"columns": columns, "validation": 0}
@@ -144,7 +148,8 @@ def test_a_run_that_was_stopped_with_the_first_format_resumes(base):
         return pa.table({"q": ["?", "!"], "a": [price, price]})
 
     job = {"base": base, "steps": 4, "batch": 1, "seq": 32, "columns": COLUMNS, "validation": 0}
-    rounded = priced(2.5).to_pylist()  # The first format made these rows of 2.50.
+    # Version 1 of the table conversion turned the decimal 2.50 into this float.
+    rounded = priced(2.5).to_pylist()
     with pytest.raises(ZeroDivisionError):
         gradmill.train(data=rounded, out="run", callback=stop, **job)
     with pytest.raises(gradmill.Error, match="have changed"):
@@ -159,7 +164,7 @@ def test_a_run_that_was_stopped_with_the_first_format_resumes(base):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_stops_a_conversion_and_leaves_nothing(base, number):
-    """The converter is the real one, but its table never ends."""
+    """The test uses the real converter, on a table that never ends."""
     pathlib.Path("bin").mkdir()
     converter = pathlib.Path("bin/gradmill-convert")
     converter.write_text(
@@ -205,7 +210,8 @@ def test_results_of_the_first_format_replay_from_their_tables(tmp_path, monkeypa
     with pytest.raises(gradmill.Error, match="another digest"):
         gradmill.verify("trained", base="base", data="b.parquet")
 
-    # Results of the second format depend on these bytes in the same way.
+    # Results made with version 2 of the conversion depend on these exact bytes, so they must not
+    # change.
     assert (
         pathlib.Path(converted("a.parquet")).read_bytes()
         == (STORED / "parquet2.jsonl").read_bytes()

@@ -212,7 +212,7 @@ def test_turns_and_results_have_limits():
     assert max(len(line["tool_spans"]) for line in record) == 1
     unanswered = [line for line in record if line["finish_reason"] == "tool_calls"]
     assert all("tool_calls" in line["completion"][-1] for line in unanswered)
-    # Some have had their turn, and the results of others did not fit.
+    # Some of these episodes used up their tool turns, and in others the tool's result did not fit.
     assert {len(line["tool_spans"]) for line in unanswered} == {0, 1}
     assert run.history[0]["tools/unanswered_frequency"] == len(unanswered) / 32
 
@@ -244,7 +244,7 @@ def test_the_record_repeats_a_run_without_its_tools(cli):
     assert cli(*replay, "--out", "again")["params"] == run.params
     assert lines("again/rollouts.jsonl") == record
 
-    # A run that was killed before its first checkpoint has only its record.
+    # A run that was killed before its first checkpoint has only its rollouts.jsonl to resume from.
     pathlib.Path("killed").mkdir()
     pathlib.Path("killed/rollouts.jsonl").write_text(pathlib.Path("out/rollouts.jsonl").read_text())
     killed = job | {"tools": [like_add(unused)], "out": "killed", "resume": True}
@@ -286,7 +286,8 @@ def test_a_run_that_is_stopped_in_a_tool_goes_on():
         gradmill.train(out="out", resume=True, reward=turns)
     with pytest.raises(gradmill.Error, match="tool_turns"):
         gradmill.train(**job, resume=True, tool_turns=3)
-    with open("out/rollouts.jsonl", "a") as record:  # It has a part of the second step.
+    # Leave part of the second step in the record, as a crash would.
+    with open("out/rollouts.jsonl", "a") as record:
         record.write(json.dumps(lines("whole/rollouts.jsonl")[16] | {"tool_results": []}) + "\n")
     rest = gradmill.train(out="out", resume=True, reward=turns, tools=[add])
     assert (rest.history[0]["step"], rest.params) == (2, whole.params)

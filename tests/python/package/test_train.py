@@ -120,7 +120,8 @@ def test_a_stopped_run_resumes_to_the_same_hash(job, stop):
             raise stop
         cancel.set()
 
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
+    # Restore the SIGINT handler, since a shell's background jobs ignore that signal.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     with pytest.raises(stop):
         gradmill.train(**job, out="out", callback=at_step_3, cancel=cancel)
     assert list(pathlib.Path("out").glob("checkpoint-[34]"))

@@ -1,4 +1,6 @@
-"""Real server processes, and the official client with every answer checked against its types."""
+"""Fixtures: real server processes, and OpenAI's official client, which checks every response's
+types.
+"""
 
 import contextlib
 import json
@@ -74,7 +76,9 @@ class Server:
         self.kill()
 
     def rewind(self, job, status):
-        """Puts a killed server's record of a job back to a moment that is too short to hit."""
+        """Resets a job in a killed server's database to a state that is too brief to catch with a
+        real kill.
+        """
         with contextlib.closing(sqlite3.connect(self.folder / "server.sqlite")) as db, db:
             db.execute(
                 "UPDATE objects SET private = json_set(private, '$.released', 0), "
@@ -112,7 +116,9 @@ def server(tmp_path_factory, base):  # noqa: F811
 
 @pytest.fixture
 def trained(cli, base, tmp_path):  # noqa: F811
-    """The weights that `gradmill train` makes of CHATS with SMALL, unless told otherwise."""
+    """Returns a function that gives the weights from `gradmill train`, by default on CHATS with the
+    settings SMALL.
+    """
 
     def train(*settings, data=CHATS):
         job = {
@@ -141,5 +147,6 @@ def refused(status, text=""):
 
 
 def pytest_configure(config):
-    # The client marks these calls so, since OpenAI has closed its own service.
+    # OpenAI's client marks the fine-tuning calls as deprecated, since OpenAI has closed that
+    # service.
     config.addinivalue_line("filterwarnings", "ignore:deprecated:DeprecationWarning")

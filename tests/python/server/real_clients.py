@@ -1,4 +1,4 @@
-"""The manual's recipes, with the real frameworks. clients.sh names this file, so others skip it."""
+"""Runs the manual's examples with the real DSPy and LiteLLM. Only clients.sh collects this file."""
 
 import os
 import pathlib
@@ -23,7 +23,8 @@ def test_a_framework_fine_tunes_and_asks_the_result(client, tmp_path):
         environment = os.environ | {
             "OPENAI_BASE_URL": server.url,
             "OPENAI_API_KEY": "any",
-            "LITELLM_LOCAL_MODEL_COST_MAP": "True",  # or it would download a price list
+            # Without this, LiteLLM would download a price list.
+            "LITELLM_LOCAL_MODEL_COST_MAP": "True",
             "DSPY_CACHEDIR": str(tmp_path / "cache"),
         }
         command = [SOURCES / "build-clients/bin/python", "-c", f"{recipe}print({asked})"]

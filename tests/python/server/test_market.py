@@ -15,7 +15,7 @@ def server(tmp_path_factory, market):
 
 @pytest.fixture(scope="module")
 def broker(market, server):
-    """The broker as the server's key sees it."""
+    """A connection to the broker with the server's own key."""
     with gradmill.Broker(market.line) as opened:
         yield opened
 

@@ -1,4 +1,4 @@
-"""The parts of an answer, as OpenAI's client reads them."""
+"""Tests how an answer's reasoning, tool calls and content reach OpenAI's client."""
 
 import asyncio
 import pathlib

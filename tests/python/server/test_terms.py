@@ -1,4 +1,6 @@
-"""A client hears of the API's own fields, and may send what frameworks send."""
+"""Checks that the server's messages name the API's own fields, and that it accepts the parameters
+that frameworks send.
+"""
 
 import json
 

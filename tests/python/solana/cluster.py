@@ -1,8 +1,8 @@
-"""LiteSVM, which runs the real token programs, behind Solana's JSON-RPC on the loopback.
+"""A fake Solana node: LiteSVM, which runs the real token programs, behind JSON-RPC on the loopback.
 
 Each request must equal the one that solders builds from the validator's types, and solders must
-parse each reply. As the RPC's documents say, sendTransaction only simulates and queues. A block
-is made whenever the client asks for the height, and is confirmed by the next one.
+parse each reply. As the RPC's documentation says, sendTransaction only simulates and queues. A
+block is made whenever the client asks for the height, and is confirmed by the next one.
 """
 
 import base64
@@ -33,7 +33,9 @@ PAYER, MINT, ISSUER = (Keypair.from_seed(bytes([n]) * 32) for n in (1, 2, 3))
 
 
 def instruction(program, data, *accounts):
-    """Keypairs sign, and the runtime itself makes programs read-only."""
+    """Builds an instruction. Keypairs become signers, and all accounts are marked writable, since
+    the runtime itself makes programs read-only.
+    """
     metas = [
         AccountMeta(x.pubkey(), True, True)
         if isinstance(x, Keypair)
@@ -91,9 +93,9 @@ class Cluster:
         threading.Thread(target=self.server.serve_forever, args=(0.01,), daemon=True).start()
 
     def reset(self, program=TOKEN, extensions=()):
-        """A new chain with a token of six decimals, of which the payer has none.
+        """Starts a new chain with a token of six decimals, of which the payer has none.
 
-        An extension is its size and the instruction that initializes it.
+        Each token extension is given as its size and the instruction that initializes it.
         """
         self.vm, self.program = LiteSVM(), program
         self.height, self.last_valid, self.queue, self.seen, self.landed = 1, 151, [], [], {}
@@ -114,7 +116,8 @@ class Cluster:
         )
 
     def heal(self):
-        # A test's own network returns the reply, an HTTP status, both, or None to hang up.
+        # Tests replace `network` to inject faults. It returns the reply, an HTTP status, both, or
+        # None to hang up.
         self.network = lambda _method, answer: answer()
 
     def run(self, keys, *instructions):

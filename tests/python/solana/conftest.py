@@ -1,4 +1,4 @@
-"""A real broker that has settled on three days, and an operator who pays on a chain."""
+"""Fixtures: a real broker with three days of settlements, and an operator who pays on Solana."""
 
 import contextlib
 import glob
@@ -50,7 +50,7 @@ def secret_write(path, text):
 
 
 class Day:
-    """Runs the program at noon of a day in March 2026."""
+    """Runs gradmill with a faked clock, at noon of a given day in March 2026."""
 
     def __init__(self, home, day):
         (faketime,) = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
@@ -99,11 +99,12 @@ def broker(tmp_path_factory):
             f"--one-port --replay-first 0 --segments never --price 1000000000 --pays-on solana:{MINT.pubkey()}:6"
         ):
             day.run("credit buyer.key.pub 100000 --key broker.key")
-            if number == 4:  # The third day has ended.
+            if number == 4:  # The broker runs on day 4 only to close the third day.
                 break
             worker = "worker --threads 1 --priority normal --key {0}.key --dir {0}"
             with day.started(worker.format("house")), day.started(worker.format("worker")):
-                # Which worker gets a task is a race, and the pay of the last 20 stays in escrow.
+                # Run jobs until the worker has free credits. It may lose the race for tasks, and
+                # the pay for its last 20 stays in escrow.
                 while (
                     float(
                         json.loads(day.run("account --json --key worker.key").splitlines()[0])[
@@ -135,7 +136,9 @@ class Operator:
         secret_write(pathlib.Path("payer.json"), key.to_json())
 
     def settle(self, days, decimals=6):
-        """Replaces the log. Amounts are in tokens."""
+        """Replaces the transparency log with one that has these settlements, with amounts in
+        tokens.
+        """
         nano = {day: {w: round(n * 10**9) for w, n in each.items()} for day, each in days.items()}
         logs.write(self.log, logs.first_leaf(self.broker.log), MINT.pubkey(), nano, decimals)
 

@@ -32,13 +32,15 @@ def root(hashes):
 
 
 def first_leaf(folder):
-    """That of a paid broker holds its terms."""
+    """Returns a log's first leaf, which at a broker with prices holds its terms."""
     bundle = min(x for x in (folder / "tile/entries").rglob("*") if x.is_file()).read_bytes()
     return bundle[2 : 2 + int.from_bytes(bundle[:2], "big")]
 
 
 def write(folder, terms, mint, days, decimals=6):
-    """`days` has for each day of March 2026 the nanocredits of each wallet. The log's key is new."""
+    """Writes a log, signed by a new key. `days` maps each day of March 2026 to the nano-credits of
+    each wallet.
+    """
     leaves, prefix = [terms], bytes([5, decimals]) + bytes(8) + bytes(mint)
     for day, amounts in days.items():
         rows = [(b"\0", -sum(amounts.values()))]

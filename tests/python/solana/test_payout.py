@@ -1,4 +1,6 @@
-"""Whatever happens on the way, each address gets what was settled, and the treasury loses that."""
+"""Tests payouts on Solana. Whatever fails on the way, each address must get exactly what was
+settled, and the treasury must lose exactly that.
+"""
 
 import io
 import itertools
@@ -29,7 +31,9 @@ BOTH_PROGRAMS = pytest.mark.parametrize("program", [TOKEN, TOKEN_2022], ids=["to
 
 
 def begin(operator):
-    """A has been paid 5. Now 2 more are due to A, and a first payment of 3 to B."""
+    """Sets up a state in which A has been paid 5 tokens, and 2 more are due to A and a first 3 to
+    B.
+    """
     operator.record.unlink(missing_ok=True)
     operator.cluster.fund(PAYER.pubkey(), TREASURY * UNIT)
     operator.settle(FIRST)
@@ -45,7 +49,7 @@ def expect(cluster, a, b):
 
 
 def once(cluster, method, trouble):
-    """The next request of this method meets `trouble`."""
+    """Injects the fault `trouble` into the next RPC request with this method."""
 
     def network(asked, answer):
         if asked != method:
@@ -92,7 +96,9 @@ def test_it_shows_amounts_and_cost_and_sends_only_after_a_yes(operator, cluster,
 
 
 def killed_at(operator, line, step):
-    """Kills the command when the node has acted on that many requests. False: it ended before."""
+    """Kills the command once the node has handled `step` requests. Returns False if it ended before
+    that.
+    """
     count = itertools.count(1)
 
     def network(_method, answer):
@@ -113,7 +119,8 @@ def test_pay_can_be_killed_at_each_step(operator, cluster):
         begin(operator)
         if not killed_at(operator, "pay --yes", step):
             break
-        # Another fee gives other signatures, and the killed run's transactions may still land.
+        # A different fee gives different signatures, while the killed run's transactions may still
+        # land.
         operator("pay --yes --priority-fee 0.000001")
         expect(cluster, 7, 3)
     assert step > 12
@@ -208,7 +215,7 @@ def test_no_transaction_succeeds_when_it_is_signed_again(operator, cluster, prog
 @pytest.mark.parametrize("method", ["sendTransaction", "getBlockHeight"])
 @pytest.mark.parametrize("newer", ["neither", "first", "second"])
 def test_two_payers_at_once(operator, cluster, method, newer):
-    """The second starts after the first has read the counters, or has queued its transactions."""
+    """The second payer starts after the first has read the counters, or queued its transactions."""
     begin(operator)
     third = {**SECOND, 4: {A: 10, B: 10}}
     operator.settle(third if newer == "first" else SECOND)
@@ -308,7 +315,7 @@ def test_a_token_that_later_takes_a_fee_is_not_counted_as_paid(operator, cluster
     operator("pay --yes", 7, "fee")
     expect(cluster, 0, 0)
     operator.record.unlink()
-    operator("init --yes")  # A lost record is still restored.
+    operator("init --yes")  # `init` must still be able to restore a lost record file.
 
 
 @pytest.mark.parametrize(
@@ -341,7 +348,7 @@ def test_pay_spends_the_sol_that_it_announces(operator, cluster, extensions):
 
 
 def lag(cluster, blocks):
-    """The node's preflight learns each blockhash so many blocks late."""
+    """Makes the node's preflight check learn each blockhash this many blocks late."""
 
     def network(method, answer):
         if method == "sendTransaction" and cluster.height < cluster.last_valid - 150 + blocks:
@@ -406,7 +413,7 @@ def test_a_settlement_that_a_failover_repeats_is_paid_once(operator, cluster):
     operator.settle({**FIRST, 4: {A: 2, B: 3 + 1}})
     operator("pay --yes")
     expect(cluster, 7, 4)
-    # Here the day that a distributor has paid is lost and repeated, too.
+    # Now the failover also loses and repeats the day that a distributor contract has already paid.
     operator.settle({5: {A: 107 + 1, B: 4}})
     operator("pay --yes")
     expect(cluster, 8, 4)
@@ -501,7 +508,7 @@ def test_more_addresses_than_one_request_holds(operator, cluster):
 
 
 def test_the_first_versions_record_and_counter_are_found(operator, cluster):
-    """The sample has the record's file and the accounts that `begin` left on the chain."""
+    """The stored sample has the record file, and the accounts that `begin` left on the chain."""
     stored = json.loads(STORED.read_text())
     pathlib.Path("stored.json").write_text(stored["record"])
     for address, data in stored["accounts"].items():
