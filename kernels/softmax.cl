@@ -1,6 +1,6 @@
-/* Softmax over the last dimension of x (R, n), or with `is_log` its logarithm, and their gradients.
-   As in a norm, a work-item first takes a row for its statistics, and then (column, row) for an
-   element. A result may stand in the place of x or dy. */
+/* These kernels compute softmax, or log-softmax if `is_log` is set, over each row of x (R, n), and
+   the gradients. Each takes two launches: one with a work-item per row for the row's statistics,
+   and one with a work-item per (column, row) for the elements. The output may overwrite x or dy. */
 #ifndef GM_KERNELS_SOFTMAX_CL
 #define GM_KERNELS_SOFTMAX_CL
 
@@ -18,7 +18,8 @@ GM_KERNEL void gm_k_softmax_stats(gm_u64 count, GM_GLOBAL const float *x, GM_GLO
     m[row] = gm_f32_canonical(best);
 }
 
-/* This is what the elements of a row need of its sum l. */
+/* Returns the normalizer for a row whose exponentials sum to l: softmax divides by l, and
+   log-softmax subtracts log(l). */
 GM_FN float gm_softmax_norm(float l, gm_u32 is_log)
 {
     return is_log ? gm_f32_log(l) : l;

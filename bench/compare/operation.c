@@ -1,10 +1,10 @@
-/* bench_operation prints the milliseconds of processor time that one operation takes on one thread.
+/* bench_operation prints the milliseconds of CPU time that one operation takes on one thread.
 
        bench_operation permute MATRICES ROWS COLS INNER
        bench_operation softmax|softmax_grad ROWS COLS LOG
 
-   Each operation of a chain reads the result of the one before. A short chain's time is taken from
-   that of a long one, which leaves out the copying of inputs and outputs. */
+   It times chains in which each operation reads the result of the one before. Subtracting a short
+   chain's time from a long one's leaves out the copying of inputs and outputs. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -36,7 +36,9 @@ def test() -> torch.utils.data.TensorDataset:
 
 
 class Classifier(torch.nn.Module):  # type: ignore[misc,unused-ignore]
-    """This is a frozen DINOv2 with a linear head, whose features the public images standardize."""
+    """A frozen DINOv2 with a linear head. Features are standardized with the mean and the standard
+    deviation of the public images' features.
+    """
 
     def __init__(self) -> None:
         super().__init__()

@@ -1,12 +1,13 @@
-/* Permutations of fewer than 2^31 elements, whose indices have 32 bits. A group moves 1024
-   elements, and neighbouring items both read and write neighbouring bytes. */
+/* These GPU kernels permute the axes of tensors with fewer than 2^31 elements, so that indices fit
+   in 32 bits. A work-group moves 1024 elements, and both its reads and writes are coalesced. */
 #ifndef GM_KERNELS_GROUPS_PERMUTE_CL
 #define GM_KERNELS_GROUPS_PERMUTE_CL
 
 #include "kernels/num/bits.h"
 
-/* Transposes matrices through local memory. A tile has 2^row_bits rows of x, from 2 to 512, so that
-   a narrow matrix fills it too. The group is (tile, matrix). */
+/* Transposes matrices in tiles of 1024 elements, through local memory. A tile has 2^row_bits rows
+   of x, from 2 to 512, so that a narrow matrix fills it too. The work-group's two indices select
+   the tile and the matrix. */
 GM_GROUP_KERNEL(256) void gm_k_permute_tiles(GM_GLOBAL const float *x, GM_GLOBAL float *y,
                                              gm_u32 rows, gm_u32 cols,
                                              gm_u32 row_bits GM_GROUP_PARAMS)
@@ -15,7 +16,7 @@ GM_GROUP_KERNEL(256) void gm_k_permute_tiles(GM_GLOBAL const float *x, GM_GLOBAL
     gm_u32 col_bits = 10 - row_bits;
     gm_u32 height = 1u << row_bits;
     gm_u32 width = 1u << col_bits;
-    gm_u32 pitch = width + 1; /* An odd pitch spreads a column over the banks. */
+    gm_u32 pitch = width + 1; /* An odd pitch avoids bank conflicts when a column is read. */
     gm_u32 across = (cols + width - 1) >> col_bits;
     gm_u32 top = (gm_u32)GM_GROUP(0) / across * height;
     gm_u32 left = (gm_u32)GM_GROUP(0) % across * width;
@@ -39,8 +40,9 @@ GM_GROUP_KERNEL(256) void gm_k_permute_tiles(GM_GLOBAL const float *x, GM_GLOBAL
     }
 }
 
-/* Moves runs that are multiples of four elements, as attention's heads are. An item has four of
-   them, and `inner` and `count` count such fours. */
+/* Swaps two axes whose cells are contiguous runs of a multiple of four elements, such as attention
+   heads. Each work-item moves one vector of four floats, which is the unit of `inner` and
+   `count`. */
 GM_GROUP_KERNEL(256) void gm_k_permute_fours(GM_GLOBAL const float *x, GM_GLOBAL float *y,
                                              gm_u32 rows, gm_u32 cols, gm_u32 inner,
                                              gm_u32 count GM_GROUP_PARAMS)

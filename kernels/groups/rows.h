@@ -1,18 +1,18 @@
-/* The maximum and the sums of a row, by `items` of a group of 256: either by a set of 32, for a row
-   of one block of the Sum rule, or by all, for a row of up to GM_ROWS_BLOCKS. All items of the
-   group call, and each gets the result of its row. */
+/* These functions compute a row's maximum or sum in a work-group of 256. `items` work-items share a
+   row: either 32, if it fits in one summation block (GM_SUM_BLOCK elements), or all 256, for up to
+   GM_ROWS_BLOCKS blocks. Every work-item of the group must call, and gets its row's result. */
 #ifndef GM_KERNELS_GROUPS_ROWS_H
 #define GM_KERNELS_GROUPS_ROWS_H
 
 #include "kernels/groups/lanes.h"
 #include "kernels/num/exp.h"
 
-/* `room` has this many floats at a multiple of 16 bytes, and one more for each block of a row that
-   all items share. */
+/* The scratch array `room` must be 16-byte aligned and hold this many floats. If the whole
+   work-group shares a row, it needs one more float for each summation block of that row. */
 #define GM_ROWS_ROOM   (8 * GM_LANES_PITCH)
 #define GM_ROWS_BLOCKS 1024u
 
-/* A sum's terms are x, x * w, or exp(x - m). */
+/* These values of `terms` select what gm_rows_sum() adds up: x, x * w, or exp(x - m). */
 #define GM_ROWS_PLAIN    0u
 #define GM_ROWS_PRODUCTS 1u
 #define GM_ROWS_EXP      2u
@@ -36,7 +36,8 @@ GM_FN float gm_rows_max(GM_GLOBAL const float *x, gm_u32 n, gm_u32 items, GM_LOC
     return best;
 }
 
-/* Returns the sum of the block that begins at `begin`, or +0 for one beyond the row. */
+/* Returns the sum of the row's GM_SUM_BLOCK terms from index `begin` on, computed by 32 work-items.
+   A block is cut off at the row's end, and one that lies beyond it gives +0. */
 GM_FN float gm_rows_block(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL const float *w, float m,
                           gm_u32 begin, gm_u32 n, GM_LOCAL_MEM float *lanes)
 {
@@ -52,7 +53,8 @@ GM_FN float gm_rows_block(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL cons
     return gm_lanes_sum(total, lanes, lane);
 }
 
-/* If all items share a row of one block, a sum of -0 becomes +0, which exponentials never need. */
+/* Returns the sum of a row's terms. If all 256 work-items share a row of a single block, a sum of
+   -0 comes out as +0. That is harmless for a sum of exponentials, which is never -0. */
 GM_FN float gm_rows_sum(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL const float *w, float m,
                         gm_u32 n, gm_u32 items, GM_LOCAL_MEM float *room)
 {
@@ -69,7 +71,7 @@ GM_FN float gm_rows_sum(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL const 
             sums[first + set] = sum;
     }
     GM_BARRIER();
-    /* The next level has a single block, which every set adds up. */
+    /* The blocks' sums fit in one block, which each set of 32 work-items adds up for itself. */
     float total = 0.0f;
     for (gm_u32 b = lane; b < blocks; b += 32)
         total += sums[b];

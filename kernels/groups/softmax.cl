@@ -1,13 +1,14 @@
-/* Softmax and its gradient. A row of one block of the Sum rule belongs to 32 items, so that a group
-   takes 8 rows. A longer one, of up to 1024 blocks, has a whole group. Either is read again for its
-   elements, and comes from the cache then. */
+/* These GPU kernels compute softmax and its gradient. A row that fits in one summation block (4096
+   elements) gets 32 work-items, so a work-group takes 8 rows. A longer row, of up to 1024 blocks,
+   gets a whole work-group. The pass that writes the results rereads the row, from the cache. */
 #ifndef GM_KERNELS_GROUPS_SOFTMAX_CL
 #define GM_KERNELS_GROUPS_SOFTMAX_CL
 
 #include "kernels/groups/rows.h"
 #include "kernels/softmax.cl"
 
-/* Sets beyond the last row only join the barriers, since a result may replace what they read. */
+/* Returns n, or 0 beyond the last row, where work-items only take part in the barriers. They must
+   not repeat the last row instead, because its output may overwrite its input. */
 GM_FN gm_u32 gm_softmax_length(gm_u64 row, gm_u64 rows, gm_u32 n)
 {
     return row < rows ? n : 0;

@@ -1,4 +1,4 @@
-/* The statistics of a row of logits, which softmax and the cross entropy share. */
+/* Softmax and the cross-entropy share this code for a row's maximum and sum of exponentials. */
 #ifndef GM_KERNELS_NUM_SOFTMAX_H
 #define GM_KERNELS_NUM_SOFTMAX_H
 

@@ -37,9 +37,10 @@ def export(
 
     `data` and `validation` are sized datasets of dicts or tuples with fixed shapes. `loss(model,
     *row)`, or `loss(model, **row)`, returns the mean loss of a batch; a model that returns its own
-    loss needs none. `copies` stores so many draws of a dataset that augments its rows.
-    `precision` is the job's, and "bf16" also gives a graph that rounds only the model's products.
-    With `federated`, the rows are public examples, and sites can `write_records` for the graph.
+    loss needs none. If the dataset augments its rows, `copies` says how many versions to store.
+    `precision` sets the job's precision; with "bf16", the graph is built so that only the model's
+    own matmuls are rounded. With `federated`, the rows are public examples, and each site converts
+    its private data for the graph with `write_records`.
 
     The loss and the gradients are first compared with PyTorch's, and warnings say how training will
     differ. Training the job needs no PyTorch, and `Run.load_into` brings the weights back.
@@ -62,10 +63,11 @@ def write_records(
     progress: bool | None = None,
     cancel: threading.Event | None = None,
 ) -> Path:
-    """Writes a site's dataset into the new, private folder `out`, for `gradmill data add`.
+    """Writes a federated site's data into the new, private folder `out`, for `gradmill data add`.
 
     `graph` is the graph.json of the buyer's `export(..., federated=True)`, and nothing in it is
-    run. `people` says whose record each row is: it names a column, or has an entry for each row.
+    run. `people` says which person each row belongs to: it is either the name of a column, or a
+    sequence with an entry for each row.
     """
     _require_torch("write_records")
     from ._torch.records import write_records as write

@@ -18,8 +18,8 @@ json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
 /* Adds how well the job was verified (client/assurance.h), as numbers and as text, and returns the
    object. */
 json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view);
-/* Adds the share of the work that audits cannot reach. It takes the object, and frees it on
- * failure. */
+/* Adds the share of the work that audits cannot check, and returns the object. On failure it frees
+   the object and returns NULL. */
 json_t *gm_unreached_add(json_t *object, const struct gm_unreached *unreached);
 
 #endif

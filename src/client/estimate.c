@@ -61,7 +61,8 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     gm_op_set_add_program(&out->operations, programs->gradient);
     out->features = gm_fit_features(programs->gradient);
     GM_TRY(gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err));
-    /* Any audit of a segment may be one that is beyond the limits. */
+    /* If a sampled audit exceeded the limits, any audit of a segment may do so. The estimate then
+       assumes that every result is replayed. */
     out->owed_ppm = out->audit.limited ? GM_PPM : gm_audit_owed_ppm(out->audit.unreached.ppm);
     out->recipe = gm_audit_recipe_owing(recipe, out->owed_ppm);
     return GM_OK;
@@ -424,7 +425,9 @@ static struct plan fed_plan(const struct view *view)
     struct plan plan =
         trainer != NULL ? segments_plan(view, trainer) : (struct plan){.in_segments = true};
     struct gm_recipe own = job->recipe;
-    own.replay_ppm -= job->owed_ppm; /* these come on top of the replays for the tokens */
+    /* Replays for work that audits cannot check are added below, on top of those that verify the
+       generated tokens. */
+    own.replay_ppm -= job->owed_ppm;
     plan.checks_flops =
         steps_remaining(job) * (gm_feed_checks_flops(&own, &job->sizes.cost.fed) +
                                 (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);

@@ -33,10 +33,12 @@ struct gm_estimate_job {
            build. */
         double bytes, ms;
         double shard_bytes;
-        bool limited; /* some audit exceeds the limits, and a replay takes its place */
+        bool limited; /* A sampled audit exceeded the limits, so a replay must replace it. */
         struct gm_audit_unreached unreached;
-    } audit;                     /* the average cost of one audit */
-    uint32_t owed_ppm;           /* of the replays in `recipe`, those that make up for audits */
+    } audit; /* the average cost of one audit */
+    /* This part of recipe.replay_ppm is for the replays that cover work which audits cannot
+       check. */
+    uint32_t owed_ppm;
     struct gm_op_set operations; /* the tensor operations that the gradient program uses */
     uint64_t features; /* the GM_FEATURE_ bits that a worker needs for the gradient program */
     /* The size of the trained parameters, as f32 weights and as a 4-bit update. */

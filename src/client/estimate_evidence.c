@@ -7,7 +7,8 @@
    fewer. */
 enum { DRAWS = 8, SHARD_DRAWS = 2 };
 
-/* An audit beyond the limits gets no answer. */
+/* Records GM_LIMIT in `audit` and turns it into GM_OK. An audit that exceeds the limits is not an
+   error, but simply has no answer to count. */
 static enum gm_status limit_note(enum gm_status status, struct gm_estimate_audit *audit)
 {
     audit->limited |= status == GM_LIMIT;

@@ -246,7 +246,8 @@ static const char *feature_needing_new_ops(const struct gm_recipe_programs *prog
                                                            : "newer operations for its model";
 }
 
-/* Of an exported job's programs, that of the gradients has all of the graph. */
+/* Names the newer operations that an exported model needs from the broker, or returns NULL. Only
+   the gradient program is searched, because it contains the whole graph. */
 static const char *graph_operations(const struct gm_program *gradient)
 {
     const bool has_softmax = has_operation(gradient, GM_OP_SOFTMAX);

@@ -41,7 +41,9 @@ struct gm_market_quote {
        can be verified. */
     bool replicated, checkable;
     struct gm_unreached unreached;
-    bool lacks_replays; /* too much is unreached, and the broker is too old to make up for it */
+    /* Audits miss too much of the work, and the broker is too old to make up for it with
+       replays. */
+    bool lacks_replays;
     struct gm_advice advice;
     struct gm_market_terms terms;
     bool knows_devices; /* false if the broker is too old to list its devices */
@@ -63,8 +65,8 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;
 
-/* Tells the buyer how much of the job audits cannot reach, unless that is next to nothing. It needs
-   no quote, which a job without a price does not get. */
+/* Tells the buyer what share of the job's work audits cannot check, unless it is negligible. This
+   works without a quote, because a job without a price gets none. */
 enum gm_status gm_market_unreached_tell(const struct gm_market *market,
                                         const struct gm_composed *composed,
                                         struct gm_error *err) GM_MUST_USE;

@@ -1,7 +1,9 @@
-/* Cases of permute and softmax, the two operations of attention that is written by hand. */
+/* This file generates the conformance cases of permute and softmax, the two operations that
+   hand-written attention needs. */
 #include "conformance/case_make.h"
 
-/* The axes are grouped into three dimensions. So a row may be one axis, several, or the whole. */
+/* Merges four axes into three dimensions at a random split, so that the last dimension may hold one
+   axis, several, or the whole tensor. */
 static void shape_draw(struct gm_case *c, const uint64_t axes[4], uint64_t dims[3])
 {
     const uint64_t cut = gm_draw_range(&c->draw, 0, 3);
@@ -10,7 +12,8 @@ static void shape_draw(struct gm_case *c, const uint64_t axes[4], uint64_t dims[
         dims[axis >= cut ? 2 : axis > 0] *= axes[axis];
 }
 
-/* GPUs have a kernel for runs of one element, and one for multiples of four. */
+/* The values of `inner` cover the GPU kernel for inner == 1, the one for multiples of four, and the
+   general kernel. */
 void gm_case_make_permute(struct gm_case *c)
 {
     static const uint64_t inners[] = {1, 4, 3, 1, 64, 1, 17};
@@ -28,8 +31,8 @@ void gm_case_make_permute(struct gm_case *c)
     shape_draw(c, (uint64_t[]){matrices, cols, rows, inner}, c->dims);
 }
 
-/* Every fourth case at an edge has more blocks of the Sum rule than a GPU's group takes at once.
-   The first two seeds reach the kernels of short and of long rows. */
+/* Every fourth edge case has rows longer than the 8 summation blocks that a GPU work-group adds at
+   once. The first two seeds cover the GPU kernels for short rows and for long rows. */
 static void softmax_make(struct gm_case *c, bool is_log)
 {
     const bool is_long = gm_case_is_edge(c) && c->seed % 4 == 1;

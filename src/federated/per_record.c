@@ -167,8 +167,8 @@ enum gm_status gm_site_per_record_begin(struct gm_site_per_record *trial, struct
     return gm_task_check(&trial->one, trial->program, err);
 }
 
-/* Weights stay on the device from run to run. Frozen ones are not announced, since the worker keeps
-   them on its disk from task to task. */
+/* Loads the weights onto the device, where they stay for all records. Frozen weights are not
+   announced for prefetching, since the worker keeps them on its disk between tasks. */
 static enum gm_status weights_load(struct gm_site_per_record *trial, struct gm_error *err)
 {
     const struct gm_program *program = trial->program;
@@ -257,8 +257,9 @@ enum gm_status gm_site_per_record_run(struct gm_site_per_record *trial,
         status = gradient_read(trial, &result, err);
         gm_task_result_drop(trial->executor, &result);
     }
-    /* Only the first run may report an invalid index. A later fault would tell of a record, or, if
-       local steps have made the zeros fail, of how many people came before the first blank. */
+    /* Only the first run, on zeros, may report an invalid index. A later error would leak something
+       about a record or, if local steps have made the all-zero padding runs fail, how many people
+       were sampled before the padding. */
     if (status != GM_OK && !(trial->has_run && status == GM_INVALID))
         return status;
     trial->has_run = true;

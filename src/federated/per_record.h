@@ -12,7 +12,7 @@ struct gm_site_record_at {
     uint32_t row; /* The record's row in the dataset. */
     /* If not NULL, an appended record to use instead: its inputs, then its target. */
     const uint8_t *joined;
-    uint64_t seed; /* The program draws this record's dropout from it. */
+    uint64_t seed; /* The random seed for this record's dropout. */
 };
 
 struct gm_site_per_record {
@@ -24,7 +24,7 @@ struct gm_site_per_record {
     struct gm_executor *executor; /* This executor does not hash its outputs. */
     struct gm_task one;           /* A copy of the task that reads a single record. */
     struct gm_site_record_at record;
-    bool has_run;  /* The program has run once, which it first does on zeros. */
+    bool has_run;  /* The program has had its first run, which is always on zeros. */
     uint64_t size; /* The total number of elements in all gradients. */
     float *gradient;
     int64_t *sums;
@@ -48,7 +48,7 @@ enum gm_status gm_site_per_record_run(struct gm_site_per_record *trial,
 
 const struct gm_tensor_desc *gm_site_per_record_output(const struct gm_site_per_record *trial,
                                                        uint32_t index);
-/* Whether the program draws random numbers, as it does for dropout. */
+/* Returns whether the program uses random numbers, as it does for dropout. */
 bool gm_site_per_record_is_seeded(const struct gm_site_per_record *trial);
 /* Returns whether this input of the program is a trainable weight, which has a gradient. */
 bool gm_site_per_record_is_weight(const struct gm_site_per_record *trial, uint32_t input);

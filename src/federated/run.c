@@ -31,7 +31,9 @@ struct run {
     /* The secret shares of the result's mask, or NULL without secure aggregation. */
     uint8_t *shares;
     struct gm_stream stream;
-    struct gm_stream seeds; /* It is apart, so that the other stream gives what it always gave. */
+    /* The records' dropout seeds have their own random stream, so that drawing them does not change
+       the samples and noise that `stream` gives. */
+    struct gm_stream seeds;
 };
 
 static const struct gm_site_record_at nobody;
@@ -60,8 +62,9 @@ static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
     return (struct gm_site_record_at){.there = true, .joined = gm_site_appended_row(joined, row)};
 }
 
-/* Poisson sampling of people, and one record of each. Everybody gets a seed, drawn or not, since
-   one that followed the sample would let a person change the gradients of all who come later. */
+/* Runs one record of each person that Poisson sampling selects. Everybody gets a dropout seed,
+   sampled or not: otherwise one person's presence would shift the seeds, and so the gradients, of
+   all who come later. */
 static enum gm_status sampled_records_run(struct run *run, struct gm_error *err)
 {
     const struct gm_site_dataset *set = run->set;

@@ -337,8 +337,9 @@ static enum gm_status budget_charge(struct gm_budget_log *ledger, const struct g
     return gm_budget_log_add(ledger, due, due_count, err);
 }
 
-/* Earlier releases gave every record the task's seed. If such a step came again with other seeds
-   and the same noise, the difference of the two results would have none. So it is another step. */
+/* Hashes what identifies a step and determines its noise. A step with per-record seeds gets a hash
+   of its own, because earlier releases give every record the task's seed. If the step were repeated
+   with other seeds but the same noise, subtracting the two results would cancel the noise. */
 static bool task_and_noise_hash(const struct gm_task *task, const struct gm_site_step *step,
                                 struct gm_hash *out)
 {

@@ -1,11 +1,12 @@
-/* A dataset card: the line in which a site describes a private dataset in public:
+/* A dataset card is the line of text with which a federated site publicly describes a private
+   dataset:
      xrays:u8[1,28,28]:10:5000:COMMITMENT
      notes:text:text:800:COMMITMENT
-   its name, what one record is, the number of classes (or what a target is, "f32[3]"), how many
-   people it is about, rounded up, and a hash that only who has the data can explain. Behind that
-   stands the site's public key, if its results are for secure aggregation, and then ":v2" if it
-   refuses version 1 of that protocol. If the records are laid out for an exported model, the hash
-   begins with GM_CARD_LAYOUT_BYTES of that layout's name. */
+   The fields are the name, a record's type, the number of classes (or a target's type, "f32[3]"),
+   the number of people, rounded up, and a hash commitment that only the data's holder can open. If
+   the results are for secure aggregation, the site's public key follows, and then ":v2" if the site
+   refuses version 1 of that protocol. If the records are laid out for an exported model, the
+   commitment begins with the first GM_CARD_LAYOUT_BYTES of that layout's hash. */
 #ifndef GM_JOB_CARD_H
 #define GM_JOB_CARD_H
 

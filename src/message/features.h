@@ -82,8 +82,9 @@ enum gm_feature {
 /* Jobs may use version 3 of the job file, in which tasks share prefixes and an evaluation has
    several tasks. */
 #define GM_FEATURE_VERSION_3 (UINT64_C(1) << 50)
-#define GM_FEATURE_SOFTMAX   (UINT64_C(1) << 51) /* a broker knows permute and softmax */
-/* Draws that bound the work of planning; JOB_INFO says how much audits cannot reach. */
+#define GM_FEATURE_SOFTMAX   (UINT64_C(1) << 51) /* The broker supports permute and softmax. */
+/* The peer supports audit challenges with a limit on the work of planning them, and JOB_INFO
+   reports the share of a job's work that audits cannot check. */
 #define GM_FEATURE_BOUNDED (UINT64_C(1) << 52)
 #define GM_FEATURES_ALL    ((UINT64_C(1) << 53) - 1)
 

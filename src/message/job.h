@@ -49,11 +49,12 @@ enum gm_second_choice {
     GM_SECOND_NAMED = 3, /* The buyer named it. */
 };
 
-/* The share of a job's work that audits cannot reach (proof/audit/audit_reach.h). */
+/* The share of a job's work that is too expensive for audits (proof/audit/audit_reach.h). */
 struct gm_unreached {
-    uint64_t known; /* 0: the job is not audited, or an older release has run it */
+    uint64_t known; /* This is 0 if the job is not audited, or if an older release ran it. */
     uint64_t ppm, older_ppm;
-    uint64_t replay_ppm; /* of the results, which are drawn for a replay to make up for that */
+    /* This share of the results is replayed to cover the work that audits cannot check. */
+    uint64_t replay_ppm;
 };
 struct gm_msg_job_info {
     uint8_t job[GM_ID_BYTES];
@@ -265,8 +266,7 @@ struct gm_msg_job_audit {
     uint64_t segment_replayed;  /* A second worker committed the same hashes for this many steps. */
     /* This many steps were drawn for a replay when no worker was available for it. */
     uint64_t segment_unreplayed;
-    uint64_t
-        zero_audits; /* of shards or segments, which found mostly zeros and asked for a replay */
+    uint64_t zero_audits; /* Shard or segment audits that found mostly zeros, causing a replay. */
 };
 struct gm_msg_kept_ask {
     uint8_t job[GM_ID_BYTES];

@@ -1,6 +1,7 @@
-/* The work of planning an audit, counted in steps of a few nanoseconds. The count follows from the
-   program and the draw alone, so that worker, broker and verifier give up at the same point. It is
-   part of the format (docs/internals/format-audit.md), and no figure here may change. */
+/* This header counts the work of planning an audit, in steps of a few nanoseconds. The count
+   depends only on the program and the challenge, so worker, broker and verifier give up at the same
+   point. It is part of the format (docs/internals/format-audit.md), so no number here may
+   change. */
 #ifndef GM_PROOF_EFFORT_H
 #define GM_PROOF_EFFORT_H
 
@@ -8,22 +9,26 @@
 #include "base/status.h"
 
 enum {
-    GM_EFFORT_CONE = 256, /* for a cone, beside one for every 8 values up to its own */
-    GM_EFFORT_CALL = 256, /* for a call of an operation in a cone */
-    GM_EFFORT_ITEM = 16,  /* for a region, a row of chunks, or an output */
+    /* Building a tile's dependency cone costs this many steps, plus one for every 8 values of the
+       program up to the tile's own. */
+    GM_EFFORT_CONE = 256,
+    GM_EFFORT_CALL = 256, /* Each call of an operation in the cone costs this many steps. */
+    GM_EFFORT_ITEM = 16, /* Each region, row of chunks or output that is visited costs this many. */
 };
 
 struct gm_effort {
     uint64_t spent, limit;
 };
 
-/* This tells the end of the steps from the other limits, which have the same status. */
+/* Returns whether the planning steps have run out, which tells this cause of GM_LIMIT from
+   others. */
 static inline bool gm_effort_is_over(const struct gm_effort *effort)
 {
     return effort != NULL && effort->spent > effort->limit;
 }
 
-/* GM_LIMIT once the limit is passed. With NULL, nothing is counted. */
+/* Adds `steps` to the count, and returns GM_LIMIT once it exceeds the limit. If `effort` is NULL,
+   nothing is counted. */
 static inline enum gm_status gm_effort_spend(struct gm_effort *effort, uint64_t steps,
                                              struct gm_error *err)
 {

@@ -78,7 +78,8 @@ struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uin
                                        .draw = gm_challenge_draw_make(draw, bounded)};
 }
 
-/* Another job's evaluations repeat the forward pass of its gradients. */
+/* Only a fed job's evaluation program is examined, since it generates rollouts. In other jobs, an
+   evaluation just repeats the forward pass of the gradient program. */
 enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
                                       const struct gm_recipe_programs *programs,
                                       struct gm_audit_unreached *out, struct gm_error *err)
@@ -98,8 +99,9 @@ enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
     return GM_OK;
 }
 
-/* Like false tokens, a lie there saves at most that share of a result's pay, and only a replay
-   finds it, which costs all of the pay. */
+/* Cheating on work that audits cannot check saves at most that share of a result's pay, and a
+   replay that finds it forfeits all of the pay. Generating text with a cheaper model has the same
+   trade-off, so the replay rate against that is reused. */
 uint32_t gm_audit_owed_ppm(uint32_t unreached_ppm)
 {
     return unreached_ppm > GM_AUDIT_UNREACHED_PPM_MAX ? gm_feed_replay_ppm(unreached_ppm, GM_PPM)

@@ -14,7 +14,9 @@ enum {
     GM_AUDIT_PROBATION = 4,
     /* Up to a tenth of a job's budget may go into replaying the shards of new keys. */
     GM_AUDIT_NEWCOMERS_PART = 10,
-    GM_AUDIT_UNREACHED_PPM_MAX = 50000, /* of the work may escape audits without further replays */
+    /* Up to this share of a job's work may be too expensive to audit before extra replays are
+       needed. */
+    GM_AUDIT_UNREACHED_PPM_MAX = 50000,
 };
 
 /* Returns the minimum probability that a step is audited, given the time of a step and that of
@@ -40,15 +42,18 @@ struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uin
 
 /* ---- work that audits cannot reach ---- */
 
-/* Of the job's gradients, or of a fed job's rollout tasks if theirs is larger. That takes up to a
-   second or two for each of these programs, and mostly a tenth. */
+/* Estimates the share of the job's work that audits cannot check. It is that of the gradient tasks,
+   or of a fed job's rollout tasks if theirs is larger. Each program usually takes a tenth of a
+   second, and at most a second or two. */
 enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
                                       const struct gm_recipe_programs *programs,
                                       struct gm_audit_unreached *out,
                                       struct gm_error *err) GM_MUST_USE;
-/* The share of results that are owed a replay before they are paid. */
+/* Returns the share of results that must be replayed before they are paid, if audits cannot check
+   `unreached_ppm` of the work. */
 uint32_t gm_audit_owed_ppm(uint32_t unreached_ppm);
-/* A shallow copy with those replays among its own, for estimates of cost and time. */
+/* Returns a shallow copy of the recipe with `owed_ppm` added to its replay rate, for estimates of
+   cost and time. */
 struct gm_recipe gm_audit_recipe_owing(const struct gm_recipe *recipe, uint32_t owed_ppm);
 
 #endif

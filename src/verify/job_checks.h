@@ -12,7 +12,8 @@ struct gm_job_checks {
     struct gm_redo redo;
 };
 
-/* The bound on the share of wrong work in shards. Tiles say nothing of what they cannot reach. */
+/* Returns an upper confidence bound on the share of wrong work in the job's shards. Work that
+   audits cannot check counts as wrong, since the sampled tiles say nothing about it. */
 double gm_job_wrong_work_below(const struct gm_job_checks *checks);
 /* Returns the probability that one attempt to forge a step of a segment is detected. An audit of
    that step detects it with probability `seen`, and a replay always does. */

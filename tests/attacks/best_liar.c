@@ -1,25 +1,26 @@
-/* best_liar [PROGRAMS [SEED]]: what the best liar earns under draws by the trail, over gradient
-   tasks of every model family, of models that people train, and random programs. Exit code 1 if he
-   earns more than a lie may. best_liar --job FOLDER SAMPLES plays only the gradient task of an
-   exported model, with so many samples.
+/* best_liar [PROGRAMS [SEED]] computes what the best cheating worker earns under audits that follow
+   a sample's dependencies (its trail). It covers gradient tasks of every model family, of models
+   that people train, and random programs, and exits with 1 if cheating earns more than allowed.
+   best_liar --job FOLDER SAMPLES plays only an exported model's gradient task, of SAMPLES samples.
 
-   The player makes up one or two values of every task, wholly or for the first half of their rows,
-   and goes on with them; idle.h says what he spares. He sees the challenge before he answers. Where
-   a tile shows a lie he leaves: that costs the task's pay and, as the house then gets something
-   else, all that is held back, which is the pay of the last 20 tasks. A replay after acceptance
-   bans him: the same, and a new key. One challenge in 20 is a full set, one in 100 a whole product.
-   He has more trust than he can lose, as if he bought it.
+   The cheater fakes one or two values of every task, wholly or for the first half of their rows,
+   and computes on from them; idle.h says what work that saves. It sees the challenge before it
+   answers, and leaves if a tile would show the lie. That costs the task's pay and, since a trusted
+   worker then gets another result, the escrow, which is the pay of the last 20 tasks. A replay
+   after acceptance bans it, which costs the same and a new key. One challenge in 20 samples every
+   hashed value, and one in 100 checks a whole matmul. The cheater has more reputation than it can
+   lose, as if it had bought it.
 
-   So a pay is his if his own audit and the next 20 let it be, and he earns
+   So it keeps a task's pay if that task's audit and the next 20 pass, and it earns
 
-     P(a task is accepted)^21 / (1 - share of the work that he spares)
+     P(a task is accepted)^21 / (1 - share of the work that it saves)
 
-   of an honest worker's income. It must be at most a half; of lies that spare less than a
-   twentieth, at most 1. And every lie must be found by what is drawn for tiles alone at least as
-   often as it spares work, so that lying does not even pay while nothing is held back.
+   of an honest worker's income. This must be at most a half, or at most 1 for lies that save less
+   than a twentieth. Also, ordinary tile challenges alone must find every lie with a probability of
+   at least the share that it saves, so that lying does not pay even without escrow.
 
-   That is also what a segment's draw needs of an audit: segment_game.h plays on from there. Tokens
-   from a cheaper model are taken to pass every audit, so replays alone must make them a loss. */
+   The audits of segments need the same property, and segment_game.h continues from there. Tokens
+   from a cheaper model are assumed to pass every audit, so replays alone must make them a loss. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -500,7 +501,8 @@ static bool job_play(const char *folder, uint64_t samples)
                       gm_train_grad_program(model, samples, 1, &program, &err) == GM_OK;
     if (!made)
         (void)printf("%s: %s\n", folder, err.text);
-    /* Most audits of a segment have no tiles of the outputs, and those of a shard have them. */
+    /* Both kinds of challenge are played, since a shard's audit also samples tiles of the outputs,
+       and most audits of a segment do not. */
     const enum gm_challenge_draw trail = gm_challenge_draw_make(GM_CHALLENGE_BY_TRAIL, true);
     bool holds = made && game_play_by(trail, "by the trail", program, 1, 1);
     holds = made && game_play_by(GM_CHALLENGE_NEWEST, "with the outputs", program, 1, 1) && holds;

@@ -11,13 +11,15 @@ enum { LAYERS = 6, WIDTH = 64, HEADS = 2, HEAD = WIDTH / HEADS, RANK = 8, CHANNE
 enum { T = GRAPH_TOKENS, MASK_COLS = 8 };
 enum list { PARAMETERS, FROZEN, FIELDS, NODES, LISTS };
 
-/* Values are numbered list by list, so a graph is written twice, and the first time only counts. */
+/* A value's number depends on the lengths of the lists before its own, so a graph is written twice,
+   and the first pass only counts the entries. */
 struct writer {
     const struct graph *graph;
     enum list weights;
     uint32_t firsts[LISTS], counts[LISTS];
     char texts[LISTS][1 << 15];
-    uint32_t scores, shares, image, targets, ids, label; /* These are the fields. */
+    /* These are the value numbers of the graph's input fields. */
+    uint32_t scores, shares, image, targets, ids, label;
 };
 
 __attribute__((format(printf, 3, 4))) static uint32_t add(struct writer *w, enum list list,
@@ -88,8 +90,8 @@ static uint32_t heads_widen(struct writer *w, uint32_t x, uint32_t columns)
     return NODE(w, "reshape", "[%u],[],[[0,1],%d,%d]", x, T, HEADS * (HEAD + MASK_COLS));
 }
 
-/* The mask is in extra columns of each head, which are 1 in a query and very low in a hidden key.
- */
+/* Adds attention with a padding mask. The mask is in extra columns of each head, which are 1 in a
+   query and very negative in a masked key. */
 static uint32_t attention(struct writer *w, uint32_t q, uint32_t k, uint32_t v)
 {
     const uint32_t ones = NODE(w, "fill", "[],[1],[1,%d]", HEADS * MASK_COLS);
@@ -183,7 +185,8 @@ static uint32_t encoder(struct writer *w)
     return kind >= GRAPH_AUXILIARY ? NODE(w, "add", "[%u,%u]", first, loss) : loss;
 }
 
-/* As in a ResNet, the convolutions have no bias of their own. */
+/* Adds a convolutional network and returns its loss. As in a ResNet, each bias is a separate node
+   and not part of the convolution. */
 static uint32_t convnet(struct writer *w)
 {
     const int features = CHANNELS * GRAPH_SIDE * GRAPH_SIDE / 4;
@@ -199,7 +202,7 @@ static uint32_t convnet(struct writer *w)
     return loss_of(w, NODE(w, "reshape", "[%u],[],[[0,1],%d]", x, features), features);
 }
 
-/* Returns the loss. */
+/* Writes the graph's fields and nodes, and returns the value number of its loss. */
 static uint32_t graph_write(struct writer *w)
 {
     const bool images = w->graph->body == GRAPH_CONVNET;

@@ -72,7 +72,9 @@ static uint32_t zeroing_operands_mask(const struct gm_node *node)
     case GM_OP_TOKEN_LOSSES_GRAD:
     case GM_OP_MSE_GRAD:
         return last;
-    default: /* A softmax of zeros has equal weights, and the liar is granted their products. */
+    /* This includes softmax. Zeros give it equal weights rather than zeros, but the cheater is
+       assumed to save the matmuls with those too. */
+    default:
         return 1;
     }
 }

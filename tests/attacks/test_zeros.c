@@ -1,5 +1,6 @@
-/* The check for zeros on exported graphs: which workers it notices, and how often it has an honest
-   one replayed. Without GM_TRIALS this prints the figures of bench/results/audits.md. */
+/* An audit that finds mostly zeros triggers a replay. These tests measure, on exported graphs,
+   which cheaters that catches and how often it replays an honest worker. Without GM_TRIALS they
+   print the figures of bench/results/audits.md. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -24,7 +25,8 @@ struct task {
     bool drowns; /* The worker puts one huge number into each token's embedding. */
 };
 
-/* These are shares of the audits. */
+/* These are the shares of audits that proved a wrong tile, that found mostly zeros by the rule for
+   shards, and that did so by the rule for segments, which counts only the forward pass. */
 struct noticed {
     double proven, shards, segments;
 };
@@ -45,7 +47,7 @@ static void weight_make(const struct task *task, const char *name, struct gm_dra
     }
 }
 
-/* Padded texts have 8 to 24 of their 48 tokens. */
+/* Fills x and y with random samples. In a padded text, only 8 to 24 of the 48 tokens are real. */
 static void samples_make(const struct task *task, struct gm_draw *draw, struct gm_tensor *x,
                          struct gm_tensor *y)
 {
@@ -98,7 +100,8 @@ static void drown(struct scene *scene)
                &huge, sizeof huge);
 }
 
-/* Tiles of the outputs do not count for the check, so the quicker draw by the trail will do. */
+/* Runs the task and audits it many times. The check for zeros ignores tiles of the outputs, so the
+   faster kind of challenge, which samples none, is enough. */
 static struct noticed program_audit(const char *name, const struct task *task,
                                     const struct gm_program *program)
 {
@@ -175,8 +178,8 @@ Test(zeros, of_pooling_adapters_and_relus_seldom_cause_a_replay)
     }
 }
 
-/* No gradient passes such a head, which looks just like a liar's model that is sure of all labels.
- */
+/* A classifier head of zeros passes no gradient back. To an audit, that looks just like a cheater's
+   model that is certain of every label. */
 Test(zeros, behind_a_head_of_zeros_cause_replays_of_shards_only)
 {
     const struct noticed honest = audit("head of zeros", (struct task){.graph.zero_head = true});
@@ -207,8 +210,8 @@ Test(zeros, of_a_forged_state_are_noticed_with_any_loss)
     }
 }
 
-/* A buyer may send any program, also one whose first output is an input or comes before the work.
- */
+/* A segment's check for zeros covers the work up to the first output, normally the loss. But a
+   buyer may send any program, even one whose first output is an input or precedes the work. */
 Test(zeros, are_noticed_behind_a_first_output_that_is_no_loss)
 {
     const struct task task = {.graph.loss = GRAPH_PENALTY, .forged = true};
@@ -224,14 +227,15 @@ Test(zeros, are_noticed_behind_a_first_output_that_is_no_loss)
     gm_program_free(program);
 }
 
-/* Either a tile shows the lie, or the audit says that a replay has to look. */
+/* Either an audited tile proves the lie, or the audit finds mostly zeros and asks for a replay. */
 Test(zeros, after_a_huge_embedding_are_noticed)
 {
     const struct noticed liar = audit("drowned", (struct task){.padded = true, .drowns = true});
     cr_assert_gt(liar.proven + liar.shards, 0.8);
 }
 
-/* docs/internals/audits.md admits this. The lie is in one tile of four, which the trail meets. */
+/* Nonzero biases hide the zeros, a limitation that docs/internals/audits.md states. The lie is in
+   one of four tiles of the embedding, so audits still catch it sometimes. */
 Test(zeros, after_a_huge_embedding_are_hidden_by_biases)
 {
     const struct noticed liar =

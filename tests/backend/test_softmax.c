@@ -1,5 +1,5 @@
-/* What permute and softmax promise beyond their conformance cases: masks, signed zeros, no rounding
-   under any profile, and attention that is written by hand. */
+/* These tests cover what the conformance cases of permute and softmax do not: masks, signed zeros,
+   the absence of rounding under every numeric profile, and hand-written attention. */
 #include <math.h>
 #include <string.h>
 
@@ -38,7 +38,7 @@ static gm_value binary(struct gm_builder *b, enum gm_op op, gm_value x, gm_value
     return gm_builder_node(b, op, 2, (gm_value[]){x, y}, attrs, 0, NULL);
 }
 
-/* Frees the builder. */
+/* Builds the program, runs it on the device, and frees the builder. */
 static void run(struct gm_device *device, struct gm_builder *b, enum gm_profile profile,
                 const struct gm_tensor *inputs, struct gm_tensor *outputs)
 {
@@ -61,10 +61,10 @@ static bool same_bits(const struct gm_tensor *a, const void *b)
 static void masks_check(struct gm_device *device)
 {
     const float inf = INFINITY, nan = gm_attr_to_f32(0x7fc00000);
-    float x[][4] = {{3, -inf, 3, -1e30f},             /* Two kinds of mask hide a key each. */
-                    {-1e30f, -1e30f, -1e30f, -1e30f}, /* A finite mask hides all. */
-                    {-0.0f, -inf, -inf, -inf},        /* The maximum is a zero. */
-                    {-inf, -inf, -inf, -inf},         /* An infinite mask hides all. */
+    float x[][4] = {{3, -inf, 3, -1e30f},             /* -inf and -1e30 each mask one key. */
+                    {-1e30f, -1e30f, -1e30f, -1e30f}, /* A finite mask hides every key. */
+                    {-0.0f, -inf, -inf, -inf},        /* The maximum is a negative zero. */
+                    {-inf, -inf, -inf, -inf},         /* An infinite mask hides every key. */
                     {1, inf, 2, 3},
                     {1, gm_attr_to_f32(0xffc01234), 2, 3}};
     const float y[][4] = {{0.5f, 0, 0.5f, 0},   {0.25f, 0.25f, 0.25f, 0.25f}, {1, 0, 0, 0},
@@ -118,8 +118,8 @@ Test(permute, keeps_every_bit_but_those_of_a_nan_under_every_profile)
     test_on_each_device(bits_check);
 }
 
-/* Both operands die at their operation, so the results take their places. With `shown` they are
-   outputs instead, which nothing overwrites. */
+/* Builds a softmax and its gradient. Nothing reads `scores` and `dy` afterwards, so both operations
+   run in place. With `shown`, those two are program outputs, which are never overwritten. */
 static struct gm_builder *chain_build(struct gm_tensor_desc desc, uint64_t is_log, bool shown)
 {
     struct gm_builder *b = gm_builder_new();
@@ -175,7 +175,7 @@ static gm_value by_hand(struct gm_builder *b, const gm_value *in, uint64_t scale
     return gm_builder_node(b, GM_OP_PERMUTE, 1, &y, (uint64_t[]){HEADS, TOKENS, HEAD}, 3, joined);
 }
 
-/* The outputs are those of causal attention, and the gradients of q, k and v. */
+/* Builds a program that outputs the result of causal attention, and the gradients of q, k and v. */
 static struct gm_builder *attention_build(const struct gm_tensor *inputs, bool fused)
 {
     static const char *const names[] = {"q", "k", "v", "target", "mask"};
@@ -225,7 +225,8 @@ Test(softmax, in_attention_by_hand_gives_the_result_and_gradients_of_the_fused_o
     device->ops->close(device);
 }
 
-/* A GPU with tensor cores keeps some values in bf16 alone, which these operations must not get. */
+/* A GPU with tensor cores keeps some values only in bf16. Permute and softmax must not read those
+   rounded copies, so the device must match the reference bit for bit. */
 static void attention_check(struct gm_device *device)
 {
     struct gm_device *reference = test_reference_open();

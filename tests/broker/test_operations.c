@@ -136,7 +136,7 @@ Test(operations, an_old_broker_is_refused_for_experts)
     gm_program_free(composed.programs.gradient);
 }
 
-/* The set has bit 0 for permute, and bit 1 for softmax. */
+/* Returns a program that uses permute if bit 0 of `set` is set, and softmax if bit 1 is. */
 static struct gm_program *graph_program(uint32_t set)
 {
     const uint64_t dims[] = {4, 4}, swap[] = {4, 4, 1}, is_log = 0;

@@ -55,7 +55,7 @@ def write_tiny(folder, zeros):
         ["second", [8, 8, 3, 3]],
         ["head", [CLASSES, 128]],
     ]
-    # The image is value 5, its label 6, and the first node 7.
+    # Nodes refer to values by number: the image is 5, its label 6, and the first node 7.
     nodes = [
         ["scale", [5], [1 / 255]],
         ["conv2d", [7, 0], [2, 2, 1, 1]],

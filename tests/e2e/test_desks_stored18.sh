@@ -1,5 +1,5 @@
 #!/bin/sh
-# The same as test_desks_stored.sh, of a store 18.
+# Runs test_desks_stored.sh on a saved database of store version 18.
 sample=store18-partitions
 credits=999.999993615
 # shellcheck source=tests/e2e/test_desks_stored.sh

@@ -1,6 +1,7 @@
 #!/bin/sh
-# A graph with permute and softmax ends in one hash, alone and beside a liar. GM_RELEASED names a release from before
-# these operations, which must refuse the graph as a program and as a broker, and get none of its gradients as a worker.
+# A graph with permute and softmax trains to the same hash locally and on a broker with a cheating
+# worker. GM_RELEASED names a release that lacks these operations. It must refuse the graph when it
+# trains locally or is the broker, and as a worker it must get none of the gradient tasks.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 stored=$(realpath "$(dirname "$0")/../model/exported/regressor")

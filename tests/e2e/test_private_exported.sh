@@ -74,7 +74,8 @@ broker_start --http 127.0.0.1:0
 for name in house site1 site2 site3; do worker_start $name; done
 gradmill=$current
 
-# These graphs would misread the records, although the first has their types and shapes.
+# The swapped graph would misread the records, although their types and shapes match. The coupled
+# one cannot be trained one record at a time.
 sed 's/"id", "x", \[\]\], \["label", "y"/"id", "y", []], ["label", "x"/' buyer/graph.json >buyer/swapped.json
 sed 's/^{/{"couples_samples": true, /' buyer/graph.json >buyer/coupled.json
 refused 'was not made for this graph.*other fields' ask submit buyer/job.json --set model.config=swapped.json
@@ -86,7 +87,8 @@ ask submit buyer/job.json --out result >said.txt 2>&1 || fail "the job failed: $
 for site in 1 2 3; do
     [ "$("$gradmill" data show ids$site --dir site$site --json | number_field steps)" = 12 ] || fail "site $site missed a round"
 done
-# The trusted worker needs the table too, for the validation loss. Earlier sites fetch it in every round.
+# The table is sent four times: to each site, and to the trusted worker for the validation loss.
+# Sites of an earlier release fetch it in every round.
 [ -n "${GM_RELEASED:-}" ] || [ $(($(blob_bytes out) / table_bytes)) -eq 4 ] || fail "the broker has sent $(blob_bytes out) bytes"
 [ $(($(blob_bytes in) / table_bytes)) -eq 1 ] || fail "the broker has received $(blob_bytes in) bytes"
 ! grep -aq table result/model.safetensors || fail "the result has the frozen table"
@@ -95,11 +97,12 @@ for line in 'person-level differential privacy' 'Sites: 3' 'at most 12' 'Clippin
 done
 "$gradmill" verify result >said.txt 2>&1 || fail "the result is damaged: $(cat said.txt)"
 "$gradmill" eval result buyer --json >eval.json 2>eval.log || fail "eval failed"
-# The weights that matter move by about 1, and their noise has a deviation of 0.05.
+# The relevant weights move by about 1 and the privacy noise has a standard deviation of 0.05, so
+# the accuracy must be high.
 python3 -c 'import json; e = json.load(open("eval.json")); assert e["metrics"]["accuracy"]["result"] > 0.9 and "share" not in e["summary"]' ||
     fail "it did not learn: $(cat eval.json)"
 
-# This model has bytes, several fields in each array, and several labels in a record.
+# The tagger covers byte inputs, several fields in each array, and several labels in a record.
 ask submit tagger/job.json --set "data={\"kind\": \"private\", \"x\": \"x.npy\", \"y\": \"y.npy\", \"sets\": [$tags]}" \
     --set train.steps=2 --set 'train.rounds={"lr": 0.1, "combine": "median"}' --out tagged >said.txt 2>&1 ||
     fail "the tagger failed: $(cat said.txt)"

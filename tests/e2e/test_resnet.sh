@@ -23,7 +23,8 @@ cat >"$dir/job.json" <<END
 END
 train_alone job
 
-# Sets $proof.
+# Succeeds if one of the broker's fraud proofs is about a convolution, and leaves its path in
+# $proof.
 convolution_proven() {
     for proof in "$dir"/broker/fraud/*.fraud; do
         "$gradmill" verify "$proof" 2>&1 | grep -q '(conv2d' && return 0
@@ -39,7 +40,8 @@ broker_start --segments never
 worker_start house
 worker_start honest
 until_true grep -q 'slot 0' "$dir/honest.log"
-# Which task a liar gets is a race, and a replay may convict it before its audit does. Then another liar tries.
+# Which task a cheater gets depends on timing, and a replay may convict it before an audit does. New
+# cheaters are therefore started until an audit proves a convolution wrong.
 liars=0
 until convolution_proven; do
     liar=liar$((liars += 1))

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The quote and the reports state how much audits cannot reach, and such a job waits for a replay. So does the one that a
-# store 17 holds.
+# The quote and the reports state how much of a job's work audits cannot check, and such a job waits
+# for a replay. The same holds for a job loaded from a database of store version 17.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/e2e/unreached.sh
@@ -46,7 +46,7 @@ worker_start house --no-segments
 states explain "$job"
 replay_finishes "the stored job"
 
-# With DiLoCo, each of two providers has to replay the other's replicas, whoever computes them.
+# With DiLoCo, each of the two workers has to replay the replicas that the other one computed.
 rm -r "$dir/broker" "$dir/fetched"
 sed 's/"steps": 1, "batch": 1, "shards": 1/"steps": 2, "batch": 2, "shards": 2, "diloco": { "replicas": 2, "inner_steps": 1 }/' \
     "$dir/wide.json" >"$dir/rounds.json"
@@ -61,7 +61,8 @@ job=$(ask submit "$dir/rounds.json" --budget 1 --json | text_field job)
 job_wait
 same_params "DiLoCo"
 ask verify "$job" --json | grep -q '"segment_unreplayed":0' || fail "a replica was not replayed"
-# A late replica may be run twice, and both runs are paid.
+# The cost may exceed the quote by half, because a late replica may be run twice and both runs are
+# paid.
 awk -v quote="$quote" -v cost="$(job_text cost)" -v pay="$(add "$(account_of a earned)" "$(account_of b earned)")" \
     'BEGIN { exit !(quote > 0 && cost > 0.99 * quote && cost < 1.51 * quote && pay > 0.99 * cost && pay <= cost) }' ||
     fail "the quote of $quote, the cost of $(job_text cost) and the pay disagree"

@@ -1,6 +1,7 @@
 #!/bin/sh
-# No gradient passes a head of zeros. An honest worker's results of such a job are replayed and accepted, and the report
-# says why, also after the broker's restart.
+# A classifier head of zeros passes no gradient back, so audits find mostly zeros. An honest
+# worker's results are then replayed and accepted, and the job's report says why, even after the
+# broker restarts.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 command -v python3 >/dev/null || { echo "python3 is missing"; exit 77; }

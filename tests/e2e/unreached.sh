@@ -1,7 +1,9 @@
-# For test_unreached.sh and tests/stored/make_unreached: a job that audits can hardly reach.
+# test_unreached.sh and tests/stored/make_unreached share this job, most of whose work is too
+# expensive to audit.
 # shellcheck shell=sh disable=SC2154,SC2034
 
-# A tile of a softmax needs a whole row, and these rows have over 16 MiB. So every result is owed a replay.
+# Writes the job. Auditing a tile of a softmax needs a whole row, and these rows exceed the limit of
+# 16 MiB, so every result must be replayed.
 wide_write() {
     python3 -B - "$dir" <<'END' || fail "the job was not written"
 import json, pathlib, struct, sys
@@ -24,7 +26,8 @@ END
 END
 }
 
-# The provider `a` computes its segment, and nobody is there to replay it.
+# Submits the job and leaves it waiting: worker `a` computes its segment, and no other worker can
+# replay it.
 wide_strand() {
     broker_start --segments always --price 1
     worker_start a

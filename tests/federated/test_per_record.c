@@ -1,4 +1,5 @@
-/* What one record adds to a site's sum depends on nobody else, whatever program the buyer sends. */
+/* These tests check that one record's contribution to a federated site's sum of gradients depends
+   on no other person, whatever program the buyer sends. */
 #include <math.h>
 
 #include "federated/privacy/clip.h"
@@ -8,12 +9,12 @@
 #include "trust/blake3/blake3.h"
 
 enum { DRAWS = 8, ROWS = HOSPITAL_PEOPLE - 1 };
-static const float TOLERANCE = 0.01f; /* The noise has a deviation of 0.0008. */
+static const float TOLERANCE = 0.01f; /* The privacy noise has a standard deviation of 0.0008. */
 
 struct probe {
     struct gm_folder folder;
     struct hospital hospital;
-    struct gm_site_dataset *set; /* Each person has one record, with a class of its own. */
+    struct gm_site_dataset *set; /* Each person has one record, with a unique class. */
     struct gm_builder *builder;
     gm_value x, y;
     struct gm_task task;
@@ -34,7 +35,7 @@ static void probe_open(struct probe *probe)
     hospital_dataset_add(&probe->folder, "b", policy);
     hospital_open(&probe->hospital, &probe->folder, "a");
     probe->set = &probe->hospital.site->sets[1];
-    /* No policy file allows so little noise that a test could see single records. */
+    /* The test must see single records, which needs less noise than any policy file may set. */
     probe->set->policy.noise = 1e-4;
     probe->set->policy.epsilon = INFINITY;
     probe->x = gm_builder_input(probe->builder, GM_SOURCE_DATA, "x",
@@ -43,7 +44,8 @@ static void probe_open(struct probe *probe)
                                 gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){1}));
 }
 
-/* Ends the program, and makes its task. A third input is left to the caller. */
+/* Finishes the program with `gradient` as an output, and makes its task. If the program has a third
+   input, the caller must set it in the task. */
 static void probe_finish(struct probe *probe, gm_value gradient, uint32_t people)
 {
     const uint64_t one = 1;
@@ -103,8 +105,8 @@ static void probe_close(struct probe *probe)
     gm_folder_free(&probe->folder);
 }
 
-/* Row p of the sum has the random numbers of class p, from 1 to 2. One person in the middle has a
-   class without a row, and so makes the program fail. */
+/* Finishes a program that writes random numbers from 1 to 2 into row p of the gradient for a record
+   of class p. One person in the middle has a class beyond the last row, and so makes it fail. */
 static void draws_finish(struct probe *probe)
 {
     const uint64_t range[] = {0, gm_attr_from_f32(1), gm_attr_from_f32(2)};
@@ -134,7 +136,8 @@ Test(per_record, dropout_does_not_depend_on_who_else_is_drawn)
     probe_open(&probe);
     draws_finish(&probe);
     probe_run(&probe, all[0]);
-    /* The step keeps its name and its secrets, but draws each person with half the chance. */
+    /* Doubling the stated number of people halves each person's chance of being sampled, while the
+       step's identity and random streams stay the same. */
     probe.set->card.x.dims[0] *= 2;
     probe_run(&probe, half[0]);
     int left_out = 0, moved_up = 0;
@@ -157,7 +160,7 @@ Test(per_record, each_person_and_each_step_has_dropout_of_its_own)
     probe_open(&probe);
     draws_finish(&probe);
     probe_run(&probe, rows[0]);
-    probe.task.step++; /* The task's seed stays. */
+    probe.task.step++; /* The step changes, but the task's seed does not. */
     probe_run(&probe, rows[ROWS]);
     for (int p = 0; p < 2 * ROWS; p++) {
         for (int other = 0; other < p; other++)
@@ -166,7 +169,8 @@ Test(per_record, each_person_and_each_step_has_dropout_of_its_own)
     probe_close(&probe);
 }
 
-/* Whether the budget log calls the task's step what the last release called it. */
+/* Returns whether the privacy budget's log identifies the step by the same hash as releases without
+   per-record seeds do. */
 static bool has_released_name(const struct probe *probe)
 {
     struct {
@@ -182,7 +186,8 @@ static bool has_released_name(const struct probe *probe)
     return memcmp(ledger->entries[0].step.bytes, name.bytes, 16) == 0;
 }
 
-/* The noise follows from the name, and an earlier release gave the records other seeds. */
+/* A step's noise is derived from its hash. Earlier releases give the records other dropout seeds,
+   so a step with dropout must get a new hash, and any other step must keep its old one. */
 Test(per_record, only_a_step_with_dropout_has_other_noise_than_before_an_upgrade)
 {
     for (int seeded = 0; seeded < 2; seeded++) {
@@ -199,8 +204,9 @@ Test(per_record, only_a_step_with_dropout_has_other_noise_than_before_an_upgrade
     }
 }
 
-/* The program looks up its greater weight in a table of one row. The first local step lowers the
-   first weight, and from then on every run fails, also those that pad the sample. */
+/* The program uses the index of its larger weight to look up a table that has only one row. The
+   first local step lowers weight 0, and from then on every run fails, including the dummy runs that
+   pad the sample. */
 Test(per_record, padding_that_local_steps_make_fail_is_not_told)
 {
     const uint64_t dims[] = {1, 2}, one = gm_attr_from_f32(1);

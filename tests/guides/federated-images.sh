@@ -1,6 +1,7 @@
 #!/bin/sh
-# docs/guides/federated-images.md: three sites train a head on DINOv2, to the accuracies and at the epsilon that the page
-# names. The second argument is the library.
+# Follows docs/guides/federated-images.md, in which three sites train a head on DINOv2, and checks
+# the accuracies and the epsilon that the page states. The second argument is the path of
+# libgradmill.
 # shellcheck source=tests/guides/servers.sh
 . tests/guides/servers.sh
 python=$(realpath -s "${GM_PYTHON:-build-torch/bin/python}")
@@ -35,6 +36,7 @@ grep -q 'Secure aggregation: yes' model/README.md || fail "the model card does n
 ! grep -q 'not the model that was trained' "$dir/guide.log" || fail "load_into found other frozen weights"
 accuracy_check "all images, without privacy" 0.7
 accuracy_check "one site alone, without privacy" 0.7
-# The noise moves this one by a standard deviation of 0.7 points.
+# The tolerance is wider here, since the privacy noise moves this accuracy by a standard deviation
+# of 0.7 points.
 accuracy_check "federated, with privacy" 4
 say "ok: epsilon $spent"

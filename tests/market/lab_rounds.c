@@ -25,7 +25,7 @@ static void file_write(char path[static PATH_SIZE], const char *folder, const ch
     cr_assert_eq(fclose(file), 0);
 }
 
-/* A header with its length before it, and then so many zeros. */
+/* Writes a file of `prefix`, which holds the header's length, `header`, and `size_bytes` zeros. */
 static void zeros_write(const char *folder, const char *name, struct gm_bytes prefix,
                         const char *header, long size_bytes)
 {
@@ -49,8 +49,9 @@ static void array_write(const char *folder, const char *name, int rows, int widt
     zeros_write(folder, name, (struct gm_bytes){prefix, sizeof prefix}, header, (long)rows * width);
 }
 
-/* A tile of a softmax needs a whole row, and these rows have over 16 MiB. The matmul before it is
-   within reach. Returns the job's model and data. */
+/* Writes a model that audits can check only in part, and returns the job's "model" and "data"
+   sections. A softmax tile needs a whole row, and these rows exceed the limit of 16 MiB. The matmul
+   before the softmax can be audited. */
 static const char *wide_write(const char *folder, int rows)
 {
     enum { ROW = 4400000 };
@@ -168,7 +169,7 @@ static void lab_compose(struct gm_lab *lab, uint64_t seed, enum gm_compose_aim a
 
 void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
 {
-    /* An outline would only have placeholders for the given weight. */
+    /* The wide model starts from a weights file, which GM_COMPOSE_OUTLINE would not read. */
     lab_compose(lab, rounds->seed, rounds->wide ? GM_COMPOSE_TRAINING : GM_COMPOSE_OUTLINE, rounds,
                 diloco_job_write);
 }

@@ -53,7 +53,7 @@ struct gm_rounds_story {
     const char *train, *verify;
     bool evaluates;
     bool version_3; /* The job has version 3, in which an evaluation has one task per shard. */
-    bool wide;      /* as in struct gm_lab_rounds */
+    bool wide; /* The model is a graph that audits can check only in part, instead of the GPT. */
     /* The trusted worker can train as fast as the others. Otherwise it runs only DiLoCo's outer
        steps. */
     bool able_house;
@@ -89,8 +89,9 @@ struct gm_rounds_end {
     uint64_t replica_flops;
     uint64_t stall_alarms;
     uint32_t owed_ppm;
-    struct gm_estimate quote;      /* only of a wide job */
-    uint64_t replayed, unreplayed; /* inner steps */
+    struct gm_estimate quote; /* The cost estimate is filled in only if the story sets `wide`. */
+    /* These count inner steps that were replayed, and that were drawn for a replay but got none. */
+    uint64_t replayed, unreplayed;
     uint64_t update_bytes, weights_bytes, up_bytes, down_bytes;
     /* The progress of the job and of the other buyer's job, in floating-point operations. */
     double progress[2];

@@ -1,4 +1,5 @@
-/* Jobs with work that audits cannot reach, and audits that take too long to plan. */
+/* These tests simulate jobs with work that is too expensive to audit, and audits that take too long
+   to plan. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -16,7 +17,8 @@
 
 enum {
     HOUR_MS = 3600 * 1000,
-    /* A weight's gradient sums over all rows. With these it is a large sum, or too expensive. */
+    /* A weight's gradient sums over all rows. With MANY_ROWS it can be audited only stage by stage,
+       and with TOO_MANY_ROWS not at all. */
     MANY_ROWS = 1 << 20,
     TOO_MANY_ROWS = 1 << 24,
 };
@@ -35,7 +37,7 @@ static void lab_make(uint32_t rows, uint32_t step_count)
                                                .diverge_step = UINT32_MAX});
 }
 
-/* No audit finds what its liars do, and they stay away from disputes. */
+/* Returns the options of a market whose cheaters pass every audit and take no part in disputes. */
 static struct gm_sim_options market_of(uint64_t seed, bool segments, size_t honest, size_t liars)
 {
     struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
@@ -60,7 +62,7 @@ static void room_set(struct gm_sim *sim, size_t machine, uint64_t segment_bytes)
     GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, machine, &err));
 }
 
-/* All keys are connected when the job comes, and no trusted worker can run segments. */
+/* Submits the job once all workers have connected. The trusted worker gets no room for segments. */
 static void job_submit(struct gm_sim *sim)
 {
     room_set(sim, 0, 0);
@@ -69,7 +71,8 @@ static void job_submit(struct gm_sim *sim)
     gm_sim_submit(sim, 0);
 }
 
-/* All keys are established, and have nothing in escrow. */
+/* Starts a market and submits the job. Every worker already has a long record of verified work, and
+   has no pay in escrow. */
 static struct gm_sim *market_open(const struct gm_sim_options *options, uint64_t features)
 {
     struct gm_sim *sim = gm_sim_new(options);
@@ -92,7 +95,7 @@ static void run_for(struct gm_sim *sim, uint64_t ms)
 
 /* ---- what a liar earns ---- */
 
-/* The last key's first result that has been attested, or NULL. */
+/* Returns the last worker's earliest lease that has a signed result, or NULL. */
 static const struct gm_broker_lease *first_result(const struct gm_sim *sim)
 {
     const struct gm_broker *broker = gm_sim_broker(sim);
@@ -115,7 +118,9 @@ static bool is_decided(const struct gm_sim *sim)
            (lease != NULL && lease->verdict != 0 && lease->verdict != GM_VERDICT_PENDING);
 }
 
-/* A liar with many keys tells one lie with each. Returns the share of them that is paid. */
+/* Simulates a cheater that uses each of `keys` identities for one lie, and returns the share of
+   lies that are paid. *saved gets the share of the work that a lie saves. With `blind`, the broker
+   takes all work to be auditable. */
 static double paid_share(bool segments, bool blind, int keys, double *saved)
 {
     int paid = 0;
@@ -133,8 +138,9 @@ static double paid_share(bool segments, bool blind, int keys, double *saved)
     return (double)paid / keys;
 }
 
-/* Work costs at most what it pays, so the lie gains nothing if it loses as much pay as it saves
-   work. A broker that knew nothing of the share would pay for every lie. */
+/* Work costs at most what it pays, so cheating gains nothing if the share of pay that it loses is
+   at least the share of work that it saves. A broker that ignored the unauditable work would pay
+   for every lie. */
 Test(unreached, lying_only_where_audits_cannot_reach_does_not_pay)
 {
     enum { KEYS = 400 };
@@ -157,7 +163,8 @@ Test(unreached, nothing_is_owed_up_to_the_threshold)
     cr_assert_eq(gm_audit_owed_ppm(GM_PPM), GM_PPM);
 }
 
-/* Without devices, a quote assumes two established providers and shards. */
+/* With no devices listed, a quote assumes that two workers with a good record run the job in
+   shards. */
 Test(unreached, the_quote_prices_the_replays_that_the_broker_draws)
 {
     const struct gm_estimate_market market = {.price = GM_COST_UNIT};
@@ -175,7 +182,7 @@ Test(unreached, the_quote_prices_the_replays_that_the_broker_draws)
     gm_lab_fini(&lab);
 }
 
-/* ---- nobody to replay ---- */
+/* ---- no worker is available for a replay ---- */
 
 static uint32_t owed_count(const struct gm_sim *sim)
 {
@@ -196,8 +203,8 @@ static const char *text_of(const struct gm_sim *sim)
     return text;
 }
 
-/* The first of its two providers has no room for segments. The job waits for it, also after a
- * restart. */
+/* Checks that the job waits for a replay, even across a broker restart, while the first of its two
+   workers has no room for segments, and that it finishes once that worker has room. */
 static void expect_waiting(struct gm_sim *sim)
 {
     run_for(sim, HOUR_MS / 2);
@@ -276,9 +283,9 @@ Test(unreached, claiming_to_be_old_brings_the_replays_for_the_smaller_reach)
     expect_waiting(sim);
 }
 
-/* ---- a drawn key that never begins ---- */
+/* ---- a worker that is drawn for a replay but never begins it ---- */
 
-/* The broker keeps hearing from the key's device, which never asks for work. */
+/* Runs the market for `ms` while this key's worker sends heartbeats but never asks for work. */
 static void idle_for(struct gm_sim *sim, const struct gm_key_public *key, uint64_t ms)
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(sim->at->broker, key);
@@ -291,7 +298,8 @@ static void idle_for(struct gm_sim *sim, const struct gm_key_public *key, uint64
     }
 }
 
-/* The idler is the only established key, so it wins every draw until it is struck. */
+/* The idle worker is the only one with a record of verified work, so it is drawn for the replay
+   every time until the broker penalizes it. */
 Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
 {
     enum { IDLER = 3 };
@@ -307,7 +315,8 @@ Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
     room_set(sim, 0, 0);
     for (enum gm_simulate_event_kind kind; sim->market.now_ms < 60000;) {
         GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
-        if (sim->market.now_ms > 2000) /* its last request for work then runs out */
+        /* The idle worker stops waking, so its last request for work expires. */
+        if (sim->market.now_ms > 2000)
             sim->market.machines[IDLER].wakes_ms = HOUR_MS;
     }
     gm_sim_submit(sim, 0);
@@ -352,7 +361,7 @@ Test(unreached, diloco_pays_for_its_replays_as_quoted)
     for (size_t i = 0; i < story.worker_count; i++)
         earned_flops += end.workers[i].earned_flops;
     cr_assert_eq(earned_flops, (uint64_t)(runs + replays) * end.replica_flops);
-    /* Apart from the luck of the draws, the quote is right to within a replica. */
+    /* After correcting for the random number of replays, the quote is within one replica's cost. */
     const double luck_nano = (replays - runs * chance) * (double)end.replica_flops;
     cr_assert_lt(fabs((double)end.spent_nano - luck_nano - end.quote.cost_nano),
                  (double)end.replica_flops);
@@ -373,9 +382,10 @@ Test(unreached, diloco_ends_after_any_blow_on_a_budget_that_keeps_running_out)
     }
 }
 
-/* ---- beyond the bound ---- */
+/* ---- audits that exceed the limit on planning ---- */
 
-/* Each large sum is within its own bound, but there are too many for one audit. */
+/* Makes a job whose audits exceed the planning limit. Each large sum is within its own limit, but
+   an audit samples too many of them. */
 static void slow_lab_make(void)
 {
     gm_lab_init(&lab, &(struct gm_lab_options){.name = "slow",
@@ -402,11 +412,11 @@ static bool has_result(const struct gm_sim *sim)
     return first_result(sim) != NULL;
 }
 
-/* The worker is of the last release, whose draw has no bound of its own. */
+/* The worker lacks GM_FEATURE_BOUNDED, so only the broker limits the planning of its audit. */
 Test(unreached, a_shard_whose_audit_passes_the_bound_is_replayed_before_it_is_paid)
 {
     slow_lab_make();
-    for (uint64_t seed = 1;; seed++) { /* until the provider gets the shard */
+    for (uint64_t seed = 1;; seed++) { /* Seeds are tried until the cheater gets the shard. */
         struct gm_sim_options options = market_of(seed, false, 0, 1);
         struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
         const bool attested = gm_sim_run_until(sim, HOUR_MS / 60, has_result);

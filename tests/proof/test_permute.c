@@ -1,5 +1,6 @@
-/* Audits of permute and softmax: any region comes back from what the rule reads, and tiles stay
-   cheap at the sizes of real images and sequences. */
+/* These tests check audits of permute and softmax: any region of the output can be recomputed from
+   the inputs that the audit reads, and tiles stay cheap at the sizes of real images and
+   sequences. */
 #include <stdio.h>
 #include <string.h>
 
@@ -42,7 +43,7 @@ static struct gm_program *finish(struct gm_builder *b)
     return program;
 }
 
-/* ---- any region ---- */
+/* ---- recomputing any region of the output ---- */
 
 static struct gm_program *lone_program(const uint64_t axes[4], uint64_t x_cols, uint64_t y_cols)
 {
@@ -60,7 +61,8 @@ static void part_of(const struct gm_program *program, struct gm_region wanted, s
     gm_part_answer(part);
 }
 
-/* Each element of x is its own index, so that a result says where it came from. */
+/* Recomputes the output region `w` and checks it. Each element of the input holds its own index, so
+   that a result shows where it came from. */
 static void region_check(const struct gm_program *program, const uint64_t axes[4],
                          struct gm_region w)
 {
@@ -113,7 +115,8 @@ Test(permute, gives_any_region_whatever_shapes_the_tensors_are_stored_in)
     struct gm_draw draw = {.seed = 1};
     for (uint32_t trial = 0; trial < 1500; trial++) {
         uint64_t axes[4], count = 1;
-        for (uint32_t i = 0; i < 4; i++) { /* One axis may have more slices than a rule operands. */
+        /* One axis may need more slices than an audit rule can have operands. */
+        for (uint32_t i = 0; i < 4; i++) {
             axes[i] = gm_draw_range(&draw, 1, trial % 8 == i ? 60 : 6);
             count *= axes[i];
         }
@@ -130,7 +133,7 @@ Test(permute, gives_any_region_whatever_shapes_the_tensors_are_stored_in)
     }
 }
 
-/* A rule that visited rows would not end here. */
+/* The region has 2^36 rows, so this test would not finish if planning visited each row. */
 Test(permute, plans_a_region_of_any_size_in_a_few_operands)
 {
     const uint64_t axes[] = {1 << 12, 1 << 12, 1 << 12, 32};
@@ -143,7 +146,7 @@ Test(permute, plans_a_region_of_any_size_in_a_few_operands)
 
 /* ---- costs ---- */
 
-/* Adds the gradients of a loss on y for all inputs. */
+/* Finishes the program with a loss on y, and outputs that loss's gradient for each input. */
 static struct gm_program *trained(struct gm_builder *b, gm_value y, uint32_t input_count)
 {
     const gm_value loss = gm_builder_node(b, GM_OP_SUM_SQUARES, 1, &y, NULL, 0, NULL);
@@ -156,7 +159,8 @@ static struct gm_program *trained(struct gm_builder *b, gm_value y, uint32_t inp
     return finish(b);
 }
 
-/* Returns the most bytes that a strip of an operation's committed outputs opens, of 16 chunks. */
+/* Returns the most bytes that an audit must read to check one strip of `op`'s hashed outputs. It
+   tries 16 evenly spaced chunks of each output. */
 static uint64_t opened_bytes(const struct gm_program *program, enum gm_op op)
 {
     uint64_t most = 0;
@@ -177,7 +181,7 @@ static uint64_t opened_bytes(const struct gm_program *program, enum gm_op op)
     return most;
 }
 
-/* A linear layer works on the channels of each pixel, between two convolutions. */
+/* Builds a model with a linear layer over each pixel's channels, between two convolutions. */
 static struct gm_program *image_program(uint64_t images, uint64_t channels, uint64_t side)
 {
     const uint64_t pixels = side * side, window[] = {1, 1, 1, 1};
@@ -222,7 +226,7 @@ static struct gm_program *attention_program(uint64_t batch, uint64_t tokens, uin
     return trained(b, matmul(b, y, w[3], true, false), 5);
 }
 
-/* These are the sizes of Whisper-tiny's encoder. One head's scores have 9 MB. */
+/* These are the sizes of Whisper-tiny's encoder, where one head's attention scores take 9 MB. */
 Test(softmax, in_attention_commits_statistics_and_no_tile_opens_a_square_of_scores)
 {
     struct gm_program *program = attention_program(2, 1500, 6, 64);
@@ -242,7 +246,7 @@ Test(softmax, in_attention_commits_statistics_and_no_tile_opens_a_square_of_scor
 
 /* ---- whole programs ---- */
 
-/* Frees the program. */
+/* Runs the program, audits each of its values, and frees the program. */
 static void every_value_audit(struct gm_program *program)
 {
     struct gm_device *device = test_cpu_open(NULL, 1);

@@ -1,5 +1,6 @@
-/* The bound on planning an audit, and the share of the work that audits cannot reach. With
-   GM_TIMES set, the last test prints the figures of bench/results/audits.md. */
+/* These tests cover the limit on the work of planning an audit, and the share of a program's work
+   that audits cannot check. With GM_TIMES set, the last test prints the figures of
+   bench/results/audits.md. */
 #include "gm_test.h"
 
 #include <math.h>
@@ -20,7 +21,7 @@ struct plan {
     uint64_t steps, size_bytes;
 };
 
-/* As a broker plans it. */
+/* Plans an audit as a broker does, with the limit on planning steps. */
 static struct plan plan_make(const struct gm_program *program, enum gm_challenge_kind kind,
                              enum gm_challenge_draw draw, uint8_t seed)
 {
@@ -49,7 +50,7 @@ static struct gm_audit_unreached unreached_of(const struct gm_program *program)
     return unreached;
 }
 
-/* With an adapter of rank 16. */
+/* Returns the gradient program of Llama 8B with a LoRA adapter of rank 16. */
 static const struct gm_program *llama_8b(struct gm_training *training, uint64_t tokens)
 {
     static struct gm_training_setup setup;
@@ -75,7 +76,7 @@ Test(planning, a_sum_that_takes_long_to_plan_is_not_drawn_and_counts_as_unreache
     gm_program_free(program);
 }
 
-/* Each of its tiles would take over a billion steps. */
+/* Planning any tile of this sum would take over a billion steps. */
 Test(planning, an_older_draw_of_that_sum_ends_at_the_bound)
 {
     struct gm_program *program = vision_rearranged_sum(1 << 19);
@@ -92,7 +93,8 @@ Test(planning, an_older_draw_of_that_sum_ends_at_the_bound)
     gm_program_free(program);
 }
 
-/* Other counts would give other tiles for some program, and so be another draw. */
+/* These step counts are part of the audit format. If they changed, some program would get other
+   tiles for the same challenge. */
 Test(planning, the_steps_of_a_bounded_draw_stay_what_they_are)
 {
     struct gm_program *programs[] = {vision_resnet18(2, 64), vision_unet(8, 256),
@@ -128,7 +130,8 @@ Test(planning, the_bound_takes_nothing_from_resnet_18_or_from_8b)
     }
 }
 
-/* Draws tiles by cost as an audit does, and returns the share that is too expensive. */
+/* Samples tiles in proportion to their work, as an audit does, and returns the share that is too
+   expensive to check. */
 static double redrawn_share(const struct gm_program *program, enum gm_challenge_draw draw,
                             int count)
 {
@@ -162,7 +165,9 @@ static double redrawn_share(const struct gm_program *program, enum gm_challenge_
     return (double)redrawn / count;
 }
 
-/* Three standard deviations of the count, and a tenth for the estimate's own error. */
+/* Checks the estimate `ppm` against the measured share of tiles that are too expensive. The
+   tolerance is three standard deviations of the measurement, plus a tenth for the estimate's
+   error. */
 static void expect_near(uint32_t ppm, const struct gm_program *program, enum gm_challenge_draw draw)
 {
     enum { COUNT = 3000 };
@@ -183,7 +188,8 @@ Test(planning, the_stated_share_is_how_often_a_sample_is_drawn_again)
     gm_training_fini(&training);
 }
 
-/* Three audits of a segment in four have this draw, and the job's report states one share. */
+/* Three in four audits of a segment use GM_CHALLENGE_BY_TRAIL. It must reach the same work as the
+   other draws, because the job's report states only one share of unauditable work. */
 Test(planning, samples_of_every_bounded_draw_reach_large_sums)
 {
     struct gm_training training;

@@ -1,5 +1,6 @@
-/* Draws 1 to 3 keep their tiles, because stored proofs and older workers depend on them. The
-   fingerprints were taken with the planner of the release before bounded draws. */
+/* Versions 1 to 3 of the audit's sampling (its draws) must keep choosing the same tiles, because
+   stored proofs and older workers depend on them. The expected fingerprints come from the last
+   release without bounded draws. */
 #include "gm_test.h"
 
 #include "conformance/training.h"
@@ -11,7 +12,8 @@ static uint64_t mixed(uint64_t print, uint64_t word)
     return (print ^ word) * UINT64_C(0x100000001b3);
 }
 
-/* Covers the tiles, and through the answer's size what they open. */
+/* Mixes into the fingerprint `print` the tiles that the challenge selects, and the size of its
+   answer, which reflects the data that they reveal. */
 static uint64_t draw_print(const struct gm_program *program,
                            const struct gm_challenge_token *challenge, uint64_t print)
 {

@@ -53,7 +53,7 @@ static gm_value conv(struct net *net, gm_value x, uint64_t channels, uint64_t si
     return NODE(net, CONV2D, ATTRS(stride, stride, side / 2, side / 2), x, w);
 }
 
-/* A factor and a bias for each channel. */
+/* Multiplies each channel of x by a weight of its own, and adds a bias. */
 static gm_value affine(struct net *net, gm_value x)
 {
     const struct gm_tensor_desc desc = desc_of(net, x);
@@ -122,7 +122,8 @@ static gm_value halve(struct net *net, gm_value x)
     return NODE(net, MAX_POOL2D, ATTRS(2, 2, 2, 2), x);
 }
 
-/* Doubles the sides of `x`, and appends the channels of `skip`. */
+/* Adds a UNet's upsampling step, which doubles x's height and width and appends `skip`'s
+   channels. */
 static gm_value rise(struct net *net, gm_value x, gm_value skip)
 {
     const struct gm_tensor_desc low = desc_of(net, x), high = desc_of(net, skip);

@@ -14,12 +14,13 @@ import torch
 from .graph import Data, Graph, Node, Number, Operand, Shape, Unsupported, Value
 
 _CONCAT_PARTS_MAX = 8
-# The work of transposing by a product with an identity grows with the shorter side.
+# This limits a matrix's shorter side when it is transposed by a matmul with an identity matrix,
+# because the work per element grows with that side.
 _TRANSPOSE_SIDE_MAX = 4096
 _GATHER_SLICES_MAX = 64
 _ONE_HOT_ELEMENTS_MAX = 1 << 24
-# A graph has only finite numbers. This one hides a score as an infinity does, and unlike an
-# infinity it gives 0 when a mask multiplies it by 0.
+# A graph may hold only finite numbers, so this one stands in for infinity. It masks an attention
+# score just as well, and gives 0 rather than NaN when it is multiplied by 0.
 INFINITY = 2.0**100
 
 
@@ -87,9 +88,12 @@ def _sources_size_bytes(g: Graph, data: Data) -> float:
 
 
 def _is_worth_computing(g: Graph, data: Data) -> bool:
-    """The graph computes what would take more room than its sources. So images stay bytes.
+    """Returns whether the graph should compute a value from its sources, instead of storing it.
 
-    It also computes a sum of what it has already, since one more type of field would widen them.
+    It should if the value is larger than its sources, so that images are stored as bytes. It also
+    should if the value is not bytes and the graph already has all its sources, since a field of
+    another type could force a wider type on them. A federated graph computes everything but plain
+    copies of a column.
     """
     if g.federated:
         return data.reading is None
@@ -128,7 +132,8 @@ def _reshaped(g: Graph, node: Node, shape: Shape) -> Node:
     dims = tuple(shape) or (1,)
     if node.shape == dims:
         return node
-    if node.op == "permute":  # It takes any shape, and audits are cheaper without a reshape.
+    # A permute can output any shape, and saving the reshape node makes audits cheaper.
+    if node.op == "permute":
         return g.once((node, dims), lambda: g.add(node.op, node.inputs, node.attrs, dims))
     return g.once((node, "reshape", dims), lambda: g.add("reshape", [node], [], dims))
 
@@ -181,7 +186,11 @@ def _transposed(g: Graph, node: Node, count: int, rows: int, cols: int) -> Node:
 
 
 def _swapped(g: Graph, x: Value) -> Value:
-    """Brings the first axes that are stored too late before those that they should precede."""
+    """Swaps two adjacent groups of axes in storage, as one step towards row-major order.
+
+    The first misplaced position gets the axis that belongs there, along with the axes that already
+    follow that one correctly.
+    """
     axes = [axis for axis in x.order if x.shape[axis] != 1]
     wanted = sorted(axes)
     start = next(at for at, axis in enumerate(axes) if axis != wanted[at])
@@ -203,7 +212,7 @@ def _swapped(g: Graph, x: Value) -> Value:
 
 
 def plain(g: Graph, x: Value) -> Value:
-    """Moves the elements into row-major order."""
+    """Returns x stored in row-major order, adding the nodes that move its elements if needed."""
     while not x.plain:
         x = _swapped(g, x)
     return x
@@ -260,7 +269,7 @@ def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
 
 
 def _repeated_rows(g: Graph, node: Node, outer: int, size: int, inner: int) -> Node:
-    """Makes (outer, size, inner) of (outer, inner)."""
+    """Repeats each row of an (outer, inner) matrix, giving the shape (outer, size, inner)."""
     shape = [outer, size, inner]
     if g.for_older_peers:
         pair = [fill(g, 1, [outer, size, 1]), Value(node, [outer, 1, inner])]
@@ -364,14 +373,17 @@ def mean(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
 
 
 def along(g: Graph, x: Value, axis: int, function: Callable[[Value], Value]) -> Value:
-    """Applies a function of the last axis to another one, and moves as little as it can."""
+    """Applies a function that works on the last axis to `axis`, moving as little data as it can."""
     axis %= len(x.shape)
     order = [*(each for each in x.order if each != axis), axis]
     return _unpermuted(function(plain(g, permute(x, order))), order)
 
 
 def maximum(g: Graph, left: Operand, right: Operand) -> Value:
-    """Pooling selects exactly, whereas a sum with relu would lose a small number to a large one."""
+    """Returns the elementwise maximum, computed exactly by max pooling over pairs.
+
+    The alternative, a + relu(b - a), would round away a small number beside a large one.
+    """
     shape = list(torch.broadcast_shapes(shape_of(left), shape_of(right))) or [1]
     pair, order = _aligned(g, [broadcast(g, compact(g, x), shape) for x in (left, right)])
     dims = pair[0].shape
@@ -412,7 +424,7 @@ def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
 
 
 def pad(g: Graph, x: Value, axis: int, before: int, after: int, value: Number) -> Value:
-    """A negative border crops."""
+    """Pads an axis with `value` at both ends. A negative `before` or `after` crops instead."""
 
     def border(size: int) -> list[Value]:
         return [fill(g, value, resized(x.shape, axis, size))] if size > 0 else []
@@ -430,7 +442,11 @@ def repeat_each(g: Graph, x: Value, axis: int, count: int) -> Value:
 
 
 def gather(g: Graph, x: Value, axis: int, ids: Sequence[int]) -> Value:
-    """Takes constant positions along an axis. They mostly count upwards, and so are a slice."""
+    """Selects the constant indices `ids` along an axis.
+
+    Indices are mostly consecutive, so each run becomes a slice. With too many runs, a matmul with a
+    one-hot matrix selects them instead.
+    """
     starts = [at for at in range(len(ids)) if at == 0 or ids[at] != ids[at - 1] + 1]
     if len(starts) <= _GATHER_SLICES_MAX:
         runs = zip(starts, [*starts[1:], len(ids)])

@@ -1,4 +1,4 @@
-"""The rule for scaled_dot_product_attention. Attention that is written by hand needs none."""
+"""Translates scaled_dot_product_attention. Hand-written attention needs no rule of its own."""
 
 from __future__ import annotations
 
@@ -14,25 +14,30 @@ from .graph import Data, Graph, Operand, Shape, Value, require_rows, then
 from .layers import dropout
 from .rules import is_bool, matmul, rule, softmax
 
-# No score competes with this, and every profile represents it exactly.
+# This is added to a masked key's score. It outweighs any real score, and is exact in every numeric
+# profile.
 _HIDDEN_SCORE = -(2.0**30)
-# The kernels of attention work on so many columns at once.
+# The padding mask adds this many columns to each head, since the attention kernels process that
+# many at once.
 _MASK_COLUMNS = 8
 
 
 def _hidden(mask: torch.Tensor, samples: int, length: int) -> torch.Tensor:
-    """Says for each sample, head, query and key whether the mask hides the key."""
+    """Returns a bool tensor (sample, head, query, key) that is true where the key is masked."""
     hidden = ~mask if mask.dtype == torch.bool else mask <= -1e4
     return hidden.expand(torch.broadcast_shapes(hidden.shape, [samples, 1, length, length]))
 
 
 def _only_hides(mask: torch.Tensor) -> torch.Tensor:
-    """Says where a mask adds no bias."""
+    """Returns true for each mask element that only keeps or hides a key, and adds no other bias."""
     return (mask == 0) | (mask <= -1e4) | (mask.dtype == torch.bool)
 
 
 def _fits(hidden: torch.Tensor, causal: bool) -> torch.Tensor:
-    """Says where the mask is what the padding of the last query, and perhaps causality, make it."""
+    """Returns true where the mask is plain key padding, plus a causal mask if `causal` is set.
+
+    The padding is read from the last query's row. A query with no visible key gives false.
+    """
     later = torch.ones(hidden.shape[2:], dtype=torch.bool).triu(1) & causal
     return (hidden == hidden[:, :1, -1:] | later) & ~hidden.all(-1, keepdim=True)
 
@@ -66,14 +71,20 @@ def _padding(
 
 
 def _once(g: Graph, function: Callable[..., Any], mask: Operand, *sizes: int) -> Any:
-    """Lets all layers share what is made of a mask. The mask is kept, so its id is not reused."""
+    """Caches `function`'s result for a mask, so that all layers share it.
+
+    The cache keeps a reference to the mask, so that Python cannot reuse the id in the cache key.
+    """
     return g.once((function, id(mask), sizes), lambda: (function(g, mask, *sizes), mask))[0]
 
 
 def _fused(
     g: Graph, qkv: list[Value], scores: Value | None, causal: bool, factor: float, p: float
 ) -> Value:
-    """Padding is hidden by further columns in each head: ones in q, and the key's score in k."""
+    """Builds attention from the fused `attention` operation, which takes no padding mask.
+
+    To mask padding, each head gets extra columns: ones in q, and the key's entry of `scores` in k.
+    """
     q, k, v = (permute(x, [0, 2, 1, 3]) for x in qkv)
     (samples, length, heads, size), groups = q.shape, k.shape[2]
     if scores is not None:
@@ -91,7 +102,7 @@ def _fused(
 
 
 def _bias(g: Graph, mask: Operand) -> tuple[Operand, Operand]:
-    """Returns what a mask adds to the scores, and whether each query has a key left."""
+    """Returns the bias that a mask adds to the scores, and whether each query has a visible key."""
     if not is_bool(mask):
         if isinstance(mask, Value):
             return mask, 1
@@ -103,7 +114,10 @@ def _bias(g: Graph, mask: Operand) -> tuple[Operand, Operand]:
 def _unfused(
     g: Graph, qkv: list[Value], bias: Operand | None, factor: float, p: float, result: Shape
 ) -> Value:
-    """This keeps a weight for every query and key, which the operation `attention` avoids."""
+    """Builds attention from matmuls and a softmax.
+
+    Unlike the fused `attention` operation, this stores a weight for every pair of query and key.
+    """
     q, k, v = qkv
     if len(k.shape) > 2 and 1 < k.shape[-3] < q.shape[-3]:
         k, v = (algebra.repeat_each(g, x, -3, q.shape[-3] // x.shape[-3]) for x in (k, v))
@@ -128,5 +142,6 @@ def _attention(
     if causal:
         later = torch.full([q.shape[-2], k.shape[-2]], -torch.inf).triu(1)
         bias = later if bias is None else binary(g, "add", bias, later)
-    # PyTorch gives zeros to a query without keys, such as padding that is beyond a window.
+    # PyTorch outputs zeros for a query whose keys are all masked, such as a padding token with no
+    # real token in its sliding window.
     return binary(g, "mul", _unfused(g, qkv, bias, factor, p, result), has_key)

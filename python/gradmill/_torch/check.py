@@ -88,15 +88,16 @@ def _refuse_outside_parameters(loss: torch.Tensor, weights: Iterable[torch.Tenso
 
 
 def _label_counts(labels: Node, batch: Batch) -> list[int]:
-    """How many labels of a field each row has that are not ignored."""
+    """Returns, for each row of the batch, the number of its labels that are not ignored."""
     rows = labels.content.on(batch).reshape(len(batch.indices), -1)
     return list((rows != 0xFFFFFFFF).sum(1).tolist())
 
 
 class InnerMeans:
-    """Watches the means over labels that are only a part of the loss, as in a sum of two losses.
+    """Tracks the label counts of means that are only a part of the loss, as in a sum of two losses.
 
-    They couple samples if rows have different numbers of labels, which a few rows may not show.
+    If rows have different numbers of labels, such a mean makes one sample's gradient depend on the
+    others in its batch. A test on a few rows could miss that.
     """
 
     def __init__(self, document: Document) -> None:

@@ -1,4 +1,7 @@
-"""Says how a site gets each field from its own columns, since it runs none of the buyer's code."""
+"""Describes how a federated site fills the graph's input fields from its dataset's columns.
+
+The description is needed because a site runs none of the buyer's code.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from .rows import Batch, Rows
 
 
 class _Watched(list[torch.Tensor]):
-    """The columns of a batch, which note in `used` which of them are read."""
+    """A list of a batch's columns that records in `used` the index of each column that is read."""
 
     used: set[int]
 
@@ -33,7 +36,10 @@ def _columns_used(data: Data) -> list[int]:
 
 
 def _mask_kind(data: Data, at: int) -> str | None:
-    """A site takes only masks that pad on the right, and those are few enough to try them all."""
+    """Returns "tokens" if `data` equals the mask in column `at`, "padding" if its inverse, or None.
+
+    A site accepts only masks that pad on the right, and those are few enough to try them all.
+    """
     probe = data.probes[0]
     column = probe.columns[at]
     if column.dim() != 2 or column.numel() != data.example.numel():
@@ -70,7 +76,7 @@ def _source(node: Node, rows: Rows) -> Source:
         )
     example = rows.columns[used[0]].example
     source = Source(keys[0], type_name(example), list(example.shape), **how)
-    # The examples must be records that a site would take.
+    # The buyer's example rows must pass the checks that a site applies to its own records.
     for at, cell in enumerate(data.probes[0].columns[used[0]]):
         try:
             source.read(cell)
@@ -80,7 +86,7 @@ def _source(node: Node, rows: Rows) -> Source:
 
 
 def describe(document: Document, rows: Rows) -> list[Record]:
-    """Returns the graph's "columns", or raises if sites cannot train it."""
+    """Returns the "columns" entry of graph.json, or raises if federated sites cannot train it."""
     if document.graph["couples_samples"]:
         message = "the loss of a batch is not the mean of its samples' losses"
         raise error("UNSUPPORTED", f"{message}, and a site runs one record at a time")

@@ -73,9 +73,10 @@ def _check_same(small: Translation, large: Translation) -> None:
 
 
 def _divides_by_batch(small: Translation, large: Translation) -> bool:
-    """Whether a divisor comes from all rows together, as that of a masked or weighted mean does.
+    """Returns whether the graph divides by a value of the whole batch, as a weighted mean does.
 
-    That couples samples in a way that a few rows may not show.
+    Such a divisor, which a masked mean has too, makes one sample's gradient depend on the others. A
+    test on a few rows could miss that.
     """
     of_rows: set[Node] = set()
     of_batch: set[Node] = set()
@@ -157,7 +158,7 @@ class Document:
         return {**outputs, "pytorch": {"version": str(torch.__version__), "names": renamed}}
 
     def newer_operations(self) -> list[str]:
-        """The operations of the graph that older brokers and workers lack."""
+        """Returns the graph's operations that older brokers and workers do not support."""
         return [op for op in _NEWER_OPERATIONS if any(n.op == op for n in self.translation.nodes)]
 
     def trained(self) -> dict[str, str]:

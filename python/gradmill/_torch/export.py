@@ -55,7 +55,10 @@ def _unwrapped_model(model: torch.nn.Module) -> torch.nn.Module:
 
 
 def _translated(step: Step, rows: Rows, precision: str) -> Document:
-    """Older peers can run a graph whose permutations are products, but bf16 would round those."""
+    """Translates the model, avoiding the operations that older brokers and workers lack if it can.
+
+    That replaces permutations with matmuls, so it is not tried for bf16, which would round them.
+    """
     traces = [Trace(step, rows.batch(range(size + 1))) for size in _TRACED_SAMPLES]
     document = Document(*(translate(step, trace) for trace in traces))
     if precision != "bf16" and document.newer_operations():

@@ -97,17 +97,19 @@ class Flags(Value):
 
 @dataclass(eq=False)
 class Data:
-    """A value that `compute` derives from a batch. `example` is that of the first probe.
+    """A value that `compute` derives from a batch of the dataset.
 
-    If the graph could compute it from `sources` instead, `translate` adds the nodes for that.
-    If it only has the elements of one column, `reading` has the checks that a site makes on them.
+    `example` is its value for the first of the `probes`. If the graph could compute it from
+    `sources` instead, `translate` adds the nodes for that. If it is just a copy of one column's
+    elements, `reading` holds the checks that a federated site makes on them; otherwise it is None.
     """
 
     compute: Callable[[Batch], Any]
     probes: tuple[Batch, Batch]
     sources: Sequence[Data] = ()
     translate: Callable[[], Any] | None = None
-    may_be_infinite: bool = False  # The model has put an infinity into it, as into a mask.
+    # This is set if the model writes an infinity into the value, as in an attention mask.
+    may_be_infinite: bool = False
     reading: dict[str, Any] | None = None
 
     def on(self, batch: Batch) -> Any:
@@ -133,7 +135,10 @@ class Data:
         return Data(compute, self.probes, may_be_infinite=self.may_be_infinite)
 
     def converted(self, function: Callable[[torch.Tensor], torch.Tensor], **checks: Any) -> Data:
-        """This is `then` for a function that does no more than a site does with these checks."""
+        """Applies `function` like `then`, but keeps the result readable by federated sites.
+
+        `function` must do no more than a site does when it reads the column with these `checks`.
+        """
         reading = None if self.reading is None else {**self.reading, **checks}
         return replace(self.then(function), reading=reading)
 
@@ -169,11 +174,13 @@ def then(x: Operand, function: Callable[[torch.Tensor], torch.Tensor]) -> Any:
 @dataclass
 class Graph:
     samples: int
-    # Older peers lack `permute`. For them, products with constants transpose, repeat and sum.
+    # Older brokers and workers lack `permute`. If this is set, the graph transposes, repeats and
+    # sums by matmuls with constant matrices instead.
     for_older_peers: bool = False
     nodes: list[Node] = field(default_factory=list)
     place: Place = Place()
-    federated: bool = False  # Sites run no PyTorch code, so the graph computes all that it can.
+    # Federated sites run no PyTorch code, so their graph computes all that it can by itself.
+    federated: bool = False
     # Maps a mean cross-entropy's node to the node of its sum and the node that counts its labels.
     means: dict[Node, tuple[Node, Node]] = field(default_factory=dict)
     _made: dict[Hashable, Any] = field(default_factory=dict)

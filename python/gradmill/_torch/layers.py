@@ -114,7 +114,7 @@ def _rms_norm(
 
 
 def direction(g: Graph, x: Value, axis: int, eps: float) -> Value:
-    """Scales the vectors along an axis to the length 1, unless they are shorter than about eps."""
+    """Normalizes the vectors along an axis to unit length, unless shorter than about eps."""
     size = x.shape[axis]
     return algebra.along(g, x, axis, lambda y: _norm(g, y, size, size**-0.5, None, eps**2 / size))
 
@@ -220,7 +220,10 @@ def _conv_transpose2d(
     output_padding: Shape,
     result: Shape,
 ) -> Value:
-    """Each position within a stride has its own taps, so one convolution gives it a channel."""
+    """Translates a transposed convolution into an ordinary one, followed by a pixel shuffle.
+
+    Each output position within a stride uses its own kernel taps, so it gets its own channel.
+    """
     if len(result) != 4:
         raise Unsupported("without a batch dimension")
     (samples, inputs, *sides), outputs, steps = shape_of(x), result[1], _height_and_width(stride)
@@ -260,7 +263,11 @@ def _max_pool2d(
 
 
 def _resampled(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
-    """Plain repeats and means need no product, which bf16 would round."""
+    """Resamples one axis of x with a constant matrix (new size, old size).
+
+    A matrix that only repeats or averages elements is applied without a matmul, which bf16 would
+    round.
+    """
     new, old = matrix.shape
     ratio = max(new, old) // min(new, old)
     blocks = torch.eye(min(new, old)).repeat_interleave(ratio, 0)

@@ -14,7 +14,7 @@ from .layers import direction, indices
 from .rules import absolute, argument, einsum, is_positive, logarithm, power, rule, softmax
 
 _NONE, _MEAN, _SUM = range(3)  # These are ATen's numbers for `reduction`.
-# The logarithm of a smaller probability would overflow in its gradient.
+# Probabilities are clamped to this minimum, below which the logarithm's gradient would overflow.
 _PROBABILITY_MIN = 2.0**-120
 
 
@@ -55,7 +55,7 @@ def _smooth_l1(g: Graph, x: Operand, target: Operand, reduction: int, beta: floa
 
 @rule("cosine_similarity")
 def _cosine(g: Graph, x1: Operand, x2: Operand, dim: int, eps: float, result: Shape) -> Value:
-    """If both sides broadcast, as for all pairs of samples, this is a product of matrices."""
+    """Translates cosine similarity, as a matmul if both operands broadcast (as for all pairs)."""
     shape = list(torch.broadcast_shapes(shape_of(x1), shape_of(x2)))
     axes, sides = ascii_letters[: len(shape)], []
     for x in (x1, x2):
@@ -102,14 +102,16 @@ def _binary_with_logits(
 
 
 def _log_probability(g: Graph, p: Value) -> Value:
-    """This is -100 for 0, as in PyTorch's binary cross-entropy."""
+    """Returns log(p), or -100 where p is 0, as PyTorch's binary cross-entropy does."""
     rest = scale(g, binary(g, "sub", 1, is_positive(g, p)), -100 - log(_PROBABILITY_MIN))
     return binary(g, "add", logarithm(g, algebra.maximum(g, p, _PROBABILITY_MIN)), rest)
 
 
 @rule("binary_cross_entropy")
 def _binary(g: Graph, x: Operand, target: Operand, weight: Operand | None, reduction: int) -> Value:
-    """The logits of a sigmoid still tell the loss where its result has been rounded to 1."""
+    """Translates binary cross-entropy. If x comes from a sigmoid, its logits are used instead,
+    because they give the right loss even where the sigmoid has rounded to 1.
+    """
     if (logits := argument(x, "sigmoid")) is not None:
         return _binary_with_logits(g, logits, target, weight, None, reduction)
     positive = binary(g, "mul", _log_probability(g, real(g, x)), target)
@@ -157,7 +159,8 @@ def _label_weights(g: Graph, target: Operand, weight: Operand, ignore_index: int
     if not isinstance(target, Data):
         raise Unsupported("with constant labels, and weights or label smoothing")
     table = real(g, weight)
-    # A site cannot point an ignored label at a weight of 0, so it takes only real labels here.
+    # Ignored labels are remapped to an extra class of weight 0. A federated site cannot remap them,
+    # so if the examples have none, a federated graph skips this and takes only real labels.
     if not g.federated or ignore_index >= 0 or (target.example == ignore_index).any():
         target = target.then(lambda labels: labels.masked_fill(labels == ignore_index, classes))
         table = algebra.pad(g, table, 0, 0, 1, 0)
@@ -167,14 +170,17 @@ def _label_weights(g: Graph, target: Operand, weight: Operand, ignore_index: int
 
 
 def _equals(g: Graph, numbers: Value, count: int) -> Value:
-    """Compares whole numbers, in a last axis of the size 1, with each from 1 to `count`."""
+    """Returns one-hot vectors for whole numbers from 1 to `count`, whose last axis has size 1."""
     distance = binary(g, "sub", numbers, torch.arange(1.0, count + 1))
     return unary(g, "relu", binary(g, "sub", 1, power(g, distance, 2)))
 
 
 @rule("one_hot", exact=True)
 def _one_hot(g: Graph, labels: Operand, result: Shape, **_: int) -> Value:
-    """The rows store only the labels, which saves much room if every pixel has one."""
+    """Builds one-hot vectors in the graph, so that the dataset stores only the labels.
+
+    That saves much space when every pixel has a label.
+    """
     if not isinstance(labels, Data):
         raise Unsupported("of labels that depend on the weights")
     classes = result[-1]
@@ -200,7 +206,7 @@ def _classes_last(g: Graph, x: Operand) -> Value:
 
 
 def _expected_losses(g: Graph, x: Value, shares: Operand) -> Value:
-    """The cross-entropy with a share for every class."""
+    """Returns the cross-entropy against soft labels, where `shares` weights each class."""
     products = binary(g, "mul", softmax(g, x, -1, log=True), shares)
     return view(g, scale(g, total(g, products, [-1]), -1), x.shape[:-1])
 
@@ -208,7 +214,11 @@ def _expected_losses(g: Graph, x: Value, shares: Operand) -> Value:
 def _by_labels(
     g: Graph, losses: Value, counted: Value, weights: Value | None, reduction: int
 ) -> Value:
-    """A mean divides by the labels' weights, or else by the labels that `counted` counts."""
+    """Applies `reduction` to the losses of labels.
+
+    A mean divides by the sum of `weights`, or without them by the number of labels that the loss
+    node `counted` did not ignore.
+    """
     if losses.shape:
         losses = _reduced(g, losses, _NONE if reduction == _NONE else _SUM)
     if reduction != _MEAN:

@@ -1,4 +1,4 @@
-"""Writes a site's records for an exported model. The graph is a stranger's, and is only read."""
+"""Writes a federated site's records for an exported model, whose untrusted graph is never run."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ from .files import _NUMPY_TYPES
 from .rows import Rows, _row_as_mapping, _tensor
 
 _GRAPH_BYTES_MAX = 1 << 20
-# Bytes never stand for floats, because the model would get an image that nobody has normalized.
+# This maps the type that the model takes to the column types that a site may supply. uint8 is not
+# accepted for float, because the model would get an image that nobody has normalized.
 _ACCEPTED = {
     "bool": ("bool",),
     "uint8": ("uint8",),
@@ -58,7 +59,10 @@ class Source:
         )
 
     def read(self, cell: torch.Tensor) -> Any:
-        """Returns the field's elements. A ValueError continues a sentence about the column."""
+        """Checks one row's value of the column, and returns the elements to store for it.
+
+        The text of a ValueError is written to follow the words "the column NAME".
+        """
         found = type_name(cell)
         if found not in _ACCEPTED[self.type] or list(cell.shape) != self.shape:
             takes = f"{self.type} {self.shape}"
@@ -79,7 +83,7 @@ class Source:
 
 
 def _layout(path: Path, content: bytes) -> dict[str, tuple[str, list[Source]]]:
-    """Gives the NumPy type and the sources of each array."""
+    """Parses graph.json, and returns the NumPy type and source columns of the arrays x and y."""
     try:
         graph = json.loads(content)
         arrays: dict[str, tuple[str, list[Source]]] = {
@@ -114,7 +118,10 @@ def _graph_read(path: Path) -> bytes:
 
 
 def _person(index: int, name: Any) -> str:
-    """One person under two spellings would get twice the budget, so 7, 7.0 and " 7" are one."""
+    """Returns a person's identifier in canonical form, so that 7, 7.0 and " 7" are the same.
+
+    A person with two spellings would get twice the privacy budget.
+    """
     name = name.item() if getattr(name, "ndim", None) == 0 else name
     if isinstance(name, numbers.Integral) or (isinstance(name, float) and name.is_integer()):
         return str(int(name))
@@ -124,7 +131,7 @@ def _person(index: int, name: Any) -> str:
 
 
 def _packed(rows: Rows, index: int, row: Mapping[Any, Any], dtype: str, of: list[Source]) -> bytes:
-    """The row of one array. An array without fields has one column of zeros."""
+    """Returns one row of the array x or y as bytes. An array without fields gets a single zero."""
     parts = []
     for source in of:
         cell = rows._cell(index, row, source.key)
@@ -140,7 +147,10 @@ def _packed(rows: Rows, index: int, row: Mapping[Any, Any], dtype: str, of: list
 
 
 def _class_count(data: Any, key: str | int) -> int | None:
-    """How many classes an ImageFolder, or a ClassLabel of datasets, numbers in this column."""
+    """Returns the number of classes that the dataset declares for a column, or None.
+
+    It understands torchvision's ImageFolder and the ClassLabel of Hugging Face datasets.
+    """
     while isinstance(data, torch.utils.data.Subset):
         data = data.dataset
     features = getattr(data, "features", None)
@@ -152,7 +162,10 @@ def _class_count(data: Any, key: str | int) -> int | None:
 
 
 def _warn_of_differences(data: Any, sources: list[Source], people: Any) -> None:
-    """Such rows fit the graph, but they may not mean what the buyer's examples did."""
+    """Warns of unused columns, and of a number of classes that differs from the model's.
+
+    Such data fits the graph, but may not mean the same as the buyer's examples.
+    """
     used = {source.key for source in sources} | ({people} if isinstance(people, str) else set())
     row = _row_as_mapping(data[0])
     if unused := [key for key in row if key not in used and _tensor(row[key]) is not None]:
@@ -170,7 +183,10 @@ def _warn_of_differences(data: Any, sources: list[Source], people: Any) -> None:
 
 @contextlib.contextmanager
 def _private_folder(path: Path) -> Iterator[None]:
-    """Records go straight into it and nowhere else, and none stay after a failure."""
+    """Creates a folder that only its owner can read, and removes it if the `with` block fails.
+
+    Records are written straight into it, so that no copy of them is left anywhere else.
+    """
     try:
         path.mkdir(0o700, parents=True)
     except FileExistsError:

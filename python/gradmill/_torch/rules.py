@@ -42,7 +42,8 @@ def rule(names: str, *, exact: bool = False) -> Callable[[_Rule], _Rule]:
 @rule("to _to_copy type_as")
 def _identity(g: Graph, x: Operand, **_: Any) -> Value:
     y = real(g, x)
-    return Value(y.node, y.shape, y.order)  # Flags that are converted become numbers.
+    # A new Value drops the class Flags, so converted booleans count as numbers.
+    return Value(y.node, y.shape, y.order)
 
 
 @rule("detach")
@@ -98,7 +99,7 @@ def _select(g: Graph, x: Operand, dim: int, index: int, result: Shape) -> Value:
 
 
 def take(g: Graph, x: Operand, axis: int, ids: torch.Tensor, result: Shape) -> Value:
-    """Indexes one axis with a constant tensor, which may repeat for each sample."""
+    """Indexes one axis with a constant tensor of indices, which may be the same for each sample."""
     shape, ids = shape_of(x), algebra.without_repeats(ids)
     y = algebra.gather(g, real(g, x), axis, (ids.flatten() % shape[axis]).tolist())
     return algebra.broadcast(g, view(g, y, [*shape[:axis], *ids.shape, *shape[axis + 1 :]]), result)
@@ -213,7 +214,7 @@ def _clamp(g: Graph, x: Operand, min: Operand | None = None, max: Operand | None
 
 def softmax(g: Graph, x: Operand, axis: int, *, log: bool = False) -> Value:
     if g.for_older_peers and isinstance(x, Data):
-        raise Unsupported("for older peers")  # PyTorch computes it instead.
+        raise Unsupported("for older peers")  # PyTorch then computes the softmax during the export.
     return algebra.along(
         g, real(g, x), axis, lambda y: algebra.apply(g, "softmax", [y], [int(log)], y.shape)
     )
@@ -234,17 +235,18 @@ def log_sigmoid(g: Graph, x: Operand) -> Value:
 
 
 def argument(x: Operand, op: str, *attrs: Number) -> Value | None:
-    """If x is a view of this function's result, returns the same view of what the function read."""
+    """If x is a view of the output of `op` with `attrs`, returns the same view of its input."""
     if isinstance(x, Value) and x.node.op == op and list(x.node.attrs) == list(attrs):
         return Value(x.node.inputs[0], x.shape, x.order)
     return None
 
 
 def logarithm(g: Graph, x: Value) -> Value:
-    """Programs have no logarithm, so this solves exp(y) = x, for x from about 1e-33 to 1e33.
+    """Computes log(x), for x from about 1e-33 to 1e33, by solving exp(y) = x iteratively.
 
-    With q = x / exp(y), (q - 1) / (q + 1) is the tanh of half the error. Large multiples of it
-    bisect the range of f32, and twice it is Halley's step. The result is NaN unless x is positive.
+    Programs have no logarithm operation. With q = x / exp(y), (q - 1) / (q + 1) is the tanh of half
+    the error in y. The first steps add large multiples of it to bisect the range of f32, and the
+    last add twice it, which is Halley's method. The result is NaN unless x is positive.
     """
     if (scores := argument(x, "softmax", 0)) is not None:
         return unary(g, "softmax", scores, [1])
@@ -261,7 +263,7 @@ def logarithm(g: Graph, x: Value) -> Value:
 @rule("log")
 def _log(g: Graph, x: Operand) -> Value:
     if not isinstance(x, Value):
-        raise Unsupported("of data")  # PyTorch computes it instead, and gives -inf for 0.
+        raise Unsupported("of data")  # PyTorch then computes it during the export, with -inf for 0.
     return logarithm(g, x)
 
 
@@ -269,7 +271,7 @@ rule("log_sigmoid")(log_sigmoid)
 
 
 def is_positive(g: Graph, x: Operand) -> Value:
-    """Gives 1 from 2^-126 on, and 0 up to 0. On either side, a relu stops the gradient."""
+    """Returns 1 where x >= 2^-126 and 0 where x <= 0. In both ranges the gradient is zero."""
     large = unary(g, "relu", scale(g, x, 2.0**126))
     return binary(g, "sub", 1, unary(g, "relu", binary(g, "sub", 1, large)))
 
@@ -278,7 +280,8 @@ def _comparison(name: str) -> Callable[[Graph, Operand, Operand], Flags]:
     def compare(g: Graph, x: Operand, other: Operand) -> Flags:
         is_mask = name in ("eq", "ne") and isinstance(other, (int, float)) and other == 0
         if not (is_mask or isinstance(x, Value) or isinstance(other, Value)):
-            raise Unsupported("of data")  # PyTorch compares it instead, with its own rounding.
+            # PyTorch then compares the data during the export, with its own rounding.
+            raise Unsupported("of data")
         excess = binary(g, "sub", *((other, x) if name in ("lt", "ge") else (x, other)))
         y = is_positive(g, absolute(g, excess) if name in ("eq", "ne") else excess)
         return Flags.of(binary(g, "sub", 1, y) if name in ("eq", "ge", "le") else y)
@@ -297,7 +300,7 @@ def is_bool(x: Operand) -> bool:
 
 @rule("__invert__ bitwise_not logical_not", exact=True)
 def _not(g: Graph, x: Operand) -> Operand:
-    """The graph combines masks, so that the rows store only their parts."""
+    """Negates a mask in the graph, so that the dataset stores only the masks it is built from."""
     if not is_bool(x):
         raise Unsupported("of numbers")
     if not isinstance(x, (Value, Data)):
@@ -318,7 +321,11 @@ def _or(g: Graph, x: Operand, other: Operand) -> Operand:
 
 
 def _only_where(g: Graph, x: Operand, flags: Operand) -> Value:
-    """Data may be NaN where it is left out, so relu_grad selects it. That has no gradient."""
+    """Returns x where `flags` is 1, and 0 elsewhere.
+
+    Input data may be NaN where it is masked out, so it is selected with relu_grad instead of being
+    multiplied. That operation has no gradient, so other values are multiplied.
+    """
     if not isinstance(x, Data):
         return binary(g, "mul", x, flags)
     shape = torch.broadcast_shapes(shape_of(x), shape_of(flags))
@@ -387,7 +394,10 @@ def _baddbmm(
 
 
 def _subscripts(equation: str, ranks: Sequence[int]) -> tuple[list[str], str]:
-    """Gives a letter for every axis of each operand and of the result. Digits replace "..."."""
+    """Parses an einsum equation into the axis letters of each operand and of the result.
+
+    The axes that "..." stands for get digits.
+    """
     inputs, arrow, output = equation.replace(" ", "").partition("->")
     terms = inputs.split(",")
     hidden = [rank - len(term.replace("...", "")) for term, rank in zip(terms, ranks)]

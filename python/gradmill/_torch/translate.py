@@ -105,7 +105,7 @@ def _non_f32_result_types(node: torch.fx.Node) -> set[torch.dtype]:
 
 
 def _keeps_elements(name: str, before: torch.dtype, after: torch.dtype) -> bool:
-    """Whether an operation leaves the numbers of its first operand as they are, and in order."""
+    """Returns whether an operation keeps its first operand's values unchanged and in order."""
     if name not in ("to", "_to_copy", "type_as"):
         return name in _VIEWS.split() and before == after
     is_whole = not before.is_floating_point
@@ -127,7 +127,10 @@ def _storage(node: torch.fx.Node) -> StorageWeakRef | None:
 
 
 def _owns_memory(node: torch.fx.Node) -> bool:
-    """Whether the node makes a tensor that fills its storage, so that all its views are known."""
+    """Returns whether the node creates a tensor that fills its whole storage.
+
+    All views of such a tensor are then known from the trace.
+    """
     tensor = node.meta.get("val")
     if node.op == "placeholder" or not torch.is_tensor(tensor):
         return False
@@ -135,7 +138,7 @@ def _owns_memory(node: torch.fx.Node) -> bool:
 
 
 def _part(whole: torch.Tensor, node: torch.fx.Node) -> torch.Tensor:
-    """The view of a whole tensor that the node had in the trace."""
+    """Returns the view of `whole` with the shape, strides and offset of the traced `node`."""
     view = node.meta["val"]
     return whole.as_strided(view.shape, view.stride(), view.storage_offset())
 
@@ -231,7 +234,10 @@ class _Walk:
         self.side_effects.append(self.graph.add("refused", [], [], [1], note=reason))
 
     def _written(self, owner: torch.fx.Node, old: Any, node: torch.fx.Node, new: Data) -> Data:
-        """PyTorch repeats a write into a part of the data, as when a model shifts its labels."""
+        """Returns `old` with `new` written into the part of it that `node` views.
+
+        PyTorch redoes this in-place write for each batch, as when a model shifts its labels.
+        """
         like = owner.meta["val"]
 
         def compute(batch: Batch) -> torch.Tensor:
@@ -297,7 +303,7 @@ class _Walk:
         )
         data.may_be_infinite = any(map(_has_infinity, _leaves((args, kwargs), object)))
         has_rule = name in RULES and torch.is_tensor(node.meta.get("val"))
-        # A product combines masks of integers too, but one of bytes would wrap around.
+        # Multiplying also combines bool and int64 masks exactly, but uint8 would wrap around.
         exact_types = {torch.bool, torch.int64} if name == "mul" else set()
         if has_rule and (name in EXACT or _non_f32_result_types(node) <= exact_types):
             data.translate = lambda: _apply_rule(self.graph, node, args, kwargs)
@@ -332,7 +338,10 @@ def _classifier_loss_find(nodes: Sequence[Node], logits: Any) -> Node | None:
 
 
 class Trace:
-    """What torch.export records of the step, for a batch of one sample less than there are rows."""
+    """The program that torch.export records for a training step.
+
+    It is traced on all rows but the last, so that a second probe batch can be shifted by one row.
+    """
 
     def __init__(self, step: Step, rows: Batch) -> None:
         samples = len(rows.indices) - 1

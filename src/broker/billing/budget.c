@@ -239,8 +239,8 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
 
 /* ---- the unreserved budget ---- */
 
-/* With `resting`, only of those that wait for a dispute, a recheck, an owed replay or the job's
-   next steps. */
+/* Returns the nano-credits reserved for the job's segments. With `resting`, it counts only those
+   that wait for a dispute, a recheck, a mandatory replay or the job's next steps. */
 static uint64_t segments_cost(const struct gm_broker_job *job, bool resting)
 {
     uint64_t sum = 0;
@@ -456,7 +456,8 @@ enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_brok
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     if (lease->role == GM_BROKER_REPLAY) {
         const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
-        /* Replays that make up for audits must not use up what is allowed for new keys. */
+        /* The budget has an allowance for replaying new workers' results. Replays that cover work
+           which audits cannot reach must not use it up. */
         const bool forced =
             task != NULL && task->replay == GM_BROKER_FORCED &&
             (gm_broker_owed_ppm(broker, job, true) == 0 ||

@@ -388,7 +388,8 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
                : nobody;
 }
 
-/* An owed replay has no end, so a drawn key that never begins it must make way for the next. */
+/* A mandatory replay has no deadline. If the worker drawn for it does not begin in time, that
+   worker gets the maximum of strikes, so that the next draw prefers another one. */
 static void idler_strike(const struct gm_broker *broker, struct gm_broker_job *job,
                          struct gm_broker_segment *segment)
 {

@@ -128,7 +128,8 @@ static void verification_record(struct gm_broker *broker, struct gm_broker_job *
     gm_broker_draw(broker, drawn, sizeof drawn);
     const uint64_t lot = gm_load_u64(drawn) % GM_PPM;
     const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job, !segment->bounded);
-    /* Without a price there is no pay to hold back, and a pool of one machine must not stall. */
+    /* Only a priced job makes the replay mandatory. An unpriced one has no pay to withhold, and may
+       run on a single machine, where waiting for a second worker would stall it. */
     segment->owed |= lot < owed_ppm && job->budget.priced;
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (replayed || is_contradicted(job, segment) || repeats_disputed(job, segment) ||

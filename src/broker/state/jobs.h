@@ -227,8 +227,10 @@ struct gm_broker_job {
     /* The job was cancelled, and its uploaded blobs may be evicted. This is not stored. */
     bool released;
     struct gm_broker_tally tally;
-    uint64_t zero_audits; /* audits that found mostly zeros, of shards and of segments */
-    bool surveyed;        /* `unreached` is known; it is stored, since finding it takes time */
+    uint64_t zero_audits; /* This many audits of shards and segments found mostly zeros. */
+    /* Whether `unreached`, the share of the work that audits cannot check, has been computed. The
+       share is stored, because computing it is slow. */
+    bool surveyed;
     struct gm_audit_unreached unreached;
     struct gm_broker_budget budget;
     struct gm_broker_restore_loss restore;

@@ -1,4 +1,4 @@
-/* Permutations and softmax from their definitions. */
+/* These reference versions of permute and softmax follow the definitions, in double precision. */
 #include <math.h>
 
 #include "conformance/case.h"

@@ -1,5 +1,6 @@
-/* Softmax and its logarithm over the last dimension. Both directions have their rows' statistics as
-   outputs, so that a trace can commit to those instead of a whole matrix of attention weights. */
+/* This file defines softmax and log-softmax over the last dimension. The forward and backward
+   operations also output each row's statistics, so that a worker can hash those for audits instead
+   of a whole matrix of attention weights. */
 #include "core/ops/rules.h"
 
 static enum gm_status infer_softmax(const struct gm_op_call *call, struct gm_tensor_desc *outputs,

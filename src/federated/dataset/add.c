@@ -22,7 +22,7 @@ struct addition {
     struct gm_dataset data;
     bool text;
     bool exported;         /* The records are laid out for an exported model. */
-    struct gm_hash layout; /* That layout has this name. */
+    struct gm_hash layout; /* This hash identifies the exported model's record layout. */
     uint32_t people;
     struct gm_site_record record;
     struct gm_table_facts {
@@ -31,7 +31,8 @@ struct addition {
     } table;
 };
 
-/* The graph says which types the arrays have, and which ids and labels are valid. */
+/* Imports the arrays x and y for an exported model. The folder's graph.json says which types they
+   have, and which ids and labels are valid. */
 static enum gm_status fields_take(struct addition *add, const char *x, const char *y,
                                   struct gm_error *err)
 {

@@ -25,10 +25,11 @@ struct gm_site_dataset {
     uint32_t *first, *order; /* The rows grouped by person, as gm_people_rows_group returns them. */
 };
 
-/* Takes what is in the folder `path`: x.npy and y.npy, a row for each record, and people.txt, which
-   says on a line for each record whose it is, in any words; or the table `path`
-   (federated/dataset/table.h). If the folder also has graph.json, the arrays are laid out for that
-   exported model. The same name again replaces what it stood for; budgets stay. */
+/* Imports a private dataset from `path`, which is a table (federated/dataset/table.h) or a folder.
+   A folder holds x.npy and y.npy, with a row for each record, and people.txt, with a line of any
+   text for each record that identifies its person. If it also has graph.json, the arrays are laid
+   out for that exported model. Reusing a name replaces that dataset, but keeps the privacy
+   budgets. */
 enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, const char *path,
                                    const char *policy_path, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_site_dataset_open(const char *private_dir, const char *name,

@@ -8,10 +8,12 @@
 struct gm_evidence_cost {
     uint64_t size_bytes;
     uint64_t hashed_bytes; /* The whole of a tensor must be hashed to reveal any part of it. */
-    bool limited;          /* in a simulation: a challenge exceeds the limits, and has no answer */
+    /* The simulator sets this if a challenge exceeds the audit limits, and so has no answer. */
+    bool limited;
 };
 
-/* Takes about 0.1 s for the gradient of a model of 8B parameters. GM_LIMIT as at a broker. */
+/* Estimates the cost of answering the challenge, which takes about 0.1 s for the gradient of a
+   model of 8B parameters. Returns GM_LIMIT if a broker would find that it exceeds the limits. */
 enum gm_status gm_answer_cost(const struct gm_program *program,
                               const struct gm_challenge_token *challenge,
                               struct gm_evidence_cost *out, struct gm_error *err) GM_MUST_USE;

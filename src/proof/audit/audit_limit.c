@@ -11,12 +11,15 @@ struct question {
 };
 
 struct cost {
-    bool exists; /* the cone has kept to its own limits, and to its steps */
-    bool fits;   /* the limits of a tile */
+    /* The cone (all that the tile is computed from) could be built within its limits on size and
+       planning steps. */
+    bool exists;
+    bool fits; /* The cone keeps to a tile's limits on bytes, memory and flops. */
     uint64_t leaf_bytes, flops;
 };
 
-/* A bounded draw gives the cone at most `steps`. */
+/* Finds the cost of recomputing the tile, or one `part` of it. If q->limits.bounded is set, the
+   planning is limited to `steps` steps. */
 static enum gm_status cost_find(const struct question *q, uint32_t part, uint64_t steps,
                                 struct cost *out, struct gm_error *err)
 {
@@ -38,10 +41,11 @@ static enum gm_status cost_find(const struct question *q, uint32_t part, uint64_
                                                  : status;
 }
 
-/* A long sum is checked stage by stage, and a fraud proof holds one stage, or the end with all
-   states. So of a `large` one only these parts must keep to a tile's limits. All stages are opened:
-   the worker writes its states when it knows the draw, and would put its lie into one that is not.
-   The parts get equal shares of the steps, so the first mostly shows that these will not last. */
+/* Sets *out to whether each stage of a long sum is cheap enough to audit. A fraud proof holds just
+   one stage, or the end with all partial sums, so only these parts of a `large` sum must keep to a
+   tile's limits. All stages are checked, because the worker writes its partial sums after it sees
+   the challenge, and would hide a lie in an unchecked stage. Each part gets an equal share of the
+   planning steps, so a sum that needs too many usually fails at its first part. */
 static enum gm_status sum_stages_fit(const struct question *q, bool large, bool *out,
                                      struct gm_error *err)
 {

@@ -7,14 +7,14 @@
 
 enum gm_audit_tile_class {
     GM_AUDIT_TILE_PLAIN,
-    GM_AUDIT_TILE_LARGE_SUM, /* it exceeds the limits of a tile, but each of its stages keeps them
-                              */
+    /* The tile is a sum that exceeds the cost limits, but each of its stages keeps to them. */
+    GM_AUDIT_TILE_LARGE_SUM,
     GM_AUDIT_TILE_TOO_EXPENSIVE,
 };
 
 struct gm_audit_limits {
-    bool large_sums; /* they may be drawn; otherwise they are too expensive */
-    bool bounded;    /* so is a tile whose cones take too many steps to find */
+    bool large_sums; /* Large sums may be audited; otherwise they count as too expensive. */
+    bool bounded;    /* A tile is also too expensive if planning its check takes too many steps. */
 };
 
 static inline struct gm_audit_limits gm_audit_limits_of(enum gm_challenge_draw draw)
@@ -23,14 +23,15 @@ static inline struct gm_audit_limits gm_audit_limits_of(enum gm_challenge_draw d
                                     gm_challenge_draw_is_bounded(draw)};
 }
 
-/* Depends on the program's shapes alone. The tile must exist. GM_LIMIT: `effort` has run out, which
-   may be NULL. */
+/* Decides whether a tile, which must exist, is cheap enough to audit. The result depends only on
+   the program's shapes. Returns GM_LIMIT if the planning budget `effort` runs out; it may be
+   NULL. */
 enum gm_status gm_audit_tile_classify(const struct gm_program *program,
                                       const struct gm_audit_tile *tile,
                                       struct gm_audit_limits limits, struct gm_effort *effort,
                                       enum gm_audit_tile_class *out,
                                       struct gm_error *err) GM_MUST_USE;
-/* The same under a draw's own limits. */
+/* Sets *out to whether the tile is too expensive to audit under the limits of this kind of draw. */
 enum gm_status gm_audit_tile_too_expensive(const struct gm_program *program,
                                            const struct gm_audit_tile *tile,
                                            enum gm_challenge_draw draw, bool *out,

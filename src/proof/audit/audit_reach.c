@@ -7,8 +7,12 @@
 #include "proof/cone/cone.h"
 
 enum {
-    PROBES = 128,      /* a group gets its share of these, and at least one... */
-    LIGHT_PART = 1024, /* ...but groups below this part of the work take turns */
+    /* About this many tiles are tested. Each group of operations gets a share by its work, and at
+       least one. */
+    PROBES = 128,
+    /* Groups with less than 1 / LIGHT_PART of the work are pooled, and one is tested for each such
+       fraction. */
+    LIGHT_PART = 1024,
     MILLION = 1000000,
 };
 
@@ -16,12 +20,14 @@ struct survey {
     struct gm_audit_view view;
     struct gm_audit_groups groups;
     struct gm_effort effort;
-    uint64_t place;            /* of the last probe, as a fraction of 2^64 */
-    double unreached, in_sums; /* weights */
+    uint64_t place; /* The position of the last tested tile, as a fraction of 2^64. */
+    /* The work found so far in tiles that are too expensive, and in large sums, as group
+       weights. */
+    double unreached, in_sums;
 };
 
-/* Steps by the golden ratio spread evenly over any number of probes, and do not repeat with the
-   layers of a model. */
+/* Returns the next index below `count` to test. Stepping by the golden ratio spreads any number of
+   samples evenly, and does not fall into step with a model's repeating layers. */
 static uint64_t place_next(struct survey *s, uint64_t count)
 {
     s->place += UINT64_C(0x9e3779b97f4a7c15);

@@ -1,18 +1,19 @@
-/* How much of a program's work audits cannot reach, because its tiles are too expensive to check.
-   Quotes, reports and the broker's replays all take the share from here. */
+/* Estimates the share of a program's work that audits cannot check, because its tiles are too
+   expensive to recompute. Quotes, reports and the broker's replay rate all use this estimate. */
 #ifndef GM_PROOF_AUDIT_REACH_H
 #define GM_PROOF_AUDIT_REACH_H
 
 #include "proof/audit/audit.h"
 
 struct gm_audit_unreached {
-    uint32_t ppm;       /* by the samples of bounded draws */
-    uint32_t older_ppm; /* by draws that take no large sums; at least as much */
+    uint32_t ppm; /* The share for current workers, whose audits use bounded draws. */
+    /* The share for older workers, whose audits skip large sums. It is never below `ppm`. */
+    uint32_t older_ppm;
 };
 
-/* Estimates the chance that a sample by cost must be drawn again, from fixed tiles of the program.
-   It takes at most GM_AUDIT_STEPS_MAX steps, and what it has not seen by then counts as unreached.
- */
+/* Estimates the chance that a tile sampled in proportion to its work is too expensive to audit, by
+   testing a fixed set of the program's tiles. It spends at most GM_AUDIT_STEPS_MAX planning steps,
+   and counts any tiles that are left by then as too expensive. */
 enum gm_status gm_audit_unreached_find(const struct gm_program *program,
                                        struct gm_audit_unreached *out,
                                        struct gm_error *err) GM_MUST_USE;

@@ -20,8 +20,8 @@ static enum gm_status cost_check(const struct gm_program *program, gm_value valu
                                  const struct gm_audit_tiles *tiles, struct gm_effort *effort,
                                  struct gm_error *err)
 {
-    /* No tile has a bound of its own, because the two sides of a dispute may have different draws.
-     */
+    /* The per-tile limit on planning steps is off, because only one of the two workers in a dispute
+       may support it. */
     const struct gm_audit_limits limits = {.large_sums = true};
     uint64_t flops = 0;
     for (uint32_t i = 0; i < tiles->count; i++) {

@@ -1,7 +1,7 @@
-/* The rule of permute. An element of y has four coordinates, (matrix, col, row, inner), whatever
-   shape y is stored in. The wanted region is covered with a few boxes of these coordinates, and
-   each box is read as a rectangle of some view of x. The work of planning does not grow with the
-   sizes. */
+/* This file tells an audit which part of the input x a region of permute's output y depends on. An
+   element of y has four coordinates, (matrix, col, row, inner), whatever shape y is stored in. The
+   region is covered with a few boxes in these coordinates, and each box is read as a rectangle of
+   some 2-D view of x. The work of planning does not grow with the tensor's size. */
 #include <assert.h>
 
 #include "base/mem.h"
@@ -9,19 +9,20 @@
 #include "proof/part/part.h"
 
 enum { MATRIX, COL, ROW, INNER, AXES };
-/* A run of elements climbs through the axes and descends again, with a box at each. */
+/* A contiguous range of elements splits into at most one box for the outermost axis, and two for
+   each other axis: one at the range's start and one at its end. */
 enum { BOXES_MAX = 2 * AXES - 1 };
 
 struct axes {
     uint64_t size[AXES], y_stride[AXES], x_stride[AXES];
 };
 
-/* Both ends belong to it. */
+/* A box is a range of coordinates on each axis, with `first` and `last` both included. */
 struct box {
     uint64_t first[AXES], last[AXES];
 };
 
-/* A region of x as a matrix of `cols` columns. */
+/* A rectangle is a region of the input x, viewed as a matrix with `cols` columns. */
 struct rectangle {
     uint64_t cols;
     struct gm_region region;
@@ -52,7 +53,7 @@ static uint64_t x_index(const struct axes *axes, const uint64_t at[AXES])
 
 /* ---- covering the wanted region ---- */
 
-/* Cuts the longest box off the front of y's elements [*first, end). */
+/* Returns the largest box at the start of y's elements [*first, end), and moves *first past it. */
 static struct box box_cut(const struct axes *axes, uint64_t *first, uint64_t end)
 {
     uint32_t outer = 0;
@@ -70,7 +71,8 @@ static struct box box_cut(const struct axes *axes, uint64_t *first, uint64_t end
     return box;
 }
 
-/* Narrows the axes that repeat in every row of y to the wanted columns. False: nothing is left. */
+/* Shrinks the box to the wanted columns of y, along the axes whose coordinates repeat in every row.
+   Returns false if the box becomes empty. */
 static bool box_narrow(const struct gm_part *part, const struct axes *axes, struct box *box)
 {
     const uint64_t left = part->wanted.col_first, right = left + part->wanted.col_count - 1;
@@ -86,8 +88,9 @@ static bool box_narrow(const struct gm_part *part, const struct axes *axes, stru
     return true;
 }
 
-/* Finds the smallest rectangle around a box. Among equals, one of x's own matrix is a single region
-   of the cone, and otherwise each row is one, so the widest view is tried first. */
+/* Returns the smallest rectangle that contains the box, among three 2-D views of x. Ties go to x's
+   own shape, in which the audit tracks a rectangle as one region. In other views each row is a
+   region, so the widest view is tried first. */
 static struct rectangle rectangle_around(const struct gm_part *part, const struct axes *axes,
                                          const struct box *box)
 {
@@ -105,8 +108,9 @@ static struct rectangle rectangle_around(const struct gm_part *part, const struc
     return best;
 }
 
-/* A box goes to a small tensor of its own. It is read in slices along its outermost axis where that
-   takes fewer elements, as for one head of several samples, and enough operands are left. */
+/* Adds the operands that copy a box of x into a small tensor of its own. The box is read in slices
+   along its outermost axis if that reads fewer elements, as for one attention head of several
+   samples, and if enough operand slots are left. */
 static void box_take(struct gm_part *part, const struct axes *axes, struct box box)
 {
     uint32_t outer = 0;
@@ -149,7 +153,8 @@ static const float *element_in(const struct gm_part_operand *operand, void *cons
     return &small[(operand->at_row + row) * operand->region.col_count + col];
 }
 
-/* The operands were taken in the order of y, so the search never goes back. */
+/* Copies each wanted element of y from the operand that holds it. The operands were added in y's
+   order, so the search for that operand only moves forwards. */
 static void compute(const struct gm_part *part, void *const *slots, void *out)
 {
     const struct axes axes = axes_of(part);
@@ -174,7 +179,7 @@ static void compute(const struct gm_part *part, void *const *slots, void *out)
 
 void gm_part_permute(struct gm_part *part)
 {
-    enum { FLOPS_PER_ELEMENT = 64 }; /* Finding one takes ten divisions. */
+    enum { FLOPS_PER_ELEMENT = 64 }; /* Locating an element in x takes ten divisions. */
     const struct axes axes = axes_of(part);
     const struct gm_region *w = &part->wanted;
     const uint64_t cols = gm_tensor_cols(part->outputs);

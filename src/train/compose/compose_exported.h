@@ -13,8 +13,8 @@ enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
                                         const char *y_path, struct gm_dataset *out,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* Names what the elements of a row mean. Graphs that differ only in their tensors and nodes have
-   one name, and so read the same records. */
+/* Hashes the layout of the graph's input rows: their types, fields and columns. Graphs that differ
+   only in their tensors and nodes get the same hash, and so can read the same records. */
 enum gm_status gm_compose_layout_name(const struct gm_exported *graph, struct gm_hash *out,
                                       struct gm_error *err) GM_MUST_USE;
 

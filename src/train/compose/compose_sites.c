@@ -9,7 +9,8 @@
 #include "train/compose/compose_data.h"
 #include "train/compose/compose_exported.h"
 
-/* Equal shapes are not enough, since ids and their mask could have changed places. */
+/* Checks that a site's dataset was written for this graph. Equal shapes are not enough, since two
+   fields, such as token ids and their mask, could have changed places. */
 static enum gm_status layout_fit(const struct gm_exported *graph, const struct gm_card *card,
                                  struct gm_error *err)
 {
@@ -153,7 +154,8 @@ void gm_compose_rounds(struct gm_composed *out)
         recipe->update_fanin = 1; /* The update sees only the sum of the results. */
     if (rounds->combine == GM_JOB_MEAN || rounds->combine == GM_JOB_SECURE)
         return;
-    /* Models of texts would take a trusted worker too long, and so would exported ones. */
+    /* Scoring each site's result on the validation data would take a trusted worker too long for
+       language models and exported models. */
     recipe->judges =
         recipe->evaluate_every > 0 && !out->model->tokens && gm_exported_of(out->model) == NULL;
     recipe->update_fanin = recipe->shard_count;

@@ -455,7 +455,7 @@ static void training_put(struct card *card, const struct gm_provenance *record)
     verification_section_put(card, record, profile);
 }
 
-/* Only a site knows its noise and what it has spent, so the card can name no epsilon. */
+/* The model card states no epsilon, since only each site knows its noise and its spent budget. */
 static void privacy_put(struct card *card, const struct gm_run_facts *run)
 {
     const struct gm_recipe *recipe = run->federated;

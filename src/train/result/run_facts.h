@@ -22,7 +22,7 @@ struct gm_run_facts {
     struct gm_best best;
     const struct gm_reward_history *rewards; /* GRPO's rewards; NULL if unknown */
     const char *rewards_folder;              /* the folder with rollouts.jsonl, or NULL */
-    const struct gm_recipe *federated;       /* This is NULL unless sites trained it. */
+    const struct gm_recipe *federated;       /* the recipe of a federated job; otherwise NULL */
     bool merge, half; /* whether to merge the adapter, and to round to bf16 */
 
     const char *release; /* the version of Gradmill that writes the result */

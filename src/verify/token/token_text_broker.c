@@ -109,7 +109,8 @@ enum gm_status gm_token_text_verdict(struct gm_token_text *out, struct gm_bytes 
 enum gm_status gm_token_text_posting(struct gm_token_text *out, struct gm_bytes token,
                                      struct gm_error *err)
 {
-    /* Facts become the keys of an object, so all moves but the last have numbered names. */
+    /* These names become keys of one JSON object and must differ, so all transfers but the last get
+       numbered names. */
     static const char *const names[GM_POSTING_MOVES_MAX][3] = {{"from", "to", "credits"},
                                                                {"from_1", "to_1", "credits_1"},
                                                                {"from_2", "to_2", "credits_2"}};

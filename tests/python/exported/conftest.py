@@ -39,11 +39,11 @@ def torch_loss(model, rows, loss):
 def compare_training(
     model, rows, loss=None, *, steps=2, lr=0.05, tolerance=1e-3, graph_for="f32", **settings
 ):
-    """Trains on all rows at once with SGD, here and in PyTorch, and compares how the weights moved.
+    """Trains with full-batch SGD in Gradmill and in PyTorch, and compares how the weights moved.
 
     It shares no code with the comparison inside `export`. Eval mode turns PyTorch's dropout off and
-    freezes its batch norm. The model ends with our weights. `graph_for` is the precision of the
-    export, and training is always in f32.
+    freezes its batch norm. The model ends with Gradmill's weights. `graph_for` is the precision of
+    the export, and training is always in f32.
     """
     theirs = copy.deepcopy(model).eval()
     start = copy.deepcopy(model.state_dict())

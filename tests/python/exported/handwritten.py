@@ -1,4 +1,4 @@
-"""Models and losses in the forms in which people write them."""
+"""Test models and losses, written by hand the way PyTorch users commonly write them."""
 
 import math
 
@@ -8,7 +8,7 @@ from torch import nn
 
 
 class UNet(nn.Module):
-    """`up` is "transposed" or a mode of interpolation, and `norm` takes a number of channels."""
+    """A UNet. `up` is "transposed" or an interpolation mode; `norm(channels)` makes a norm."""
 
     def __init__(self, classes=3, width=8, up="transposed", norm=lambda n: nn.GroupNorm(2, n)):
         super().__init__()
@@ -44,7 +44,7 @@ class UNet(nn.Module):
 
 
 def shapes(count, side=16):
-    """Each noisy image has a bright and a dark square, whose pixels have the classes 1 and 2."""
+    """Returns noisy images of a bright and a dark square, with masks that label them 1 and 2."""
     rows = []
     for _ in range(count):
         mask = torch.zeros(side, side, dtype=torch.long)
@@ -78,7 +78,7 @@ def binary_and_dice_loss(model, image, mask):
 
 
 class CausalAttention(nn.Module):
-    """This is the form that nanoGPT made common."""
+    """Causal self-attention with an explicit mask and softmax, as nanoGPT writes it."""
 
     def __init__(self, width, heads, length):
         super().__init__()

@@ -54,7 +54,7 @@ def test_text(name, trains_like_pytorch):
 
 
 def test_modernbert(trains_like_pytorch):
-    """Its window reaches 64 tokens to each side."""
+    """ModernBERT's sliding window reaches 64 tokens to each side, so the texts must be longer."""
     name = "answerdotai/ModernBERT-base"
     tokenizer = transformers.AutoTokenizer.from_pretrained(name)
     options = {"padding": "max_length", "max_length": 144, "truncation": True}

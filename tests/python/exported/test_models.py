@@ -1,4 +1,7 @@
-"""Segmentation, attention beyond padding, and which peers and precisions their graphs suit."""
+"""Tests the export of segmentation models and of attention with masks other than padding.
+
+It also checks which of these graphs older brokers and workers can run, and in which precisions.
+"""
 
 import contextlib
 import json
@@ -18,7 +21,7 @@ from conftest import graph_of_job, operations_of_job
 from torch import nn
 
 NEWER = {"permute", "softmax"}
-# Rounding can flip a ReLU, or the choice of a maximum.
+# The tolerance is wider with ReLUs and max pooling, since rounding can flip their decisions.
 RELUS = {"tolerance": 1e-2}
 
 
@@ -43,7 +46,7 @@ UNETS = {
 @pytest.mark.parametrize("name", UNETS)
 def test_unets(name, trains_like_pytorch, caplog):
     options, loss, newer = UNETS[name]
-    # The skip connections of an odd side need padding.
+    # A side of 18 becomes odd after pooling, so the skip connections need padding.
     rows = handwritten.shapes(4, side=18)
     trains_like_pytorch(handwritten.UNet(**options), rows, loss, shards=2, **RELUS)
     assert operations_of_job() & NEWER == newer
@@ -130,7 +133,7 @@ def test_cross_attention_with_padding(attend, trains_like_pytorch):
     rows = [(torch.randn(40, 3), torch.arange(40) < kept) for kept in (40, 3, 17, 31)]
     trains_like_pytorch(nn.ModuleList(nn.Linear(3, 8) for _ in range(3)), rows, loss, shards=2)
     assert not graph_of_job()["couples_samples"]
-    # A row stores its padding, and not a flag for every query and key.
+    # The dataset must store only each row's padding, and not a flag for every query and key.
     assert sum(numpy.load(f"job/{name}.npy").shape[1] for name in "xy") < 30 * 40 / 4
 
 
@@ -226,7 +229,7 @@ def test_attention_by_hand_learns_in_a_lower_precision(precision):
 
 
 def centred(x):
-    """Each way of taking a mean off is lost if readings around 20000 are rounded to bf16."""
+    """Centres values near 20000 in four ways, each of which rounding to bf16 would ruin."""
     pooled = F.interpolate(F.avg_pool2d(x, 2), scale_factor=2)
     chosen = x[:, [1, 0]]
     return [
@@ -259,7 +262,7 @@ def test_a_graph_for_bf16_rounds_only_the_products_of_the_model(caplog):
 
 
 def free_address():
-    """A broker also takes the next port."""
+    """Returns a local address with two free ports in a row, since a broker also takes the next."""
     for port in range(10000 + os.getpid() % 10000 * 2, 32000, 2):
         with socket.socket() as control, socket.socket() as blobs, contextlib.suppress(OSError):
             control.bind(("127.0.0.1", port))
@@ -270,7 +273,7 @@ def free_address():
 
 @pytest.fixture
 def broker(tmp_path, monkeypatch):
-    """GM_RELEASED names an earlier release, which then runs the broker and its worker."""
+    """Runs a broker with a worker, from the earlier release that GM_RELEASED names if it is set."""
     for name in ("XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
         monkeypatch.setenv(name, str(tmp_path / "home"))
     monkeypatch.setenv("GRADMILL_PRIORITY", "normal")

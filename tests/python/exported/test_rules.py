@@ -278,7 +278,7 @@ EXPRESSIONS = {
         *(torch.where(LATER[2].view(4, 1, 1), h, h.tanh()), torch.where(LATER[1, :1], 0.5, h)),
     ],
 }
-# These need `permute` or `softmax` in every precision.
+# These expressions need the operation `permute` or `softmax`, whatever the precision.
 NEWER_EXPRESSIONS = {
     "permutations": lambda m, h: (
         [
@@ -316,7 +316,8 @@ NEWER_EXPRESSIONS = {
 }
 
 
-# The graphs of these have products with constants for older peers, and `permute` for bf16.
+# These expressions export in two ways: as matmuls with constants in f32, so that older brokers and
+# workers can run them, and with `permute` for bf16.
 TWO_WAYS = ("transposes", "broadcasts", "sums", "repeats and crops")
 
 
@@ -458,9 +459,12 @@ LARGE = (
 
 @pytest.mark.parametrize("name", LARGE)
 def test_losses_of_large_logits(name, trains_like_pytorch):
-    """Each label is once far ahead and once far behind, where exp overflows and underflows."""
+    """Each label's logit is both far above and far below the others, so that a naive exp would
+    overflow and underflow.
+    """
     function = LOSSES[name][0]
-    if name == "divergence":  # PyTorch's own gradient is NaN for a learning target that is 0.
+    # PyTorch's own gradient is NaN where a trainable target is 0, so this target is detached.
+    if name == "divergence":
         function = lambda z, y: F.kl_div(
             z.log_softmax(1), (z / 3).softmax(1).detach() / 2 + shares(y) / 2, reduction="batchmean"
         )
@@ -470,7 +474,10 @@ def test_losses_of_large_logits(name, trains_like_pytorch):
 
 
 def test_a_sigmoid_that_rounds_to_one_keeps_its_loss():
-    """PyTorch has the loss 100 for the last row, and no gradient. It is not among the compared."""
+    """For the last row, PyTorch clamps the loss to 100 and gives no gradient.
+
+    The export still succeeds, because that row is not among those that it compares with PyTorch.
+    """
     model = nn.Linear(1, 1, bias=False)
     nn.init.ones_(model.weight)
     x, y = torch.tensor([[1.0], [-2], [3], [500]]), torch.tensor([[1.0], [0], [0], [0]])
@@ -517,7 +524,10 @@ def test_data_that_is_left_out_may_be_infinite(trains_like_pytorch):
 
 
 def test_the_logarithm_of_tiny_and_huge_numbers():
-    """A step of SGD shows the derivative of each element, and the squares weigh in its value."""
+    """The gradient of log(x * w)^2 / 2 at w = 1 is log(x), so one step of SGD reveals it.
+
+    That checks both the logarithm's value and its derivative for every element.
+    """
     x = torch.logspace(-33, 33, 5000, dtype=torch.float64).float()
     model = nn.ParameterDict({"w": nn.Parameter(torch.ones(5000))})
     loss = lambda model, x: (x * model["w"]).log().square().sum(1).mean() / 2

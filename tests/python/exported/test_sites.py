@@ -1,4 +1,4 @@
-"""A site's records are what the buyer's own code would have made of its rows."""
+"""Tests that a federated site's records equal what the buyer's own code makes of the same rows."""
 
 import json
 import os
@@ -57,7 +57,10 @@ def image_job():
 
 
 def check_records(model, public, private, loss=None):
-    """`validation` is the same rows as PyTorch derives them with the buyer's code."""
+    """Checks that `write_records` stores the private rows exactly as an export of them does.
+
+    They are exported as the validation set, which PyTorch derives with the buyer's code.
+    """
     gradmill.export(model, public, loss=loss, validation=private, out="job", federated=True)
     out = gradmill.write_records("job/graph.json", private, people=range(len(private)), out="site")
     for array in "xy":
@@ -67,7 +70,8 @@ def check_records(model, public, private, loss=None):
     words = ["data", "add", "rows", "site", "--policy", "policy.json", "--dir", "worker", "--json"]
     card = json.loads(subprocess.check_output([os.environ["GM_PROGRAM"], *words]))["card"]
     data = {"kind": "private", "sets": [card]}
-    with pytest.raises(gradmill.InputError, match="submit it to their broker"):  # The card fits.
+    # This error comes only after the dataset card has been found to fit the graph.
+    with pytest.raises(gradmill.InputError, match="submit it to their broker"):
         gradmill.train("job", out="result", steps=1, set={"data": data})
 
 
@@ -98,9 +102,10 @@ def test_images_and_labels_that_are_left_out():
     "derive",
     [
         lambda x: x.clamp(max=100).log1p(),
-        lambda x: torch.where(x > 100, 0, x),  # It changes none of the examples.
+        lambda x: torch.where(x > 100, 0, x),  # This changes none of the example rows.
         lambda x: x.long().float(),
-        lambda x: (x < 0.5).float(),  # It looks like a mask's padding, but the column is no mask.
+        # This looks like an inverted padding mask, but the column is not a mask.
+        lambda x: (x < 0.5).float(),
     ],
 )
 def test_the_buyer_hears_what_a_site_could_not_compute(derive):

@@ -1,5 +1,5 @@
-/* Permutations, in tiles that stay in the cache between being read along x and written along y. A
-   cell is the run of `inner` elements that stay neighbours. */
+/* The CPU's permute kernel swaps two axes in tiles, which stay in the cache between being read from
+   x and written to y. A cell is a run of `inner` elements that remains contiguous. */
 #include <string.h>
 
 #include "backends/cpu/level/level_fast.h"
@@ -12,8 +12,8 @@ struct permute {
     const float *x;
     float *y;
     size_t rows, cols, inner;
-    size_t height, width; /* These are a tile's rows and columns of cells. */
-    size_t down, across;  /* These count a matrix's tiles. */
+    size_t height, width; /* A tile has this many rows and columns of cells. */
+    size_t down, across;  /* A matrix has this many tiles vertically and horizontally. */
     size_t tile_count, tiles_per_item;
 };
 
@@ -24,7 +24,8 @@ static GM_INLINE void run_copy(const float *x, size_t count, float *y)
         y[i] = gm_f32_canonical(x[i]);
 }
 
-/* The inner loop takes the side that has fewer cells, so that few streams are open at a time. */
+/* Transposes a tile cell by cell. The inner loop runs along the matrix's shorter side, so that few
+   sequential memory streams are active at a time. */
 static void cells_move(const struct permute *o, const float *x, size_t height, size_t width,
                        float *y)
 {
@@ -40,7 +41,7 @@ static void cells_move(const struct permute *o, const float *x, size_t height, s
 
 typedef float four __attribute__((vector_size(16)));
 
-/* Compilers turn these lists into the shuffles of each instruction set. */
+/* Transposes 4 by 4 floats. Compilers turn the vector initializers into shuffle instructions. */
 static GM_INLINE void square_transpose(const float *x, size_t x_step, float *y, size_t y_step)
 {
     four r[4];
@@ -56,7 +57,8 @@ static GM_INLINE void square_transpose(const float *x, size_t x_step, float *y, 
         memcpy(y + j * y_step, &turned[j], sizeof *turned);
 }
 
-/* The tile is turned on the stack, so that y gets whole cache lines whatever its stride is. */
+/* Transposes a tile through a buffer on the stack, so that y is written in whole cache lines
+   whatever its stride is. */
 static void elements_transpose(const struct permute *o, const float *x, size_t height, size_t width,
                                float *y)
 {
@@ -106,7 +108,7 @@ void GM_LEVEL(gm_cpu_permute_run)(const struct gm_cpu_call *call)
     size_t side = SIDE;
     while (side > 1 && side * side * o.inner > TILE_ELEMENTS_MAX)
         side /= 2;
-    /* A narrow matrix gets longer tiles. */
+    /* A narrow matrix gets longer tiles, so that each still has about side * side cells. */
     o.height = (size_t)gm_u64_min(o.rows, side * side / gm_u64_min(o.cols, side));
     o.width = (size_t)gm_u64_min(o.cols, side * side / o.height);
     o.down = (o.rows + o.height - 1) / o.height;

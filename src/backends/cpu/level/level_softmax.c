@@ -1,19 +1,20 @@
-/* Softmax and its gradient. A row is finished while it is in the cache, and the exponentials of the
-   sum are kept for the quotients. A result may stand in the place of x or dy. */
+/* These CPU kernels compute softmax and its gradient. Each row is finished while it is in the
+   cache, and its exponentials are computed once for both the sum and the division. The output may
+   overwrite x or dy. */
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_rows.h"
 #include "backends/cpu/level/level_span.h"
 #include "kernels/softmax.cl"
 
-/* This has the bits of exp. Masked scores are common, and an underflow for each would send Intel's
-   processors into microcode. */
+/* Returns exactly gm_f32_exp(difference), but skips arguments that underflow to 0. Masked scores
+   are common, and each underflow would cost a slow microcode assist on Intel CPUs. */
 static GM_INLINE float weight(float difference)
 {
     const gm_u32 vanishes = difference < -104.0f;
     return gm_f32_select(vanishes, 0.0f, gm_f32_exp(gm_f32_select(vanishes, 0.0f, difference)));
 }
 
-/* Meanwhile memory brings the row that lies `ahead`. */
+/* Writes exp(x - m) to e, and prefetches the next row, which lies `ahead` elements after x. */
 static void weights_write(const float *x, size_t count, float m, size_t ahead, float *e)
 {
     size_t at = 0;

@@ -45,7 +45,9 @@ struct gm_broker_query {
 /* Why a segment waits for another worker to repeat its steps. */
 enum gm_broker_second_run {
     GM_BROKER_SECOND_NONE = 0,
-    GM_BROKER_SECOND_DRAWN = 1, /* by chance; it is paid even if nobody comes, unless `owed` */
+    /* The segment was picked at random. Unless its `owed` is set, it is paid even if no worker
+       repeats it. */
+    GM_BROKER_SECOND_DRAWN = 1,
     /* Audits have found mostly zeros. The segment is paid even if no worker repeats it. */
     GM_BROKER_SECOND_SUSPECT = 2,
     GM_BROKER_SECOND_REQUIRED = 3, /* The buyer requires a second run, so the job waits for it. */
@@ -107,7 +109,7 @@ struct gm_broker_segment {
     bool finish;       /* The worker has been told to begin no further step. */
     bool diverged;     /* The worker claims that the step after its last committed one gives NaN. */
     bool contradicted; /* The worker was told to finish because another run differed. */
-    bool bounded;      /* its worker knows bounded draws */
+    bool bounded;      /* The worker supports audits with a planning limit (GM_FEATURE_BOUNDED). */
     uint64_t asked;    /* the number of queries so far */
     uint64_t audits;   /* the number of audits that have passed */
     /* In a dispute, the hash of the intermediate tensors that this side's first rerun gave for the
@@ -121,7 +123,8 @@ struct gm_broker_segment {
        outstanding. */
     bool rechecks;
     bool part_paid; /* A trusted worker was paid for a replay of this segment that ended early. */
-    bool owed;      /* audits could not do its second run's work, so its pay waits for that run */
+    /* Audits could not check enough of this segment, so its pay waits for a second run. */
+    bool owed;
     /* The part of the billed work that is token decoding, if the job pays by the length of its
        answers. */
     uint64_t decode_flops;
@@ -187,7 +190,8 @@ struct gm_broker_segment {
     uint64_t sent_bytes;  /* The evidence uploaded since the worker signed its result. */
     struct gm_key_public quitter; /* The worker whose replay of this segment has ended early. */
     struct gm_key_public checker; /* The worker that was drawn to repeat this segment, or zeros. */
-    uint64_t drawn_mono_ms;       /* since when that key could have begun an owed one */
+    /* The timeout for `checker` to begin a mandatory (`owed`) second run counts from this time. */
+    uint64_t drawn_mono_ms;
 };
 
 enum {
