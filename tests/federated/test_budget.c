@@ -54,8 +54,8 @@ Test(site_budget, what_was_lost_counts)
     cr_assert(isinf(gm_rdp_epsilon(&with, 1e-5, 2)));
 }
 
-/* gm_rdp_slots() bounds the probability that sampling draws more people than there are slots. That
-   bound must not be below the exact binomial tail. */
+/* gm_rdp_padded_batch_size() bounds the probability that sampling draws more people than there are
+   slots. That bound must not be below the exact binomial tail. */
 Test(site_budget, there_is_room_for_all_who_may_be_drawn)
 {
     static const uint64_t cases[][2] = {{1, 100}, {10, 100}, {32, 900}, {100, 5000}, {90, 100}};

@@ -76,7 +76,7 @@ Test(tokenizer, gives_the_ids_of_the_published_one)
 }
 
 /* Checks that a text gives the same ids when it is encoded in two parts, split where
-   gm_tokenizer_part() allows. */
+   gm_tokenizer_split_point() allows. */
 static void parts_check(const struct gm_tokenizer *tokenizer, struct gm_bytes text,
                         const json_t *ids)
 {
