@@ -25,7 +25,7 @@ GM_FN float gm_softmax_norm(float l, gm_u32 is_log)
     return is_log ? gm_f32_log(l) : l;
 }
 
-GM_FN float gm_softmax_y(float x, float m, float norm, gm_u32 is_log)
+GM_FN float gm_softmax_output(float x, float m, float norm, gm_u32 is_log)
 {
     return gm_f32_canonical(is_log ? (x - m) - norm : GM_DIV(gm_f32_exp(x - m), norm));
 }
@@ -38,7 +38,7 @@ GM_KERNEL void gm_k_softmax(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL co
     gm_u64 row = GM_ID(1);
     gm_u64 at = row * n + i;
     if (i < count)
-        y[at] = gm_softmax_y(x[at], m[row], gm_softmax_norm(l[row], is_log), is_log);
+        y[at] = gm_softmax_output(x[at], m[row], gm_softmax_norm(l[row], is_log), is_log);
 }
 
 GM_FN float gm_softmax_grad_sum(GM_GLOBAL const float *y, GM_GLOBAL const float *dy, gm_u64 n,

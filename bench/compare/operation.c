@@ -61,7 +61,7 @@ static enum gm_status chain_time(struct gm_device *device, const struct subject 
     return status;
 }
 
-static enum gm_status measure(struct subject *s, struct gm_error *err)
+static enum gm_status operation_time_print(struct subject *s, struct gm_error *err)
 {
     const struct gm_tensor_desc desc =
         gm_tensor_desc_make(GM_DTYPE_F32, s->op == GM_OP_PERMUTE ? 4 : 2, s->numbers);
@@ -92,7 +92,7 @@ int main(int argc, char **argv)
     }
     for (int i = 2; i < argc; i++)
         s.numbers[i - 2] = strtoull(argv[i], NULL, 10);
-    const enum gm_status status = measure(&s, &err);
+    const enum gm_status status = operation_time_print(&s, &err);
     if (status != GM_OK)
         (void)fprintf(stderr, "%s\n", err.text);
     gm_host_tensors_fini(&s.x, 1);

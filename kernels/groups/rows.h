@@ -38,8 +38,8 @@ GM_FN float gm_rows_max(GM_GLOBAL const float *x, gm_u32 n, gm_u32 items, GM_LOC
 
 /* Returns the sum of the row's GM_SUM_BLOCK terms from index `begin` on, computed by 32 work-items.
    A block is cut off at the row's end, and one that lies beyond it gives +0. */
-GM_FN float gm_rows_block(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL const float *w, float m,
-                          gm_u32 begin, gm_u32 n, GM_LOCAL_MEM float *lanes)
+GM_FN float gm_rows_block_sum(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL const float *w,
+                              float m, gm_u32 begin, gm_u32 n, GM_LOCAL_MEM float *lanes)
 {
     gm_u32 lane = GM_LOCAL_ID % 32;
     gm_u32 end = begin + GM_SUM_BLOCK < n ? begin + GM_SUM_BLOCK : n;
@@ -62,11 +62,11 @@ GM_FN float gm_rows_sum(gm_u32 terms, GM_GLOBAL const float *x, GM_GLOBAL const 
     gm_u32 lane = GM_LOCAL_ID % 32;
     GM_LOCAL_MEM float *lanes = room + set * GM_LANES_PITCH;
     if (items == 32)
-        return gm_rows_block(terms, x, w, m, 0, n, lanes);
+        return gm_rows_block_sum(terms, x, w, m, 0, n, lanes);
     GM_LOCAL_MEM float *sums = room + GM_ROWS_ROOM;
     gm_u32 blocks = (n + GM_SUM_BLOCK - 1) / GM_SUM_BLOCK;
     for (gm_u32 first = 0; first < blocks; first += 8) {
-        float sum = gm_rows_block(terms, x, w, m, (first + set) * GM_SUM_BLOCK, n, lanes);
+        float sum = gm_rows_block_sum(terms, x, w, m, (first + set) * GM_SUM_BLOCK, n, lanes);
         if (lane == 0)
             sums[first + set] = sum;
     }

@@ -9,7 +9,7 @@
 
 /* Returns n, or 0 beyond the last row, where work-items only take part in the barriers. They must
    not repeat the last row instead, because its output may overwrite its input. */
-GM_FN gm_u32 gm_softmax_length(gm_u64 row, gm_u64 rows, gm_u32 n)
+GM_FN gm_u32 gm_softmax_row_length(gm_u64 row, gm_u64 rows, gm_u32 n)
 {
     return row < rows ? n : 0;
 }
@@ -23,7 +23,7 @@ GM_FN void gm_softmax_row(GM_GLOBAL const float *x, GM_GLOBAL float *y, GM_GLOBA
     float total = gm_rows_sum(GM_ROWS_EXP, x + first, x + first, best, n, items, room);
     float norm = gm_softmax_norm(total, is_log);
     for (gm_u32 i = GM_LOCAL_ID % items; i < n; i += items)
-        y[first + i] = gm_softmax_y(x[first + i], best, norm, is_log);
+        y[first + i] = gm_softmax_output(x[first + i], best, norm, is_log);
     if (n > 0 && GM_LOCAL_ID % items == 0) {
         m[row] = gm_f32_canonical(best);
         l[row] = gm_f32_canonical(total);
@@ -36,7 +36,7 @@ GM_GROUP_KERNEL(256) void gm_k_softmax_lanes(GM_GLOBAL const float *x, GM_GLOBAL
 {
     GM_LOCAL GM_ALIGNED16 float room[GM_ROWS_ROOM];
     gm_u64 row = GM_GROUP(0) * 8 + GM_LOCAL_ID / 32;
-    gm_softmax_row(x, y, m, l, row, gm_softmax_length(row, rows, n), is_log, 32, room);
+    gm_softmax_row(x, y, m, l, row, gm_softmax_row_length(row, rows, n), is_log, 32, room);
 }
 
 GM_GROUP_KERNEL(256) void gm_k_softmax_blocks(GM_GLOBAL const float *x, GM_GLOBAL float *y,
@@ -67,7 +67,7 @@ GM_GROUP_KERNEL(256) void gm_k_softmax_grad_lanes(GM_GLOBAL const float *y,
 {
     GM_LOCAL GM_ALIGNED16 float room[GM_ROWS_ROOM];
     gm_u64 row = GM_GROUP(0) * 8 + GM_LOCAL_ID / 32;
-    gm_softmax_grad_row(y, dy, dx, s, row, gm_softmax_length(row, rows, n), is_log, 32, room);
+    gm_softmax_grad_row(y, dy, dx, s, row, gm_softmax_row_length(row, rows, n), is_log, 32, room);
 }
 
 GM_GROUP_KERNEL(256) void gm_k_softmax_grad_blocks(GM_GLOBAL const float *y,

@@ -52,7 +52,7 @@ static json_t *share_json(const struct gm_unreached *unreached, uint64_t ppm)
     return unreached->known ? json_real((double)ppm / GM_PPM) : json_null();
 }
 
-json_t *gm_unreached_add(json_t *object, const struct gm_unreached *unreached)
+json_t *gm_unreached_json_add(json_t *object, const struct gm_unreached *unreached)
 {
     json_t *more = json_pack("{s:o, s:o, s:o}", "unaudited", share_json(unreached, unreached->ppm),
                              "unaudited_older", share_json(unreached, unreached->older_ppm),
@@ -76,7 +76,7 @@ json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view)
         (json_int_t)view->confirmed_steps, "trusted_steps", (json_int_t)view->trusted_steps,
         "unrecorded_steps", (json_int_t)view->unrecorded_steps);
     if (json_object_update_new(object, more) == 0)
-        return gm_unreached_add(object, &view->unreached);
+        return gm_unreached_json_add(object, &view->unreached);
     json_decref(object);
     return NULL;
 }

@@ -20,6 +20,6 @@ json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
 json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view);
 /* Adds the share of the work that audits cannot check, and returns the object. On failure it frees
    the object and returns NULL. */
-json_t *gm_unreached_add(json_t *object, const struct gm_unreached *unreached);
+json_t *gm_unreached_json_add(json_t *object, const struct gm_unreached *unreached);
 
 #endif

@@ -227,7 +227,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
     if (quote->rounds.replicas != 0)
         rounds_write(out, quoted);
     replication_costs_write(out, quoted, currency);
-    gm_unreached_append(&quoted->unreached, unreached);
+    gm_unreached_text_append(&quoted->unreached, unreached);
     gm_assurance_print(out, "audits   ", unreached);
     (void)fputs(gm_advice_text(&quoted->advice, advice), out);
     if (quoted->terms.price == 0)
@@ -309,5 +309,5 @@ json_t *gm_market_quote_json(const struct gm_market_quote *quoted,
     char *text = gm_memory_stream_close(&memory);
     json_t *quote = text != NULL ? quote_json(quoted, currency, &notes, text) : NULL;
     gm_mem_free(text);
-    return gm_unreached_add(quote, &quoted->unreached);
+    return gm_unreached_json_add(quote, &quoted->unreached);
 }

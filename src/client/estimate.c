@@ -293,7 +293,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
     const double flops = steps_remaining(job) * (double)job->sizes.cost.step_flops +
                          evaluations_remaining(job) * (double)job->sizes.cost.evaluate_flops;
     const bool twins = recipe->replicate_ppm == GM_PPM;
-    const bool waits = twins || owes_replays(view);
+    const bool waits = twins || has_mandatory_replays(view);
     const bool checked = !trainer->trusted && !twins &&
                          (view->market->features & GM_FEATURE_TWINS) != 0 &&
                          gm_estimate_replayer_find(view, trainer, 0) != NULL;
@@ -307,7 +307,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
                                                        evaluations_remaining(job) *
                                                            (double)job->sizes.cost.evaluate_flops);
     const struct gm_estimate_device *second =
-        gm_estimate_replayer_find(view, trainer, owes_replays(view) ? 0 : flops / count);
+        gm_estimate_replayer_find(view, trainer, has_mandatory_replays(view) ? 0 : flops / count);
     const double chance =
         trainer->trusted || (second == NULL && !waits)
             ? 0

@@ -9,7 +9,7 @@ enum { DRAWS = 8, SHARD_DRAWS = 2 };
 
 /* Records GM_LIMIT in `audit` and turns it into GM_OK. An audit that exceeds the limits is not an
    error, but simply has no answer to count. */
-static enum gm_status limit_note(enum gm_status status, struct gm_estimate_audit *audit)
+static enum gm_status audit_limit_record(enum gm_status status, struct gm_estimate_audit *audit)
 {
     audit->limited |= status == GM_LIMIT;
     return status == GM_LIMIT ? GM_OK : status;
@@ -26,7 +26,7 @@ static enum gm_status segment_audit_cost_add(const struct gm_recipe *recipe,
             gm_audit_challenge(recipe, samples, sum, i % GM_SEGMENT_OUTPUTS_EVERY == 0, true);
         struct gm_evidence_cost cost;
         token.nonce[0] = (uint8_t)i;
-        GM_TRY(limit_note(gm_answer_cost(program, &token, &cost, err), audit));
+        GM_TRY(audit_limit_record(gm_answer_cost(program, &token, &cost, err), audit));
         audit->bytes += weight * (double)cost.size_bytes;
         audit->ms += weight * gm_speed_answer_ms(&cost);
     }
@@ -46,7 +46,7 @@ static enum gm_status shard_audit_cost_add(const struct gm_recipe *recipe,
         .program = program, .task = &task, .attestation = &attestation, .challenge = &token};
     for (; token.nonce[0] < SHARD_DRAWS; token.nonce[0]++) {
         uint64_t size_bytes = 0;
-        GM_TRY(limit_note(gm_audit_answer_size(&asked, &size_bytes, err), audit));
+        GM_TRY(audit_limit_record(gm_audit_answer_size(&asked, &size_bytes, err), audit));
         audit->shard_bytes += (double)size_bytes / SHARD_DRAWS;
     }
     return GM_OK;

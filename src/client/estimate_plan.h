@@ -118,7 +118,7 @@ enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
                                  struct gm_estimate_audit *out, struct gm_error *err) GM_MUST_USE;
 /* Returns whether the job's segments must wait for another worker to replay them, however slow that
    worker is, because audits cannot check enough of the work. */
-static inline bool owes_replays(const struct view *view)
+static inline bool has_mandatory_replays(const struct view *view)
 {
     return view->job->owed_ppm > 0 && (view->market->price != 0 || view->job->audit.limited);
 }

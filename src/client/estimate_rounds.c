@@ -212,7 +212,7 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const bool unchecked =
         count > 0 && recipe->replicate_ppm != GM_PPM &&
         (round.provider == NULL ||
-         (!owes_replays(view) &&
+         (!has_mandatory_replays(view) &&
           gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL));
     const double chance =
         unchecked ? 0 : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);

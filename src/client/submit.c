@@ -248,7 +248,7 @@ static const char *feature_needing_new_ops(const struct gm_recipe_programs *prog
 
 /* Names the newer operations that an exported model needs from the broker, or returns NULL. Only
    the gradient program is searched, because it contains the whole graph. */
-static const char *graph_operations(const struct gm_program *gradient)
+static const char *newer_operations_text(const struct gm_program *gradient)
 {
     const bool has_softmax = has_operation(gradient, GM_OP_SOFTMAX);
     if (has_operation(gradient, GM_OP_PERMUTE))
@@ -307,8 +307,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "rollouts";
     if (shares_prefixes(&composed->programs) && (features & GM_FEATURE_VERSION_3) == 0)
         lacks = VERSION_3;
-    if (graph_operations(gradient) != NULL && (features & GM_FEATURE_SOFTMAX) == 0)
-        lacks = graph_operations(gradient);
+    if (newer_operations_text(gradient) != NULL && (features & GM_FEATURE_SOFTMAX) == 0)
+        lacks = newer_operations_text(gradient);
     return lacks;
 }
 
@@ -483,7 +483,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
         market->tell != NULL)
         cost_tell(market, &composed->recipe, &quoted);
-    GM_TRY(gm_market_unreached_tell(market, composed, err));
+    GM_TRY(gm_market_unauditable_share_tell(market, composed, err));
     if (budget->payees.size_bytes > 0 && gm_profile_is_exact(composed->recipe.profile) &&
         market->tell != NULL)
         market->tell(market->tell_ctx,

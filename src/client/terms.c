@@ -186,8 +186,9 @@ static void grpo_schedule_apply(const struct gm_composed *composed, struct gm_es
     job->buyer_stops = view.patience != 0;
 }
 
-enum gm_status gm_market_unreached_tell(const struct gm_market *market,
-                                        const struct gm_composed *composed, struct gm_error *err)
+enum gm_status gm_market_unauditable_share_tell(const struct gm_market *market,
+                                                const struct gm_composed *composed,
+                                                struct gm_error *err)
 {
     struct gm_audit_unreached found;
     char text[GM_ASSURANCE_CHARS] = "";
@@ -196,9 +197,9 @@ enum gm_status gm_market_unreached_tell(const struct gm_market *market,
     GM_TRY(gm_audit_job_unreached(&composed->recipe, &composed->programs, &found, err));
     const bool replays = (gm_client_features(market->client) & GM_FEATURE_BOUNDED) != 0;
     if (found.ppm >= GM_UNREACHED_RESOLUTION_PPM)
-        gm_unreached_append(&(struct gm_unreached){true, found.ppm, found.older_ppm,
-                                                   replays ? gm_audit_owed_ppm(found.ppm) : 0},
-                            text);
+        gm_unreached_text_append(&(struct gm_unreached){true, found.ppm, found.older_ppm,
+                                                        replays ? gm_audit_owed_ppm(found.ppm) : 0},
+                                 text);
     for (char *line = text, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
         *end = '\0';
         market->tell(market->tell_ctx, line);

@@ -67,9 +67,9 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
 
 /* Tells the buyer what share of the job's work audits cannot check, unless it is negligible. This
    works without a quote, because a job without a price gets none. */
-enum gm_status gm_market_unreached_tell(const struct gm_market *market,
-                                        const struct gm_composed *composed,
-                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_unauditable_share_tell(const struct gm_market *market,
+                                                const struct gm_composed *composed,
+                                                struct gm_error *err) GM_MUST_USE;
 
 /* These quote what gm_market_submit, gm_market_send and gm_market_give would submit, without
    uploading or charging anything. The weights that a job file names are not read. */

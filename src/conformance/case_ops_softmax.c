@@ -4,7 +4,7 @@
 
 /* Merges four axes into three dimensions at a random split, so that the last dimension may hold one
    axis, several, or the whole tensor. */
-static void shape_draw(struct gm_case *c, const uint64_t axes[4], uint64_t dims[3])
+static void random_shape_make(struct gm_case *c, const uint64_t axes[4], uint64_t dims[3])
 {
     const uint64_t cut = gm_draw_range(&c->draw, 0, 3);
     dims[0] = dims[1] = dims[2] = 1;
@@ -22,13 +22,13 @@ void gm_case_make_permute(struct gm_case *c)
     const uint64_t rows = gm_case_dim(c, 9, c->seed % 7 == 3 ? 1025 : side);
     const uint64_t cols = gm_case_dim(c, 9, c->seed % 7 == 5 ? 1025 : side);
     uint64_t dims[3];
-    shape_draw(c, (uint64_t[]){matrices, rows, cols, inner}, dims);
+    random_shape_make(c, (uint64_t[]){matrices, rows, cols, inner}, dims);
     gm_case_input(c, GM_FILL_NORMAL, 0, 3, dims);
     gm_case_attr(c, rows);
     gm_case_attr(c, cols);
     gm_case_attr(c, inner);
     c->dim_count = 3;
-    shape_draw(c, (uint64_t[]){matrices, cols, rows, inner}, c->dims);
+    random_shape_make(c, (uint64_t[]){matrices, cols, rows, inner}, c->dims);
 }
 
 /* Every fourth edge case has rows longer than the 8 summation blocks that a GPU work-group adds at

@@ -280,8 +280,8 @@ static enum gm_status step_begin(struct gm_site *site, struct run *run, struct g
 {
     const struct gm_site_dataset *set = run->set;
     struct gm_blake3 hasher;
-    GM_TRY(gm_site_admit(site, set, run->trial.task, gm_site_per_record_is_seeded(&run->trial),
-                         run->trial.place->log, &run->step, err));
+    GM_TRY(gm_site_task_admit(site, set, run->trial.task, gm_site_per_record_is_seeded(&run->trial),
+                              run->trial.place->log, &run->step, err));
     gm_blake3_init_keyed(&hasher, set->secret);
     gm_blake3_update(&hasher, run->step.name.bytes, GM_HASH_SIZE);
     const struct gm_hash key = gm_blake3_final(&hasher);

@@ -376,9 +376,9 @@ static enum gm_status step_pay(struct gm_budget_log *ledger, const struct gm_sit
     return budget_charge(ledger, set, &spending, gm_site_step_count(task), err);
 }
 
-enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset *set,
-                             const struct gm_task *task, bool seeded, const struct gm_log *log,
-                             struct gm_site_step *out, struct gm_error *err)
+enum gm_status gm_site_task_admit(struct gm_site *site, const struct gm_site_dataset *set,
+                                  const struct gm_task *task, bool seeded, const struct gm_log *log,
+                                  struct gm_site_step *out, struct gm_error *err)
 {
     const uint64_t people = gm_card_people(&set->card);
     *out = (struct gm_site_step){.expected = task->iterations, .seeded = seeded};

@@ -56,9 +56,9 @@ static inline uint64_t gm_site_step_count(const struct gm_task *task)
 /* Checks the task against the dataset's policy, and charges it to the privacy budget unless it was
    charged before. `seeded` says that the task's program reads its random seed. The caller must
    release out->joined with gm_site_appended_fini, even after a failure. */
-enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset *set,
-                             const struct gm_task *task, bool seeded, const struct gm_log *log,
-                             struct gm_site_step *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_site_task_admit(struct gm_site *site, const struct gm_site_dataset *set,
+                                  const struct gm_task *task, bool seeded, const struct gm_log *log,
+                                  struct gm_site_step *out, struct gm_error *err) GM_MUST_USE;
 /* Returns GM_REFUSED if the dataset's policy forbids the task, regardless of the budget left. */
 enum gm_status gm_site_policy_check(const struct gm_site_dataset *set, const struct gm_task *task,
                                     struct gm_error *err) GM_MUST_USE;

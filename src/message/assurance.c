@@ -80,7 +80,8 @@ static double percent(uint64_t ppm)
     return (double)ppm / 1e4;
 }
 
-void gm_unreached_append(const struct gm_unreached *unreached, char out[static GM_ASSURANCE_CHARS])
+void gm_unreached_text_append(const struct gm_unreached *unreached,
+                              char out[static GM_ASSURANCE_CHARS])
 {
     if (!unreached->known)
         return;
@@ -118,7 +119,7 @@ void gm_assurance_append(const struct gm_assurance *known, char out[static GM_AS
                        "Nothing is claimed of %llu later step%s, whose weights have not arrived.\n",
                        (unsigned long long)known->ahead, gm_text_s(known->ahead));
     second_key_describe(known, out);
-    gm_unreached_append(&known->unreached, out);
+    gm_unreached_text_append(&known->unreached, out);
     if (known->disputes > 0)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "%llu dispute%s open, and the weights depend on %llu disputed %s%s.\n",

@@ -22,7 +22,7 @@ struct gm_effort {
 
 /* Returns whether the planning steps have run out, which tells this cause of GM_LIMIT from
    others. */
-static inline bool gm_effort_is_over(const struct gm_effort *effort)
+static inline bool gm_effort_is_exhausted(const struct gm_effort *effort)
 {
     return effort != NULL && effort->spent > effort->limit;
 }
@@ -34,7 +34,7 @@ static inline enum gm_status gm_effort_spend(struct gm_effort *effort, uint64_t 
 {
     if (effort != NULL && !gm_u64_add(effort->spent, steps, &effort->spent))
         effort->spent = UINT64_MAX;
-    return gm_effort_is_over(effort)
+    return gm_effort_is_exhausted(effort)
                ? gm_error_set(err, GM_LIMIT, "audit: planning it takes too many steps")
                : GM_OK;
 }

@@ -92,7 +92,7 @@ static uint32_t heads_widen(struct writer *w, uint32_t x, uint32_t columns)
 
 /* Adds attention with a padding mask. The mask is in extra columns of each head, which are 1 in a
    query and very negative in a masked key. */
-static uint32_t attention(struct writer *w, uint32_t q, uint32_t k, uint32_t v)
+static uint32_t masked_attention_add(struct writer *w, uint32_t q, uint32_t k, uint32_t v)
 {
     const uint32_t ones = NODE(w, "fill", "[],[1],[1,%d]", HEADS * MASK_COLS);
     uint32_t mask = NODE(w, "reshape", "[%u],[],[[0,%d],1]", w->scores, T);
@@ -136,7 +136,8 @@ static uint32_t layer(struct writer *w, uint32_t x)
     const uint32_t q = adapted(w, x);
     const uint32_t k = linear(w, x, 'w', WIDTH, WIDTH);
     const uint32_t v = adapted(w, x);
-    uint32_t y = (w->graph->body == GRAPH_HANDWRITTEN ? handwritten : attention)(w, q, k, v);
+    uint32_t y =
+        (w->graph->body == GRAPH_HANDWRITTEN ? handwritten : masked_attention_add)(w, q, k, v);
     x = norm_of_sum(w, x, linear(w, y, 'w', WIDTH, WIDTH));
     y = NODE(w, "gelu", "[%u]", linear(w, x, 'w', WIDTH, 4 * WIDTH));
     return norm_of_sum(w, x, linear(w, y, 'w', 4 * WIDTH, WIDTH));
@@ -187,7 +188,7 @@ static uint32_t encoder(struct writer *w)
 
 /* Adds a convolutional network and returns its loss. As in a ResNet, each bias is a separate node
    and not part of the convolution. */
-static uint32_t convnet(struct writer *w)
+static uint32_t convnet_add(struct writer *w)
 {
     const int features = CHANNELS * GRAPH_SIDE * GRAPH_SIDE / 4;
     uint32_t x = w->image;
@@ -216,7 +217,7 @@ static uint32_t graph_write(struct writer *w)
     w->targets = add(w, FIELDS, "\"targets\",\"x\",[%d]", GRAPH_CLASSES);
     w->ids = add(w, FIELDS, "\"ids\",\"y\",[%d]", T);
     w->label = add(w, FIELDS, "\"label\",\"y\",[]");
-    return images ? convnet(w) : encoder(w);
+    return images ? convnet_add(w) : encoder(w);
 }
 
 struct gm_program *graph_program(const struct graph *graph, uint64_t samples)

@@ -48,8 +48,8 @@ static void weight_make(const struct task *task, const char *name, struct gm_dra
 }
 
 /* Fills x and y with random samples. In a padded text, only 8 to 24 of the 48 tokens are real. */
-static void samples_make(const struct task *task, struct gm_draw *draw, struct gm_tensor *x,
-                         struct gm_tensor *y)
+static void random_samples_fill(const struct task *task, struct gm_draw *draw, struct gm_tensor *x,
+                                struct gm_tensor *y)
 {
     gm_draw_fill(draw, x, GM_FILL_POSITIVE, 0);
     gm_draw_fill(draw, y, GM_FILL_INDEX, GRAPH_CLASSES);
@@ -80,7 +80,7 @@ static void scene_open(struct scene *scene, const struct task *task,
         if (i != x && i != y)
             weight_make(task, program->inputs[i].name, &draw, &inputs[i]);
     }
-    samples_make(task, &draw, &inputs[x], &inputs[y]);
+    random_samples_fill(task, &draw, &inputs[x], &inputs[y]);
     scene_init(scene, program, inputs, GRAPH_CLASSES, 1, 1);
     scene_rows_set(scene, x, &inputs[x]);
     scene_rows_set(scene, y, &inputs[y]);

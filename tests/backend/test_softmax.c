@@ -39,8 +39,8 @@ static gm_value binary(struct gm_builder *b, enum gm_op op, gm_value x, gm_value
 }
 
 /* Builds the program, runs it on the device, and frees the builder. */
-static void run(struct gm_device *device, struct gm_builder *b, enum gm_profile profile,
-                const struct gm_tensor *inputs, struct gm_tensor *outputs)
+static void builder_run(struct gm_device *device, struct gm_builder *b, enum gm_profile profile,
+                        const struct gm_tensor *inputs, struct gm_tensor *outputs)
 {
     const struct gm_exec_args args = {.iterations = 1};
     struct gm_program *program;
@@ -81,7 +81,7 @@ static void masks_check(struct gm_device *device)
     gm_builder_output(b, "l", weights + 2);
     gm_builder_output(b, "log", unary(b, GM_OP_SOFTMAX, scores, 1));
     gm_builder_output(b, "dx", binary(b, GM_OP_SOFTMAX_GRAD, weights, weights, (uint64_t[]){0}));
-    run(device, b, GM_PROFILE_EXACT, &input, out);
+    builder_run(device, b, GM_PROFILE_EXACT, &input, out);
     cr_assert(same_bits(&out[0], y) && same_bits(&out[1], m) && same_bits(&out[2], l));
     for (size_t i = 0; i < COUNT(logs); i++)
         cr_assert(((const float *)out[3].data)[i] == logs[i], "logarithm %zu", i);
@@ -107,7 +107,7 @@ static void bits_check(struct gm_device *device)
         gm_builder_output(b, "y",
                           gm_builder_node(b, GM_OP_PERMUTE, 1, &value, (uint64_t[]){2, 3, 1}, 2,
                                           (uint64_t[]){3, 2}));
-        run(device, b, PROFILES[p], &input, &out);
+        builder_run(device, b, PROFILES[p], &input, &out);
         cr_assert(same_bits(&out, y), "%s", gm_profile_name(PROFILES[p]));
         gm_host_tensors_fini(&out, 1);
     }
@@ -120,7 +120,8 @@ Test(permute, keeps_every_bit_but_those_of_a_nan_under_every_profile)
 
 /* Builds a softmax and its gradient. Nothing reads `scores` and `dy` afterwards, so both operations
    run in place. With `shown`, those two are program outputs, which are never overwritten. */
-static struct gm_builder *chain_build(struct gm_tensor_desc desc, uint64_t is_log, bool shown)
+static struct gm_builder *softmax_and_grad_build(struct gm_tensor_desc desc, uint64_t is_log,
+                                                 bool shown)
 {
     struct gm_builder *b = gm_builder_new();
     const gm_value x = gm_builder_input(b, GM_SOURCE_FROZEN, "x", desc);
@@ -142,9 +143,11 @@ static void places_check(struct gm_device *device)
     struct gm_device *reference = test_reference_open();
     for (size_t i = 0; i < 2 * COUNT(shapes); i++) {
         struct gm_tensor x = drawn(matrix(shapes[i / 2][0], shapes[i / 2][1]), i), want[3], got;
-        run(reference, chain_build(x.desc, i % 2, true), GM_PROFILE_EXACT, &x, want);
+        builder_run(reference, softmax_and_grad_build(x.desc, i % 2, true), GM_PROFILE_EXACT, &x,
+                    want);
         for (size_t p = 0; p < COUNT(PROFILES); p++) {
-            run(device, chain_build(x.desc, i % 2, false), PROFILES[p], &x, &got);
+            builder_run(device, softmax_and_grad_build(x.desc, i % 2, false), PROFILES[p], &x,
+                        &got);
             cr_assert(same_bits(&got, want[0].data), "%zu, %s", i, gm_profile_name(PROFILES[p]));
             gm_host_tensors_fini(&got, 1);
         }
@@ -208,8 +211,8 @@ Test(softmax, in_attention_by_hand_gives_the_result_and_gradients_of_the_fused_o
     struct gm_device *device = test_cpu_open(NULL, 2);
     struct gm_tensor inputs[INPUTS], want[OUTPUTS], got[OUTPUTS];
     attention_inputs_draw(inputs);
-    run(device, attention_build(inputs, true), GM_PROFILE_EXACT, inputs, want);
-    run(device, attention_build(inputs, false), GM_PROFILE_EXACT, inputs, got);
+    builder_run(device, attention_build(inputs, true), GM_PROFILE_EXACT, inputs, want);
+    builder_run(device, attention_build(inputs, false), GM_PROFILE_EXACT, inputs, got);
     for (int j = 0; j < OUTPUTS; j++) {
         const float *a = want[j].data, *b = got[j].data;
         double error = 0, size = 0;
@@ -233,8 +236,8 @@ static void attention_check(struct gm_device *device)
     struct gm_tensor inputs[INPUTS], want[OUTPUTS], got[OUTPUTS];
     attention_inputs_draw(inputs);
     for (size_t p = 0; p < COUNT(PROFILES); p++) {
-        run(reference, attention_build(inputs, false), PROFILES[p], inputs, want);
-        run(device, attention_build(inputs, false), PROFILES[p], inputs, got);
+        builder_run(reference, attention_build(inputs, false), PROFILES[p], inputs, want);
+        builder_run(device, attention_build(inputs, false), PROFILES[p], inputs, got);
         for (int j = 0; j < OUTPUTS; j++)
             cr_assert(same_bits(&got[j], want[j].data), "%d, %s", j, gm_profile_name(PROFILES[p]));
         gm_host_tensors_fini(want, OUTPUTS);

@@ -107,7 +107,7 @@ static void probe_close(struct probe *probe)
 
 /* Finishes a program that writes random numbers from 1 to 2 into row p of the gradient for a record
    of class p. One person in the middle has a class beyond the last row, and so makes it fail. */
-static void draws_finish(struct probe *probe)
+static void random_program_finish(struct probe *probe)
 {
     const uint64_t range[] = {0, gm_attr_from_f32(1), gm_attr_from_f32(2)};
     const gm_value seed = gm_builder_input(probe->builder, GM_SOURCE_SEED, "seed",
@@ -134,7 +134,7 @@ Test(per_record, dropout_does_not_depend_on_who_else_is_drawn)
     struct probe probe;
     float all[ROWS][DRAWS], half[ROWS][DRAWS];
     probe_open(&probe);
-    draws_finish(&probe);
+    random_program_finish(&probe);
     probe_run(&probe, all[0]);
     /* Doubling the stated number of people halves each person's chance of being sampled, while the
        step's identity and random streams stay the same. */
@@ -158,7 +158,7 @@ Test(per_record, each_person_and_each_step_has_dropout_of_its_own)
     struct probe probe;
     float rows[2 * ROWS][DRAWS];
     probe_open(&probe);
-    draws_finish(&probe);
+    random_program_finish(&probe);
     probe_run(&probe, rows[0]);
     probe.task.step++; /* The step changes, but the task's seed does not. */
     probe_run(&probe, rows[ROWS]);
@@ -171,7 +171,7 @@ Test(per_record, each_person_and_each_step_has_dropout_of_its_own)
 
 /* Returns whether the privacy budget's log identifies the step by the same hash as releases without
    per-record seeds do. */
-static bool has_released_name(const struct probe *probe)
+static bool has_legacy_step_hash(const struct probe *probe)
 {
     struct {
         struct gm_hash task;
@@ -195,11 +195,11 @@ Test(per_record, only_a_step_with_dropout_has_other_noise_than_before_an_upgrade
         float rows[ROWS][DRAWS];
         probe_open(&probe);
         if (seeded)
-            draws_finish(&probe);
+            random_program_finish(&probe);
         else
             probe_finish(&probe, probe.x, HOSPITAL_PEOPLE);
         probe_run(&probe, rows[0]);
-        cr_assert_eq(has_released_name(&probe), !seeded);
+        cr_assert_eq(has_legacy_step_hash(&probe), !seeded);
         probe_close(&probe);
     }
 }

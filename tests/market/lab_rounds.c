@@ -52,7 +52,7 @@ static void array_write(const char *folder, const char *name, int rows, int widt
 /* Writes a model that audits can check only in part, and returns the job's "model" and "data"
    sections. A softmax tile needs a whole row, and these rows exceed the limit of 16 MiB. The matmul
    before the softmax can be audited. */
-static const char *wide_write(const char *folder, int rows)
+static const char *unauditable_model_write(const char *folder, int rows)
 {
     enum { ROW = 4400000 };
     static const char weights[] =
@@ -90,7 +90,7 @@ static void diloco_job_write(const void *ctx, const char *folder, char path[stat
         (void)snprintf(rounds, sizeof rounds,
                        "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u},", given->replicas,
                        given->inner_steps);
-    const char *model = given->wide ? wide_write(folder, 2 * (int)given->replicas)
+    const char *model = given->wide ? unauditable_model_write(folder, 2 * (int)given->replicas)
                                     : "\"model\": {\"config\": \"config.json\"},"
                                       " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\"";
     (void)snprintf(job, sizeof job,

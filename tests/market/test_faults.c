@@ -87,7 +87,7 @@ static bool one_in(struct gm_sim *sim, uint64_t bound)
     return gm_sim_random(sim) % bound == 0;
 }
 
-static void start(struct gm_sim *sim)
+static void broker_start_hook(struct gm_sim *sim)
 {
     struct gm_faults *faults = faults_at(sim);
     if (faults->sim == NULL) {
@@ -102,7 +102,7 @@ static void start(struct gm_sim *sim)
     gm_faults_open(faults);
 }
 
-static void stored(struct gm_sim *sim, const struct gm_broker_event *event)
+static void broker_commit_hook(struct gm_sim *sim, const struct gm_broker_event *event)
 {
     gm_faults_commit_record(faults_at(sim));
     gm_faults_observe(faults_at(sim), event);
@@ -127,7 +127,7 @@ static void failover_advance(struct part *part)
     }
 }
 
-static void storage_disturb(struct part *part)
+static void storage_fault_inject(struct part *part)
 {
     struct gm_faults *faults = &part->faults;
     const size_t backups = faults->disk.backup_count;
@@ -176,7 +176,7 @@ static void buyers_advance(struct story *story)
 }
 
 /* Returns a description of what the partition is still waiting for, or NULL if it is idle. */
-static const char *busy_with(const struct part *part)
+static const char *pending_work_name(const struct part *part)
 {
     const struct gm_broker *broker = part->faults.at->broker;
     if (part->lag != LAG_NONE || part->restores > 0 || part->failovers > 0)
@@ -200,7 +200,7 @@ static const char *busy_with(const struct part *part)
     return NULL;
 }
 
-static void second(struct gm_sim *sim)
+static void every_second_hook(struct gm_sim *sim)
 {
     struct story *story = story_of(sim);
     gm_log(&story->parts->faults.log, GM_LOG_DEBUG, "-- second %llu, event %llu",
@@ -214,12 +214,12 @@ static void second(struct gm_sim *sim)
     for (size_t i = 0; i < story->part_count; i++) {
         struct gm_faults *faults = partition_enter(story, i);
         gm_faults_ledger_write(faults);
-        storage_disturb(&story->parts[i]);
+        storage_fault_inject(&story->parts[i]);
         if (story->quiet_seconds == 0 && faults->command_count < GM_FAULTS_COMMANDS_MAX / 4 &&
             one_in(sim, 3))
             gm_faults_money_command_add(faults);
         gm_faults_clients_act(faults);
-        quiet = quiet && busy_with(&story->parts[i]) == NULL;
+        quiet = quiet && pending_work_name(&story->parts[i]) == NULL;
     }
     story->quiet_seconds = quiet ? story->quiet_seconds + 1 : 0;
     if (!quiet && story->suspensions > 0 && one_in(sim, 12)) {
@@ -235,28 +235,28 @@ static bool is_over(const struct gm_sim *sim)
 
 /* ---- drawing a scenario from a seed ---- */
 
-static uint32_t below(uint64_t *state, uint32_t bound)
+static uint32_t random_below(uint64_t *state, uint32_t bound)
 {
     return (uint32_t)(gm_draw_next(state) % bound);
 }
 
-static void rounds_draw(struct gm_lab *lab, uint64_t *state, size_t index)
+static void diloco_job_draw(struct gm_lab *lab, uint64_t *state, size_t index)
 {
-    struct gm_lab_rounds job = {.seed = index, .replicas = 2 + below(state, 2)};
-    job.inner_steps = 1 + below(state, 3);
-    job.steps = job.inner_steps * (1 + below(state, 3)) + below(state, 2);
-    job.evaluates = below(state, 2) == 0;
+    struct gm_lab_rounds job = {.seed = index, .replicas = 2 + random_below(state, 2)};
+    job.inner_steps = 1 + random_below(state, 3);
+    job.steps = job.inner_steps * (1 + random_below(state, 3)) + random_below(state, 2);
+    job.evaluates = random_below(state, 2) == 0;
     job.version_3 = index == 1;
-    job.verify = below(state, 3) == 0 ? "\"replicate\": 1" : NULL;
+    job.verify = random_below(state, 3) == 0 ? "\"replicate\": 1" : NULL;
     gm_lab_rounds_init(lab, &job);
 }
 
-static void fed_draw(struct gm_lab *lab, uint64_t *state, size_t index)
+static void fed_job_draw(struct gm_lab *lab, uint64_t *state, size_t index)
 {
-    struct gm_lab_fed job = {.seed = index, .steps = 2 + below(state, 10)};
-    job.shards = 1 + below(state, 3);
-    job.generates = below(state, 4) == 0;
-    job.twins = below(state, 2) == 0;
+    struct gm_lab_fed job = {.seed = index, .steps = 2 + random_below(state, 10)};
+    job.shards = 1 + random_below(state, 3);
+    job.generates = random_below(state, 4) == 0;
+    job.twins = random_below(state, 2) == 0;
     job.version_3 = job.steps % 3 != 0;
     gm_lab_fed_init(lab, &job);
 }
@@ -269,26 +269,26 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
     struct gm_lab_options job = {
         .name = names[index], .update_fanin = 8, .diverge_step = UINT32_MAX};
     if (mode == DILOCO && index + 1 < GM_FAULTS_BUYERS) {
-        rounds_draw(lab, state, index);
+        diloco_job_draw(lab, state, index);
         return;
     }
     if (mode == FED && index + 1 < GM_FAULTS_BUYERS) {
-        fed_draw(lab, state, index);
+        fed_job_draw(lab, state, index);
         return;
     }
     job.seed = gm_draw_next(state);
-    job.step_count = (2 + below(state, index == 0 ? 6 : 3)) * (mode == SEGMENTS ? 3 : 1);
-    job.shard_count = 2 + below(state, 3);
-    job.checkpoint_every = 1 + below(state, 3);
-    job.evaluate_every = 3 * below(state, 2);
-    job.replay_ppm = 100000 * below(state, 2);
-    job.replicate_ppm = mode == SEGMENTS && below(state, 2) == 0 ? GM_PPM : 0;
-    job.given = below(state, 2) == 0;
+    job.step_count = (2 + random_below(state, index == 0 ? 6 : 3)) * (mode == SEGMENTS ? 3 : 1);
+    job.shard_count = 2 + random_below(state, 3);
+    job.checkpoint_every = 1 + random_below(state, 3);
+    job.evaluate_every = 3 * random_below(state, 2);
+    job.replay_ppm = 100000 * random_below(state, 2);
+    job.replicate_ppm = mode == SEGMENTS && random_below(state, 2) == 0 ? GM_PPM : 0;
+    job.given = random_below(state, 2) == 0;
     if (mode == FEDERATED && index == 0) {
         job.shard_count = SITES;
         job.update_fanin = 1;
         job.sites = true;
-        job.secure = below(state, 2) == 0;
+        job.secure = random_below(state, 2) == 0;
     } else if (job.seed % 4 == 0) { /* A quarter of these jobs may stop early. */
         job.evaluate_every = 1;
         job.patience = 2;
@@ -299,27 +299,28 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
 
 static void liar_draw(struct story *story, uint64_t *state, struct gm_sim_options *options)
 {
-    options->liar_count = below(state, 3) != 0;
+    options->liar_count = random_below(state, 3) != 0;
     options->lie = GM_SIM_LIE_WIDE;
     options->wary = true;
-    options->lie_after = below(state, 6);
-    options->misconduct = below(state, 2) == 0
+    options->lie_after = random_below(state, 6);
+    options->misconduct = random_below(state, 2) == 0
                               ? GM_FORGES_STEPS
-                              : (enum gm_misconduct)below(state, GM_WITHHOLDS_EVIDENCE + 1);
-    options->forged_ppm = GM_PPM >> below(state, 3);
-    story->subtle_for = below(state, 4);
-    story->blatant = below(state, 2) == 0 ? GM_SIM_LIE_WIDE
-                                          : (enum gm_sim_lie)below(state, GM_SIM_LIE_LARGE + 1);
+                              : (enum gm_misconduct)random_below(state, GM_WITHHOLDS_EVIDENCE + 1);
+    options->forged_ppm = GM_PPM >> random_below(state, 3);
+    story->subtle_for = random_below(state, 4);
+    story->blatant = random_below(state, 2) == 0
+                         ? GM_SIM_LIE_WIDE
+                         : (enum gm_sim_lie)random_below(state, GM_SIM_LIE_LARGE + 1);
 }
 
 /* Gives the cheater several keys, which may confirm each other's forgeries. */
 static void adversary_draw(uint64_t *state, struct gm_sim_options *options)
 {
-    const size_t more = 1 + below(state, 3);
+    const size_t more = 1 + random_below(state, 3);
     options->worker_count += more;
     options->liar_count += more;
-    options->colludes = below(state, 4) != 0;
-    options->shuns_disputes = below(state, 2) == 0;
+    options->colludes = random_below(state, 4) != 0;
+    options->shuns_disputes = random_below(state, 2) == 0;
 }
 
 static struct gm_sim_options market_draw(struct story *story, struct gm_lab *labs, uint64_t seed)
@@ -329,8 +330,9 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     struct gm_sim_options options = gm_sim_calm(labs, GM_FAULTS_BUYERS, seed);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
         lab_draw(&labs[i], &state, i, mode);
-    story->hooks = (struct gm_story_hooks){start, stored, second, story};
-    story->part_count = seed % 3 == 0 ? 2 + below(&state, 4) / 3 : 1;
+    story->hooks =
+        (struct gm_story_hooks){broker_start_hook, broker_commit_hook, every_second_hook, story};
+    story->part_count = seed % 3 == 0 ? 2 + random_below(&state, 4) / 3 : 1;
     options.hooks = &story->hooks;
     options.partition_count = story->part_count > 1 ? (uint32_t)story->part_count : 0;
     options.house_count = story->part_count;
@@ -340,31 +342,31 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     options.check_every = 64;
     options.rebuild_every = 512;
     liar_draw(story, &state, &options);
-    if (mode == FED && below(&state, 2) == 0)
+    if (mode == FED && random_below(&state, 2) == 0)
         options.misconduct = (enum gm_misconduct)(GM_FORGES_TOKENS + seed / (FED + 1) % 3);
-    if (options.liar_count > 0 && mode != FEDERATED && below(&state, 2) == 0)
+    if (options.liar_count > 0 && mode != FEDERATED && random_below(&state, 2) == 0)
         adversary_draw(&state, &options);
-    options.alone = below(&state, 3) != 0;
-    options.crash_ppm = 2000 * below(&state, 3);
-    options.twice_ppm = 30000 * below(&state, 2);
-    options.loss_ppm = below(&state, 4) == 0 ? 10000 : 0;
-    options.kill_ppm = below(&state, 4) == 0 ? 10000 : 0;
+    options.alone = random_below(&state, 3) != 0;
+    options.crash_ppm = 2000 * random_below(&state, 3);
+    options.twice_ppm = 30000 * random_below(&state, 2);
+    options.loss_ppm = random_below(&state, 4) == 0 ? 10000 : 0;
+    options.kill_ppm = random_below(&state, 4) == 0 ? 10000 : 0;
     if (options.segments && seed % GROUPS_EVERY < 2) {
         options.groups = true;
-        options.slot_count = 2 + below(&state, 3);
-        options.gone_ppm = 30000 * below(&state, 2);
+        options.slot_count = 2 + random_below(&state, 3);
+        options.gone_ppm = 30000 * random_below(&state, 2);
     }
-    story->cancels = below(&state, 2);
-    story->third_waits = below(&state, 2) == 0;
+    story->cancels = random_below(&state, 2);
+    story->third_waits = random_below(&state, 2) == 0;
     for (size_t i = 0; i < story->part_count; i++) {
-        story->parts[i].faults.reply_loss_ppm = 200000 * below(&state, 3);
-        story->parts[i].restores = below(&state, 4);
-        story->parts[i].failovers = below(&state, 3);
+        story->parts[i].faults.reply_loss_ppm = 200000 * random_below(&state, 3);
+        story->parts[i].restores = random_below(&state, 4);
+        story->parts[i].failovers = random_below(&state, 3);
     }
-    story->suspensions = story->part_count == 1 && below(&state, 3) == 0 ? 2 : 0;
+    story->suspensions = story->part_count == 1 && random_below(&state, 3) == 0 ? 2 : 0;
     if (story->part_count == 1 && mode != FEDERATED && seed % POOL_EVERY < 2)
         gm_sim_pool_choose(&options);
-    options.yield_ppm = 30000 * below(&state, 3);
+    options.yield_ppm = 30000 * random_below(&state, 3);
     return options;
 }
 
@@ -372,29 +374,29 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
 static char replay[2 * GM_FAULTS_PATH_SIZE];
 
 /* Prints how to repeat the current seed, after a failed check or an assertion in the broker. */
-static void replay_tell(void)
+static void rerun_hint_print(void)
 {
     if (write(STDERR_FILENO, replay, strlen(replay)) >= 0)
         replay[0] = '\0';
 }
 
-static void crash_tell(int number)
+static void abort_handle(int number)
 {
-    replay_tell();
+    rerun_hint_print();
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
 
-static void stall_tell(struct story *story)
+static void stall_report(struct story *story)
 {
     struct gm_buf text;
     gm_buf_init(&text, SIZE_MAX);
     for (size_t i = 0; i < story->part_count; i++) {
         const struct gm_faults *faults = partition_enter(story, i);
         struct gm_broker *broker = faults->at->broker;
-        if (busy_with(&story->parts[i]) != NULL)
+        if (pending_work_name(&story->parts[i]) != NULL)
             (void)fprintf(stderr, "partition %zu waits for %s\n", i + 1,
-                          busy_with(&story->parts[i]));
+                          pending_work_name(&story->parts[i]));
         for (size_t j = 0; j < broker->job_count; j++) {
             const struct gm_bytes id = {broker->jobs[j]->id.bytes, GM_ID_BYTES};
             if (broker->jobs[j]->state == GM_JOB_RUNNING)
@@ -407,7 +409,7 @@ static void stall_tell(struct story *story)
                     (int)text.size_bytes, text.size_bytes > 0 ? (const char *)text.data : "");
 }
 
-static void market_judge(struct story *story)
+static void final_checks_run(struct story *story)
 {
     int64_t sent_nano = 0, forked_nano = 0;
     story->sim->market.options.faults.crash_ppm = 0;
@@ -432,7 +434,7 @@ static void market_judge(struct story *story)
     story->parts->faults.counts[GM_FAULTS_MEMBER_LOST] += story->sim->market.member_losses;
 }
 
-static void market_try(uint64_t seed, uint64_t *counts)
+static void seed_run(uint64_t seed, uint64_t *counts)
 {
     static const char *const names[GM_SIM_PARTITIONS_MAX] = {"first", "second", "third"};
     struct gm_lab labs[GM_FAULTS_BUYERS];
@@ -456,8 +458,8 @@ static void market_try(uint64_t seed, uint64_t *counts)
     for (size_t i = 0; i < story->part_count; i++)
         gm_faults_clients_open(partition_enter(story, i), &story->parts->faults);
     if (!gm_sim_run_until(sim, LIMIT_MS + story->suspensions * UINT64_C(3600000), is_over))
-        stall_tell(story);
-    market_judge(story);
+        stall_report(story);
+    final_checks_run(story);
     replay[0] = '\0';
     for (size_t i = 0; i < story->part_count; i++) {
         gm_faults_disk_fini(partition_enter(story, i));
@@ -495,12 +497,12 @@ Test(market_faults, no_restore_lie_or_retry_costs_an_honest_party)
     /* Use a RAM disk if there is one, since the broker syncs every transaction. */
     if (access("/dev/shm", W_OK) == 0)
         cr_assert_eq(setenv("TMPDIR", "/dev/shm", 1), 0);
-    cr_assert_eq(atexit(replay_tell), 0);
-    (void)signal(SIGABRT, crash_tell);
+    cr_assert_eq(atexit(rerun_hint_print), 0);
+    (void)signal(SIGABRT, abort_handle);
     /* Any change to the broker changes what a seed does, so a short run may need a few extra seeds
        to cover all events. */
     while (seed < end || (event_missing(counts, due) < due && seed < end + SPARE_SEEDS))
-        market_try(seed++, counts);
+        seed_run(seed++, counts);
     for (size_t i = 0; i < GM_FAULTS_EVENT_COUNT && count > 1; i++)
         (void)fprintf(stderr, "%8llu %s\n", (unsigned long long)counts[i], names[i]);
     cr_assert_eq(event_missing(counts, due), due, "there were no %s",

@@ -89,14 +89,14 @@ static struct seen {
     double weight;
 } seen;
 
-static void advance(struct gm_sim *sim)
+static void sim_advance(struct gm_sim *sim)
 {
     enum gm_simulate_event_kind kind;
     GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
     cr_assert_lt(sim->market.now_ms, LIMIT_MS);
 }
 
-static void device_cast(struct gm_sim *sim, const struct story *story, size_t index)
+static void device_configure(struct gm_sim *sim, const struct story *story, size_t index)
 {
     struct gm_machine *machine = &sim->market.machines[index];
     struct gm_broker_worker *worker;
@@ -132,9 +132,9 @@ static struct gm_sim *market_open(struct story story)
     /* Allow long segments, since a worker's speed is measured over 32 steps. */
     sim->at->broker->config.segment_ms = LIMIT_MS;
     for (size_t i = 0; i < sim->market.machine_count; i++)
-        device_cast(sim, &story, i);
+        device_configure(sim, &story, i);
     while (sim->market.now_ms < 2000)
-        advance(sim);
+        sim_advance(sim);
     gm_sim_submit(sim, 0);
     seen = (struct seen){0};
     return sim;
@@ -143,7 +143,7 @@ static struct gm_sim *market_open(struct story story)
 static void run_to(struct gm_sim *sim, uint32_t step)
 {
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
-    for (; !gm_broker_job_over(job) && gm_broker_job_progress(job) < step; advance(sim)) {
+    for (; !gm_broker_job_over(job) && gm_broker_job_progress(job) < step; sim_advance(sim)) {
         const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
         if (tip == NULL || tip->lease->state != GM_BROKER_LEASE_LIVE ||
             gm_broker_segment_done(tip) < 2)
@@ -201,7 +201,7 @@ Test(groups, a_job_goes_to_a_group_and_takes_what_its_shards_and_its_twin_can_us
         /* Most of this job's time goes into hashing, which the second worker that repeats the steps
            skips. */
         sim->market.machines[i].flops_per_s = sim->market.machines[i].claimed_flops_per_s;
-        device_cast(sim, &(struct story){.cards = {CARDS, 2}}, i);
+        device_configure(sim, &(struct story){.cards = {CARDS, 2}}, i);
     }
     run_to(sim, 20);
     cr_assert_eq(seen.devices_max, 2);

@@ -19,7 +19,7 @@ enum kind { PLAIN, IN_SHARDS, TWINS, DILOCO, FED, KIND_COUNT };
 static struct gm_lab lab;
 static uint64_t draws;
 
-static uint32_t below(uint32_t bound)
+static uint32_t random_below(uint32_t bound)
 {
     return (uint32_t)(gm_draw_next(&draws) % bound);
 }
@@ -29,9 +29,9 @@ static void lab_draw(enum kind kind, uint64_t seed)
     struct gm_lab_options job = {
         .name = "pool", .seed = seed, .update_fanin = 8, .diverge_step = UINT32_MAX};
     draws = seed;
-    job.step_count = 8 + below(kind == IN_SHARDS ? 4 : 40);
-    job.shard_count = 2 + below(4);
-    job.evaluate_every = 4 * below(2);
+    job.step_count = 8 + random_below(kind == IN_SHARDS ? 4 : 40);
+    job.shard_count = 2 + random_below(4);
+    job.evaluate_every = 4 * random_below(2);
     job.checkpoint_every = 4;
     job.replay_ppm = 50000;
     job.replicate_ppm = kind == TWINS ? GM_PPM : 0;
@@ -54,7 +54,7 @@ static struct gm_sim *pool_open(enum kind kind, uint64_t seed, uint64_t price)
     lab_draw(kind, seed);
     struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
     gm_sim_pool_choose(&options);
-    options.worker_count = (kind == TWINS ? 2 : 1) + below(2);
+    options.worker_count = (kind == TWINS ? 2 : 1) + random_below(2);
     options.unsubmitted = true;
     options.check_every = 64;
     options.rebuild_every = 512;
@@ -76,7 +76,7 @@ static void pool_close(struct gm_sim *sim, enum gm_job_state state)
 }
 
 /* Simulates one second. Returns false once the job has ended. */
-static bool runs(struct gm_sim *sim)
+static bool one_second_run(struct gm_sim *sim)
 {
     GM_SIM_CHECK(sim, sim->market.now_ms < LIMIT_MS, "the job does not end");
     return !gm_sim_run(sim, sim->market.now_ms + 1000);
@@ -102,15 +102,15 @@ static bool cancel_try(uint64_t seed, uint64_t price)
 {
     struct gm_sim *sim = pool_open((enum kind)(seed % KIND_COUNT), seed, price);
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
-    const uint32_t wanted = 1 + below(lab.recipe.step_count / 2);
+    const uint32_t wanted = 1 + random_below(lab.recipe.step_count / 2);
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
     while (gm_broker_job_progress(job) < wanted)
-        cr_assert(runs(sim));
+        cr_assert(one_second_run(sim));
     uint32_t shown = gm_broker_job_progress(job);
     const bool unstored = shown > job->step;
     memcpy(cancel.cancel.job, job->id.bytes, GM_ID_BYTES);
     cr_assert_neq(gm_sim_ask(sim, &sim->market.requester, &cancel)->type, GM_MESSAGE_ERROR);
-    while (runs(sim))
+    while (one_second_run(sim))
         shown = gm_broker_job_progress(job) > shown ? gm_broker_job_progress(job) : shown;
     GM_SIM_CHECK(sim, job->step >= shown, "a cancelled job has lost steps that its buyer had seen");
     cr_assert_eq(job->budget.spent_nano != 0, price != 0);
@@ -148,7 +148,7 @@ static bool absence_story(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
     uint64_t sleeps = 0, trust = 0, progress = 0;
     sim->options.pause_ppm = 0; /* Turn pauses off, since a worker that pauses returns its lease. */
-    while (runs(sim)) {
+    while (one_second_run(sim)) {
         uint64_t verified = 0;
         for (size_t i = 0; i < broker->worker_count; i++) {
             verified += broker->workers[i]->verified_flops;
@@ -158,7 +158,8 @@ static bool absence_story(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
         GM_SIM_CHECK(sim, gm_broker_job_progress(job) >= progress, "a committed step is lost");
         trust = verified;
         progress = gm_broker_job_progress(job);
-        if (sleeps < 3 && !gm_sim_broker_is_away(sim) && card_is_at_work(broker) && below(4) == 0)
+        if (sleeps < 3 && !gm_sim_broker_is_away(sim) && card_is_at_work(broker) &&
+            random_below(4) == 0)
             sleeps += leave(sim) > 0;
     }
     pool_close(sim, GM_JOB_DONE);
@@ -219,7 +220,7 @@ static bool late_card_story(uint64_t seed)
     const struct gm_broker *broker = gm_sim_broker(sim);
     const struct gm_broker_job *job = gm_sim_job(sim, 0);
     bool cpu_began = false;
-    for (uint32_t waited_s = 0; runs(sim);) {
+    for (uint32_t waited_s = 0; one_second_run(sim);) {
         cpu_began |= cpu_has_shard(broker, job);
         waited_s = cpu_has_shard(broker, job) && card_is_ready(broker, job) ? waited_s + 1 : 0;
         GM_SIM_CHECK(sim, waited_s <= HANDOVER_S, "a card waits for a shard on the CPU");
@@ -238,11 +239,12 @@ Test(pool, no_ready_card_waits_for_the_slow_cpu)
 /* Returns a random memory size: either plenty, or just about what one kind of task needs. */
 static uint64_t memory_draw(const struct gm_job_sizes *sizes)
 {
-    const uint64_t bytes = sizes->memory[below(GM_TASK_PACK + 1)].least_bytes;
-    return bytes == 0 ? UINT64_C(1) << 30 : bytes - below(2);
+    const uint64_t bytes = sizes->memory[random_below(GM_TASK_PACK + 1)].least_bytes;
+    return bytes == 0 ? UINT64_C(1) << 30 : bytes - random_below(2);
 }
 
-static enum gm_status step_await(void *started, struct gm_market_sim *market, struct gm_error *err)
+static enum gm_status first_step_watch(void *started, struct gm_market_sim *market,
+                                       struct gm_error *err)
 {
     (void)err;
     *(bool *)started = gm_broker_job_progress(gm_simulate_broker_job(market, 0)) > 0;
@@ -264,7 +266,7 @@ static bool quote_story(uint64_t seed)
     for (int i = 0; i < 8; i++) {
         struct gm_simulate_options options = {.seed = seed,
                                               .house_count = 1,
-                                              .worker_count = 1 + below(2),
+                                              .worker_count = 1 + random_below(2),
                                               .copy_count = 1,
                                               .flops_per_s = 100000000000,
                                               .trusted_flops_per_s = 1000000000,
@@ -273,12 +275,12 @@ static bool quote_story(uint64_t seed)
                                               .broker_bytes_per_s = 1 << 24,
                                               .segment_ms = 60000,
                                               .limit_ms = 600000,
-                                              .watch = step_await,
+                                              .watch = first_step_watch,
                                               .watch_ctx = &started};
-        options.segments = (enum gm_segments_policy)below(3);
+        options.segments = (enum gm_segments_policy)random_below(3);
         options.trusted_memory_bytes = memory_draw(&sized.sizes);
-        options.memory_bytes = below(2) == 0 ? 1 << 30 : memory_draw(&sized.sizes);
-        options.segment_bytes = below(4) == 0 ? 1 : 1 << 30;
+        options.memory_bytes = random_below(2) == 0 ? 1 << 30 : memory_draw(&sized.sizes);
+        options.segment_bytes = random_below(4) == 0 ? 1 : 1 << 30;
         cr_assert_eq(gm_simulate_market(&options, &market, NULL), GM_OK);
         if (gm_estimate_make(&sized, &market, 0).seconds == 0)
             continue;

@@ -54,7 +54,7 @@ struct tally {
     bool forfeited;
 };
 
-static bool is_lost(uint64_t number)
+static bool is_posting_for_lost_work(uint64_t number)
 {
     bool lost = false;
     for (size_t i = 0; i < losses.count; i++)
@@ -83,7 +83,7 @@ static void work_add(struct tally *tally, const struct gm_posting_token *posting
     const struct gm_posting_move *move = &posting->moves[0];
     tally->lost_count = tally->forfeited ? 0 : tally->lost_count;
     tally->forfeited = false;
-    if (!is_lost(posting->number)) {
+    if (!is_posting_for_lost_work(posting->number)) {
         tally->held += move->nano;
         tally->due += move->nano;
     } else if (gm_account_compare(&move->to, &tally->liar) == 0) {
@@ -113,7 +113,7 @@ static enum gm_status tally_add(void *ctx, const struct gm_entry *entry, struct 
 
 /* Checks that the buyer has paid for the work that its jobs still have, minus what cheaters gave
    back for it, and neither pays for nor profits from work that was lost. */
-static void books_check(const struct gm_sim *sim)
+static void buyer_payments_check(const struct gm_sim *sim)
 {
     const struct gm_entry_key from = {.kind = GM_ENTRY_LOG};
     const struct gm_entry_key to = {.kind = GM_ENTRY_LOG + 1};
@@ -135,7 +135,7 @@ static void books_check(const struct gm_sim *sim)
 }
 
 /* Returns whether the job, as a freshly restored broker has it, must end with the right weights. */
-static bool is_clean(const struct gm_sim *sim, size_t job)
+static bool expects_right_weights(const struct gm_sim *sim, size_t job)
 {
     const size_t liar = sim->options.house_count + sim->options.worker_count - 1;
     return sim->options.liar_count == 0 ||
@@ -163,7 +163,7 @@ static struct gm_sim *market_new(struct gm_lab *labs, size_t count, uint64_t see
     return sim;
 }
 
-static void market_try(struct gm_lab *labs, uint64_t seed)
+static void seed_run(struct gm_lab *labs, uint64_t seed)
 {
     struct gm_sim *sim = market_new(labs, JOBS, seed);
     struct backup backups[BACKUPS + RESTORES];
@@ -185,7 +185,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
         while (!any_backup && count > chosen + 1)
             backup_fini(&backups[--count]);
         for (size_t j = 0; j < JOBS; j++)
-            clean[j] = is_clean(sim, j);
+            clean[j] = expects_right_weights(sim, j);
         broker_step_trigger(sim);
         run_for(sim, 5000);
         backups[count++] = backup_copy(sim->at->store, &sim->at->blobs);
@@ -201,7 +201,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
         GM_SIM_MUST(sim, gm_simulate_broker_event(
                              sim->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
     }
-    books_check(sim);
+    buyer_payments_check(sim);
     while (count > 0)
         backup_fini(&backups[--count]);
     gm_sim_free(sim);
@@ -237,7 +237,7 @@ Test(market_restore, every_backup_restores_and_the_buyer_pays_once)
     const uint64_t count = markets != NULL ? strtoull(markets, NULL, 10) : gm_sim_seeds(12);
     labs_init(labs);
     for (uint64_t seed = 1; seed <= count; seed++)
-        market_try(labs, seed);
+        seed_run(labs, seed);
     labs_fini(labs);
 }
 
@@ -352,7 +352,7 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     operator_fund(sim, OPERATOR_NANO + withdrawn);
     run_to_end(sim);
     cr_assert_not(status_says(sim, 0, "owes"));
-    books_check(sim);
+    buyer_payments_check(sim);
     backup_fini(&backup);
     gm_sim_free(sim);
     labs_fini(labs);
@@ -417,7 +417,7 @@ Test(market_restore, a_result_that_comes_back_after_its_job_was_cancelled_is_pai
     cr_assert_eq(gm_broker_lease_find(sim->at->broker, &lease)->verdict, GM_VERDICT_ACCEPTED);
     run_to_end(sim);
     cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_CANCELLED);
-    books_check(sim);
+    buyer_payments_check(sim);
     backup_fini(&older);
     backup_fini(&newer);
     gm_sim_free(sim);
@@ -443,16 +443,16 @@ Test(market_restore, a_job_that_the_backup_lacks_costs_nothing_and_its_owner_is_
             restore(sim, &without);
             broker_step_trigger(sim);
             cr_assert_eq(sim->at->broker->job_count, 0);
-            books_check(sim);
+            buyer_payments_check(sim);
             cr_assert(status_says(sim, 0, "was lost when the broker was restored"));
         }
         struct backup refunded = backup_copy(sim->at->store, &sim->at->blobs);
         restore(sim, &with);
         run_to_end(sim);
-        books_check(sim);
+        buyer_payments_check(sim);
         restore(sim, &refunded);
         broker_step_trigger(sim);
-        books_check(sim);
+        buyer_payments_check(sim);
         backup_fini(&without);
         backup_fini(&with);
         backup_fini(&refunded);
@@ -488,7 +488,7 @@ Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
         if (tried) {
             restore(sim, &backup);
             run_to_end(sim);
-            books_check(sim);
+            buyer_payments_check(sim);
         }
         backup_fini(&backup);
         gm_sim_free(sim);

@@ -44,8 +44,8 @@ static void file_write(char path[static PATH_SIZE], const char *folder, const ch
     cr_assert_eq(gm_file_write(path, 0600, bytes, NULL), GM_OK);
 }
 
-static void entrant_init(struct entrant *entrant, const char *folder, struct gm_blob_store *store,
-                         uint32_t samples)
+static void test_job_init(struct entrant *entrant, const char *folder, struct gm_blob_store *store,
+                          uint32_t samples)
 {
     static char data[100000];
     struct gm_composed *composed = &entrant->composed;
@@ -110,7 +110,7 @@ static double steps_done(const struct gm_simulated_job *job)
 
 /* Simulates the contest, and returns the single job's share of all accepted shards, weighted by
    their cost. */
-static double single_part(struct contest contest, double *at_work)
+static double single_job_share(struct contest contest, double *at_work)
 {
     struct gm_error err = {.text = ""};
     struct gm_blob_store *store;
@@ -121,8 +121,8 @@ static double single_part(struct contest contest, double *at_work)
     char *folder;
     cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
     cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
-    entrant_init(&sweep, folder, store, contest.sweep_samples);
-    entrant_init(&single, folder, store, contest.single_samples);
+    test_job_init(&sweep, folder, store, contest.sweep_samples);
+    test_job_init(&single, folder, store, contest.single_samples);
     for (size_t i = 0; i < SWEEP; i++) {
         recipes[i] = sweep.composed.recipe;
         recipes[i].seed += 1 + i;
@@ -156,22 +156,22 @@ static double single_part(struct contest contest, double *at_work)
 }
 
 /* Checks the single job's share of the work, and returns the workers' utilization. */
-static double expect_part(struct contest contest, double wanted)
+static double share_expect(struct contest contest, double wanted)
 {
     double at_work;
-    const double part = single_part(contest, &at_work);
+    const double part = single_job_share(contest, &at_work);
     cr_assert_float_eq(part, wanted, 0.05);
     return at_work;
 }
 
-/* Like expect_part(), but averages over several seeds, for cases where one run varies by several
+/* Like share_expect(), but averages over several seeds, for cases where one run varies by several
    percentage points. */
-static double expect_mean_part(struct contest contest, double wanted)
+static double mean_share_expect(struct contest contest, double wanted)
 {
     enum { SEEDS = 3 };
     double part = 0, at_work = 0, one;
     for (seed = 1; seed <= SEEDS; seed++) {
-        part += single_part(contest, &one) / SEEDS;
+        part += single_job_share(contest, &one) / SEEDS;
         at_work += one / SEEDS;
     }
     cr_assert_float_eq(part, wanted, 0.05);
@@ -180,37 +180,38 @@ static double expect_mean_part(struct contest contest, double wanted)
 
 Test(shares, shards)
 {
-    cr_assert_gt(expect_mean_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.9);
+    cr_assert_gt(mean_share_expect((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.9);
 }
 
 Test(shares, two_shards)
 {
     shard_count = 2;
-    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.75);
+    cr_assert_gt(share_expect((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.75);
 }
 
 Test(shares, a_small_job_does_not_idle_a_large_pool)
 {
     double at_work;
     shard_count = 2;
-    cr_assert_lt(single_part((struct contest){32, 32, 0, 0, 10, 8, false, 10, 0}, &at_work), 0.25);
+    cr_assert_lt(single_job_share((struct contest){32, 32, 0, 0, 10, 8, false, 10, 0}, &at_work),
+                 0.25);
     cr_assert_gt(at_work, 0.9);
 }
 
 Test(shares, larger_shards_in_the_sweep)
 {
-    (void)expect_mean_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 60, 0}, 0.5);
+    (void)mean_share_expect((struct contest){64, 32, 0, 0, 1, 0.2, false, 60, 0}, 0.5);
 }
 
 Test(shares, larger_shards_in_the_single_job)
 {
-    (void)expect_part((struct contest){32, 128, 0, 0, 2, 1, false, 20, 0}, 0.5);
+    (void)share_expect((struct contest){32, 128, 0, 0, 2, 1, false, 20, 0}, 0.5);
 }
 
 Test(shares, a_trusted_worker_that_is_the_bottleneck)
 {
     replay_ppm = GM_PPM;
-    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.7);
+    cr_assert_lt(share_expect((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.7);
 }
 
 Test(shares, evaluations_keep_up_on_a_busy_trusted_worker)
@@ -219,34 +220,34 @@ Test(shares, evaluations_keep_up_on_a_busy_trusted_worker)
     evaluated = true;
     replay_ppm = GM_PPM;
     shard_count = 2;
-    (void)single_part((struct contest){32, 32, 0, 0, 3, 1, false, 20, 0}, &at_work);
+    (void)single_job_share((struct contest){32, 32, 0, 0, 3, 1, false, 20, 0}, &at_work);
 }
 
 Test(shares, restarts)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS},
-                      0.5);
+    (void)share_expect((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS},
+                       0.5);
 }
 
 Test(shares, segments)
 {
-    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 1, 0.02, true, 240, 0}, 0.5), 0.9);
+    cr_assert_gt(share_expect((struct contest){32, 32, 0, 0, 1, 0.02, true, 240, 0}, 0.5), 0.9);
 }
 
 Test(shares, segments_on_two_workers)
 {
-    (void)expect_mean_part((struct contest){32, 32, 0, 0, 2, 0.02, true, 120, 0}, 0.5);
+    (void)mean_share_expect((struct contest){32, 32, 0, 0, 2, 0.02, true, 120, 0}, 0.5);
 }
 
 Test(shares, weights_in_shards)
 {
-    (void)expect_part((struct contest){32, 32, 3, 1, 2, 1, false, 20, 0}, 0.25);
-    (void)expect_mean_part((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, 0.75);
+    (void)share_expect((struct contest){32, 32, 3, 1, 2, 1, false, 20, 0}, 0.25);
+    (void)mean_share_expect((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, 0.75);
 }
 
 Test(shares, weights_in_segments)
 {
-    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.02, true, 720, 0}, 0.75);
+    (void)share_expect((struct contest){32, 32, 1, 3, 1, 0.02, true, 720, 0}, 0.75);
 }
 
 /* Returns how long `job_count` jobs take on twice as many new GPUs, when a second worker repeats
@@ -278,7 +279,7 @@ Test(shares, ten_cards_serve_five_jobs_with_twins_under_an_even_draw)
     step_count = 90;
     cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
     cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
-    entrant_init(&entrant, folder, store, 8);
+    test_job_init(&entrant, folder, store, 8);
     entrant.composed.recipe.replicate_ppm = GM_PPM;
     const double alone_ms = sweep_ms(&entrant, 1, false);
     cr_assert_gt(sweep_ms(&entrant, 5, false), 1.15 * alone_ms, "the weighted draw queues them");

@@ -38,7 +38,8 @@ static void lab_make(uint32_t rows, uint32_t step_count)
 }
 
 /* Returns the options of a market whose cheaters pass every audit and take no part in disputes. */
-static struct gm_sim_options market_of(uint64_t seed, bool segments, size_t honest, size_t liars)
+static struct gm_sim_options market_options_make(uint64_t seed, bool segments, size_t honest,
+                                                 size_t liars)
 {
     struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
     options.segments = segments;
@@ -121,11 +122,12 @@ static bool is_decided(const struct gm_sim *sim)
 /* Simulates a cheater that uses each of `keys` identities for one lie, and returns the share of
    lies that are paid. *saved gets the share of the work that a lie saves. With `blind`, the broker
    takes all work to be auditable. */
-static double paid_share(bool segments, bool blind, int keys, double *saved)
+static double lies_paid_share(bool segments, bool blind, int keys, double *saved)
 {
     int paid = 0;
     for (int seed = 1; seed <= keys; seed++) {
-        const struct gm_sim_options options = market_of((uint64_t)seed, segments, segments, 1);
+        const struct gm_sim_options options =
+            market_options_make((uint64_t)seed, segments, segments, 1);
         struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL);
         struct gm_broker_job *job = sim->at->broker->jobs[0];
         *saved = (double)job->unreached.ppm / GM_PPM;
@@ -147,8 +149,8 @@ Test(unreached, lying_only_where_audits_cannot_reach_does_not_pay)
     lab_make(TOO_MANY_ROWS, 40);
     for (int segments = 0; segments <= 1; segments++) {
         double saved;
-        cr_expect_eq(paid_share(segments, true, 10, &saved), 1);
-        const double paid = paid_share(segments, false, KEYS, &saved);
+        cr_expect_eq(lies_paid_share(segments, true, 10, &saved), 1);
+        const double paid = lies_paid_share(segments, false, KEYS, &saved);
         cr_assert(saved > 0.25 && saved < 0.6, "%.3f", saved);
         cr_expect_lt(paid, 1 - saved, "%.3f are paid, and %.3f saved", paid, saved);
         cr_expect_lt(fabs(paid - (1 - 1.25 * saved)), 4 * sqrt(0.25 / KEYS), "%.3f are paid", paid);
@@ -171,7 +173,7 @@ Test(unreached, the_quote_prices_the_replays_that_the_broker_draws)
     struct gm_estimate_job job;
     lab_make(TOO_MANY_ROWS, 40);
     cr_assert_eq(gm_estimate_job_make(&lab.recipe, &lab.programs, 0, 8, &job, NULL), GM_OK);
-    const struct gm_sim_options options = market_of(1, false, 1, 0);
+    const struct gm_sim_options options = market_options_make(1, false, 1, 0);
     struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL);
     const double replays =
         40.0 * gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false) / GM_PPM;
@@ -228,7 +230,7 @@ static void expect_waiting(struct gm_sim *sim)
 
 static struct gm_sim *lone_market_open(uint64_t features, uint64_t price)
 {
-    struct gm_sim_options options = market_of(1, true, 2, 0);
+    struct gm_sim_options options = market_options_make(1, true, 2, 0);
     options.price = price;
     struct gm_sim *sim = gm_sim_new(&options);
     sim->market.machines[2].features = features;
@@ -304,7 +306,7 @@ Test(unreached, a_drawn_key_that_never_begins_its_replay_is_replaced)
 {
     enum { IDLER = 3 };
     lab_make(2, 1);
-    struct gm_sim_options options = market_of(1, true, 3, 0);
+    struct gm_sim_options options = market_options_make(1, true, 3, 0);
     options.price = GM_COST_UNIT;
     struct gm_sim *sim = gm_sim_new(&options);
     const struct gm_key_public *key = &sim->market.machines[IDLER].key.public_key;
@@ -386,7 +388,7 @@ Test(unreached, diloco_ends_after_any_blow_on_a_budget_that_keeps_running_out)
 
 /* Makes a job whose audits exceed the planning limit. Each large sum is within its own limit, but
    an audit samples too many of them. */
-static void slow_lab_make(void)
+static void slow_audit_job_make(void)
 {
     gm_lab_init(&lab, &(struct gm_lab_options){.name = "slow",
                                                .step_count = 1,
@@ -401,7 +403,7 @@ static void slow_lab_make(void)
 
 Test(unreached, a_segment_whose_audit_passes_the_bound_waits_for_a_replay)
 {
-    slow_lab_make();
+    slow_audit_job_make();
     struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, 0);
     cr_assert_eq(gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false), 0);
     expect_waiting(sim);
@@ -415,9 +417,9 @@ static bool has_result(const struct gm_sim *sim)
 /* The worker lacks GM_FEATURE_BOUNDED, so only the broker limits the planning of its audit. */
 Test(unreached, a_shard_whose_audit_passes_the_bound_is_replayed_before_it_is_paid)
 {
-    slow_lab_make();
+    slow_audit_job_make();
     for (uint64_t seed = 1;; seed++) { /* Seeds are tried until the cheater gets the shard. */
-        struct gm_sim_options options = market_of(seed, false, 0, 1);
+        struct gm_sim_options options = market_options_make(seed, false, 0, 1);
         struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
         const bool attested = gm_sim_run_until(sim, HOUR_MS / 60, has_result);
         if (attested) {

@@ -106,7 +106,7 @@ struct matrix {
     bool in_out;
 };
 
-static float *at(const struct matrix *m, uint64_t out, uint64_t in)
+static float *element_at(const struct matrix *m, uint64_t out, uint64_t in)
 {
     return &m->data[m->in_out ? in * m->out + out : out * m->in + in];
 }
@@ -117,20 +117,20 @@ static void close_check(double found, double want, const char *name)
               want);
 }
 
-static void pair_check(const struct matrix *dw, const float *a, const float *b, const float *da,
-                       const float *db, double scale, const char *name)
+static void lora_gradients_check(const struct matrix *dw, const float *a, const float *b,
+                                 const float *da, const float *db, double scale, const char *name)
 {
     for (uint64_t k = 0; k < RANK; k++) {
         for (uint64_t i = 0; i < dw->in; i++) {
             double sum = 0;
             for (uint64_t o = 0; o < dw->out; o++)
-                sum += (double)b[o * RANK + k] * (double)*at(dw, o, i);
+                sum += (double)b[o * RANK + k] * (double)*element_at(dw, o, i);
             close_check((double)da[k * dw->in + i], scale * sum, name);
         }
         for (uint64_t o = 0; o < dw->out; o++) {
             double sum = 0;
             for (uint64_t i = 0; i < dw->in; i++)
-                sum += (double)*at(dw, o, i) * (double)a[k * dw->in + i];
+                sum += (double)*element_at(dw, o, i) * (double)a[k * dw->in + i];
             close_check((double)db[o * RANK + k], scale * sum, name);
         }
     }
@@ -158,14 +158,14 @@ static void adapter_check(const char *config, bool rslora)
                                      adapted->params[a].desc.dims[1],
                                      adapted->params[a + 1].desc.dims[0], config == gpt2};
             if (pass == 1)
-                pair_check(&w, lora[a], lora[a + 1], own[2 + a], own[3 + a], scale,
-                           base->params[i].name);
+                lora_gradients_check(&w, lora[a], lora[a + 1], own[2 + a], own[3 + a], scale,
+                                     base->params[i].name);
             for (uint64_t o = 0; o < w.out && pass == 0; o++) {
                 for (uint64_t j = 0; j < w.in; j++) {
                     double sum = 0;
                     for (uint64_t k = 0; k < RANK; k++)
                         sum += (double)lora[a + 1][o * RANK + k] * (double)lora[a][k * w.in + j];
-                    *at(&w, o, j) += (float)(scale * sum);
+                    *element_at(&w, o, j) += (float)(scale * sum);
                 }
             }
             pairs += (uint32_t)pass;

@@ -18,7 +18,7 @@ struct result {
     float weight[4];
 };
 
-static struct result honest(float way)
+static struct result honest_result(float way)
 {
     const float sum = -way * PEOPLE;
     return (struct result){{0}, {PEOPLE}, {0}, {sum, 0, 0, sum}};
@@ -45,7 +45,7 @@ struct after {
 
 /* Runs one FedAvg update on the sites' results. It uses SGD with a learning rate of 1, so the
    weights move by exactly their combined update. */
-static struct after update(const struct result *results, uint32_t percent)
+static struct after federated_update_run(const struct result *results, uint32_t percent)
 {
     static const float x[2 * ROWS] = {1, 0, 0, 1, 1, 0, 0, 1};
     static const uint32_t y[ROWS] = {0, 1, 0, 1};
@@ -83,7 +83,7 @@ static struct after update(const struct result *results, uint32_t percent)
 /* Four sites take part, so the median is the mean of the two middle results. */
 Test(combine, nothing_that_one_site_says_gets_through)
 {
-    struct result results[SITES] = {honest(0.4f), honest(0.5f), honest(0.6f)};
+    struct result results[SITES] = {honest_result(0.4f), honest_result(0.5f), honest_result(0.6f)};
     struct result *liar = &results[3];
     liar->count[0] = UINT32_MAX;
     liar->loss[0] = NAN;
@@ -93,7 +93,7 @@ Test(combine, nothing_that_one_site_says_gets_through)
     liar->weight[1] = -INFINITY;
     liar->weight[2] = INFINITY;
     liar->weight[3] = 1e38f;
-    const struct after after = update(results, 50);
+    const struct after after = federated_update_run(results, 50);
     cr_assert_float_eq(after.weight[0], 0.45f, 1e-6);
     cr_assert_float_eq(after.weight[3], 0.45f, 1e-6);
     cr_assert_eq(after.weight[1], 0);
@@ -106,8 +106,9 @@ Test(combine, nothing_that_one_site_says_gets_through)
 
 Test(combine, it_says_what_each_site_has_brought)
 {
-    struct result results[SITES] = {honest(0.2f), honest(0.5f), honest(-0.5f), honest(NAN)};
-    const struct after after = update(results, 50);
+    struct result results[SITES] = {honest_result(0.2f), honest_result(0.5f), honest_result(-0.5f),
+                                    honest_result(NAN)};
+    const struct after after = federated_update_run(results, 50);
     cr_assert_gt(after.brought[0], 0);
     cr_assert_gt(after.brought[1], after.brought[0]);
     cr_assert_lt(after.brought[2], 0);
@@ -117,8 +118,9 @@ Test(combine, it_says_what_each_site_has_brought)
 
 Test(combine, a_trimmed_mean_leaves_out_the_ends)
 {
-    const struct result results[SITES] = {honest(0.1f), honest(9), honest(0.2f), honest(0.6f),
-                                          honest(-7)};
-    cr_assert_float_eq(update(results, 20).weight[0], 0.3f, 1e-6);
-    cr_assert_float_eq(update(results, 50).weight[0], 0.2f, 1e-6);
+    const struct result results[SITES] = {honest_result(0.1f), honest_result(9),
+                                          honest_result(0.2f), honest_result(0.6f),
+                                          honest_result(-7)};
+    cr_assert_float_eq(federated_update_run(results, 20).weight[0], 0.3f, 1e-6);
+    cr_assert_float_eq(federated_update_run(results, 50).weight[0], 0.2f, 1e-6);
 }

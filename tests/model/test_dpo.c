@@ -19,7 +19,7 @@ struct bench {
     uint32_t x[TOKENS], y[TOKENS];
 };
 
-static void bench_open(struct bench *b)
+static void fixture_open(struct bench *b)
 {
     struct gm_json *doc;
     struct gm_program *init;
@@ -40,7 +40,7 @@ static void bench_open(struct bench *b)
     gm_json_free(doc);
 }
 
-static void bench_close(struct bench *b)
+static void fixture_close(struct bench *b)
 {
     run_tensors_free(b->params[0], 2 * b->model->param_count);
     run_tensors_free(b->params[1], 2 * b->model->param_count);
@@ -81,20 +81,20 @@ static double log_probability(struct bench *b, uint32_t model, size_t sequence)
 Test(dpo, a_model_against_itself_has_the_loss_ln_2_to_the_bit)
 {
     struct bench b;
-    bench_open(&b);
+    fixture_open(&b);
     void **out = outputs_of(&b, &(struct gm_dpo){.beta = 0.1, .reference_copy = true},
                             GM_LOSS_ALONE, 0, 0, 0, 1);
     cr_assert_eq(*(float *)out[0], (float)log(2));
     cr_assert_eq(*(uint32_t *)out[1], 1);
     run_tensors_free(out, 2);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
 Test(dpo, rewards_and_loss_follow_from_the_sequences_own_losses)
 {
     struct bench b;
     double loss = 0, rewards[2 * PAIRS];
-    bench_open(&b);
+    fixture_open(&b);
     void **out = outputs_of(&b, &(struct gm_dpo){.beta = 2, .reference_copy = true},
                             GM_LOSS_WITH_REWARDS, 0, 1, 0, PAIRS);
     for (size_t i = 0; i < 2 * (size_t)PAIRS; i++) {
@@ -106,7 +106,7 @@ Test(dpo, rewards_and_loss_follow_from_the_sequences_own_losses)
     cr_assert_lt(fabs(*(float *)out[0] - loss), 1e-5);
     cr_assert_eq(*(uint32_t *)out[1], PAIRS);
     run_tensors_free(out, 3);
-    bench_close(&b);
+    fixture_close(&b);
 }
 
 /* With this huge beta, one of the two choices of policy and reference saturates the sigmoid. The
@@ -115,7 +115,7 @@ Test(dpo, no_margin_excuses_a_worker_from_the_backward_pass)
 {
     struct bench b;
     uint32_t saturated = 0;
-    bench_open(&b);
+    fixture_open(&b);
     for (uint32_t policy = 0; policy < 2; policy++) {
         void **out = outputs_of(&b, &(struct gm_dpo){.beta = 1e5, .reference_copy = true},
                                 GM_LOSS_WITH_GRADIENTS, policy, 1 - policy, 0, 1);
@@ -126,5 +126,5 @@ Test(dpo, no_margin_excuses_a_worker_from_the_backward_pass)
         run_tensors_free(out, 2 + b.model->param_count);
     }
     cr_assert_eq(saturated, 1);
-    bench_close(&b);
+    fixture_close(&b);
 }

@@ -28,7 +28,7 @@ static json_t *json_of(const char *text)
     return value;
 }
 
-static enum gm_status load(json_t *root, struct gm_model **out, struct gm_error *err)
+static enum gm_status graph_load(json_t *root, struct gm_model **out, struct gm_error *err)
 {
     const struct gm_json doc = {.name = "graph.json", .text = "{}", .root = root};
     return gm_model_new(&doc, false, out, err);
@@ -42,7 +42,7 @@ static void refusal_check(json_t *fields, enum gm_status status, const char *tex
     struct gm_error err;
     json_t *root = json_of(plain);
     cr_assert_eq(json_object_update_new(root, fields), 0);
-    cr_assert_eq(load(root, &model, &err), status, "%s", text);
+    cr_assert_eq(graph_load(root, &model, &err), status, "%s", text);
     cr_assert_not_null(strstr(err.text, text), "%s lacks %s", err.text, text);
     json_decref(root);
 }
@@ -112,7 +112,7 @@ Test(exported, int8_quantizes_frozen_weights_and_no_constant)
     struct gm_model *model;
     struct gm_program *program;
     json_t *root = json_of(plain);
-    cr_assert_eq(load(root, &model, NULL), GM_OK);
+    cr_assert_eq(graph_load(root, &model, NULL), GM_OK);
     json_decref(root);
     cr_assert_eq(gm_train_grad_program(model, 3, 0, &program, NULL), GM_OK);
     gm_program_profile_set(program, GM_PROFILE_INT8);
@@ -138,7 +138,7 @@ static void mutant_try(struct mutation *m)
     struct gm_model *model;
     struct gm_program *program = NULL;
     struct gm_error err = {0};
-    enum gm_status status = load(m->root, &model, &err);
+    enum gm_status status = graph_load(m->root, &model, &err);
     if (status == GM_OK)
         status = gm_train_grad_program(model, 3, 0, &program, &err);
     cr_assert(status == GM_OK || (status != GM_INTERNAL && err.text[0] != '\0'), "%s", err.text);

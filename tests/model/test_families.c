@@ -38,7 +38,7 @@ static void **params_new(const struct subject *s)
 
 /* Adds a LoRA adapter, since models with experts are only trained through one. Its B is not zero,
    so that A has a gradient. */
-static void subject_adapt(struct subject *s)
+static void adapter_attach(struct subject *s)
 {
     struct gm_error err = {0};
     struct gm_adapter adapter;
@@ -68,7 +68,7 @@ static void subject_open(struct subject *s, const char *config)
     gm_json_free(doc);
     s->params = params_new(s);
     if (s->model->has_experts)
-        subject_adapt(s);
+        adapter_attach(s);
     for (uint32_t i = 0; i < TOKENS; i++) {
         s->x[i] = ((i * i) + 2) % VOCAB;
         s->y[i] = ((5 * i) + 1) % VOCAB;
@@ -139,7 +139,7 @@ Test(families, a_packed_sample_has_the_same_bits_whatever_its_neighbours_are)
         expect_no_leak(family_configs[i]);
 }
 
-static double distance(const float *found, const float *wanted, uint64_t count)
+static double relative_error(const float *found, const float *wanted, uint64_t count)
 {
     double error = 0, size = 0;
     for (uint64_t i = 0; i < count; i++) {
@@ -154,7 +154,7 @@ static double distance(const float *found, const float *wanted, uint64_t count)
 static const struct gm_packed_shape ONE_ROW = {
     .rows = 1, .length = TOKENS, .head = 32, .longest = SEQ};
 
-/* A packing into two padded rows, for the samples after prefixes_give() made them share
+/* A packing into two padded rows, for the samples after prefixes_share() made them share
    prefixes. */
 static const struct gm_packed_shape SHARED = {
     .rows = 2, .length = SEQ + 2, .head = 32, .longest = SEQ, .distinct = 16};
@@ -166,7 +166,7 @@ static const struct {
     uint32_t like, common;
 } prefixes[SAMPLES] = {{0, 0}, {0, 2}, {0, 3}, {1, 1}, {0, 0}, {1, 7}};
 
-static void prefixes_give(struct subject *s)
+static void prefixes_share(struct subject *s)
 {
     for (int i = 0; i < SAMPLES; i++)
         memmove(&s->x[starts[i]], &s->x[starts[prefixes[i].like]],
@@ -213,7 +213,7 @@ static void expect_same_gradients(const char *config, const struct gm_packed_sha
     subject_open(&s, config);
     const bool listed = shape != NULL;
     if (shape == &SHARED)
-        prefixes_give(&s);
+        prefixes_share(&s);
     const uint32_t count = listed ? task_write(&s, shape, rows, lists) : TOKENS;
     for (uint32_t i = 0; i < SAMPLES * SEQ; i++) {
         const uint32_t at = starts[i / SEQ] + (i % SEQ), end = starts[(i / SEQ) + 1];
@@ -228,12 +228,12 @@ static void expect_same_gradients(const char *config, const struct gm_packed_sha
               &err);
     void **wanted = outputs_of(&s, padded, x, y),
          **found = outputs_of(&s, packed, listed ? rows : s.x, listed ? lists : s.y);
-    cr_assert_leq(distance(found[0], wanted[0], 1), 1e-6, "the loss of %s", config);
+    cr_assert_leq(relative_error(found[0], wanted[0], 1), 1e-6, "the loss of %s", config);
     cr_assert_eq(*(uint32_t *)found[1], count);
     for (uint32_t i = 0; i < s.model->param_count; i++) {
         const struct gm_param *param = &s.model->params[i];
-        cr_assert_leq(distance(found[i + 2], wanted[i + 2], gm_tensor_count(&param->desc)), 1e-5,
-                      "%s of %s", param->name, config);
+        cr_assert_leq(relative_error(found[i + 2], wanted[i + 2], gm_tensor_count(&param->desc)),
+                      1e-5, "%s of %s", param->name, config);
     }
     run_tensors_free(wanted, padded->output_count);
     run_tensors_free(found, packed->output_count);

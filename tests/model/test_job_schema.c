@@ -37,7 +37,7 @@ static bool has_type(const json_t *node, const char *type)
 
 /* Returns the schema node, or its "anyOf" alternative, that has this type. Returns NULL if none
    has. */
-static json_t *form_of(json_t *node, const char *type)
+static json_t *alternative_of_type(json_t *node, const char *type)
 {
     const json_t *forms = json_object_get(node, "anyOf");
     for (size_t i = 0; i < json_array_size(forms); i++) {
@@ -51,8 +51,8 @@ static json_t *properties_at(const char *path)
 {
     json_t *properties = json_object_get(schema, "properties");
     for (size_t size; (size = strcspn(path, ".")) > 0; path += size + (path[size] == '.'))
-        properties = json_object_get(form_of(json_object_getn(properties, path, size), "object"),
-                                     "properties");
+        properties = json_object_get(
+            alternative_of_type(json_object_getn(properties, path, size), "object"), "properties");
     return properties;
 }
 
@@ -88,7 +88,7 @@ static void field_check(const char *path, const struct gm_field *field)
     cr_assert_eq(json_object_set_new(node, "parsed", json_true()), 0);
     if (types[field->kind] == NULL || (field->kind == GM_FIELD_TEXT && has_type(node, "enum")))
         return;
-    json_t *form = form_of(node, types[field->kind]);
+    json_t *form = alternative_of_type(node, types[field->kind]);
     cr_assert_not_null(form, "%s in \"%s\" is of the type %s", field->name, path,
                        types[field->kind]);
     if (field->kind == GM_FIELD_U64)

@@ -20,7 +20,7 @@ struct story {
     uint32_t *tokens;
 };
 
-static void story_open(struct story *s, const char *config, uint64_t room)
+static void sequence_open(struct story *s, const char *config, uint64_t room)
 {
     struct gm_error err = {0};
     struct gm_json *doc;
@@ -47,7 +47,7 @@ static void story_open(struct story *s, const char *config, uint64_t room)
     }
 }
 
-static void story_close(struct story *s)
+static void sequence_close(struct story *s)
 {
     run_tensors_free(s->params, 2 * s->model->param_count);
     run_tensors_free((void **)s->kept, 2 * s->model->kept_count);
@@ -58,7 +58,7 @@ static void story_close(struct story *s)
 
 /* Computes the logits of `count` tokens from position `first` on, and appends their keys and values
    to the cache. */
-static void go_on(struct story *s, uint64_t first, uint64_t count, float *logits)
+static void tokens_decode(struct story *s, uint64_t first, uint64_t count, float *logits)
 {
     const uint32_t params = s->model->param_count, layers = s->model->kept_count;
     struct gm_error err = {0};
@@ -97,7 +97,7 @@ static void expect_same_bits(const char *config, uint64_t first, uint64_t total)
     struct story s;
     struct gm_error err = {0};
     struct gm_program *program;
-    story_open(&s, config, total + 3);
+    sequence_open(&s, config, total + 3);
     const uint32_t params = s.model->param_count, vocab = s.model->vocab;
     run_check(gm_train_logits_program(s.model, total, &program, &err), &err);
     const void **inputs = gm_mem_new(params + 1, sizeof *inputs);
@@ -106,16 +106,16 @@ static void expect_same_bits(const char *config, uint64_t first, uint64_t total)
     void **whole = run_outputs_new(program);
     run_program(s.device, program, 0, 0, inputs, whole);
     float *logits = gm_mem_new(total * vocab, sizeof *logits);
-    go_on(&s, 0, first, logits);
-    go_on(&s, first, 3, logits + first * vocab);
+    tokens_decode(&s, 0, first, logits);
+    tokens_decode(&s, first, 3, logits + first * vocab);
     for (uint64_t i = first + 3; i < total; i++)
-        go_on(&s, i, 1, logits + i * vocab);
+        tokens_decode(&s, i, 1, logits + i * vocab);
     cr_assert_eq(memcmp(logits, whole[0], total * vocab * sizeof *logits), 0, "%s", config);
     gm_mem_free(logits);
     run_tensors_free(whole, 1);
     gm_mem_free(inputs);
     gm_program_free(program);
-    story_close(&s);
+    sequence_close(&s);
 }
 
 Test(next, tokens_alone_have_the_bits_of_the_whole_sequence)

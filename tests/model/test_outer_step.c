@@ -77,17 +77,17 @@ static void rig_close(struct rig *rig)
     run_device_close(rig->device);
 }
 
-static size_t count_of(const struct rig *rig, int param)
+static size_t param_element_count(const struct rig *rig, int param)
 {
     return rig->params[param].desc.dims[0];
 }
 
 /* Returns element `i` of all parameter tensors, concatenated. */
-static double element(const struct rig *rig, void *const *tensors, size_t i)
+static double flat_element(const struct rig *rig, void *const *tensors, size_t i)
 {
     int param = 0;
-    for (; i >= count_of(rig, param); param++)
-        i -= count_of(rig, param);
+    for (; i >= param_element_count(rig, param); param++)
+        i -= param_element_count(rig, param);
     return ((const float *)tensors[param])[i];
 }
 
@@ -98,7 +98,7 @@ static void update_make(struct rig *rig, uint32_t k, float size)
     const float loss_sum = 2 * (1 + (float)k);
     void **zeros = run_outputs_new(rig->apply), **way = run_outputs_new(rig->apply);
     for (int p = 0; p < PARAMS; p++) {
-        for (size_t i = 0; i < count_of(rig, p); i++)
+        for (size_t i = 0; i < param_element_count(rig, p); i++)
             ((float *)way[p])[i] = size * ((float)(i % 3) - 1 + number_draw(rig));
     }
     run_program(
@@ -128,11 +128,11 @@ static double norm_of(const struct rig *rig, void *const *tensors)
 {
     double squares = 0;
     for (size_t i = 0; i < rig->count; i++)
-        squares += element(rig, tensors, i) * element(rig, tensors, i);
+        squares += flat_element(rig, tensors, i) * flat_element(rig, tensors, i);
     return sqrt(squares);
 }
 
-static int ascending(const void *a, const void *b)
+static int doubles_compare(const void *a, const void *b)
 {
     return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
 }
@@ -148,7 +148,7 @@ static void norms_sort(struct rig *rig, uint32_t without, double *out)
             out[count++] = norm_of(rig, way);
         run_tensors_free(way, PARAMS);
     }
-    qsort(out, count, sizeof *out, ascending);
+    qsort(out, count, sizeof *out, doubles_compare);
 }
 
 /* Runs the outer step and returns the next state. Checks that it is finite, and has the weights
@@ -169,7 +169,7 @@ static void **outer_run(struct rig *rig)
     cr_assert(isfinite(*(float *)next[MEAN_LOSS]) && isfinite(*(float *)next[GRAD_SQUARES]));
     void **applied = update_apply(rig, rig->state, next[NEWEST]);
     for (int p = 0; p < PARAMS; p++)
-        cr_assert_arr_eq(applied[p], next[p], count_of(rig, p) * sizeof(float));
+        cr_assert_arr_eq(applied[p], next[p], param_element_count(rig, p) * sizeof(float));
     run_tensors_free(applied, PARAMS);
     for (int age = 1; age < KEPT; age++)
         cr_assert_arr_eq(next[NEWEST + age], rig->state[NEWEST + age - 1], rig->words * 4);
@@ -189,9 +189,9 @@ static void updates_make(struct rig *rig, float spread)
 }
 
 /* Returns weight `i` plus its error-feedback residual, which quantization has not applied yet. */
-static double aim_of(const struct rig *rig, void *const *state, size_t i)
+static double weight_with_residual(const struct rig *rig, void *const *state, size_t i)
 {
-    return element(rig, state + WEIGHTS, i) + element(rig, state + ERRORS, i);
+    return flat_element(rig, state + WEIGHTS, i) + flat_element(rig, state + ERRORS, i);
 }
 
 static void round_check(struct rig *rig)
@@ -203,15 +203,16 @@ static void round_check(struct rig *rig)
         void **way = update_unpack(rig, k);
         const double clip = fmin(1, norms[(rig->replicas - 1) / 2] / norm_of(rig, way));
         for (size_t i = 0; i < rig->count; i++)
-            gradient[i] += clip * element(rig, way, i) / rig->replicas;
+            gradient[i] += clip * flat_element(rig, way, i) / rig->replicas;
         run_tensors_free(way, PARAMS);
     }
     void **next = outer_run(rig);
     for (size_t i = 0; i < rig->count; i++) {
-        const double momentum = MOMENTUM * element(rig, rig->state + MOMENTA, i) + gradient[i];
-        const double aim = aim_of(rig, rig->state, i) - LR * (gradient[i] + MOMENTUM * momentum);
-        cr_assert_float_eq(element(rig, next + MOMENTA, i), momentum, 1e-6);
-        cr_assert_float_eq(aim_of(rig, next, i), aim, 1e-6);
+        const double momentum = MOMENTUM * flat_element(rig, rig->state + MOMENTA, i) + gradient[i];
+        const double aim =
+            weight_with_residual(rig, rig->state, i) - LR * (gradient[i] + MOMENTUM * momentum);
+        cr_assert_float_eq(flat_element(rig, next + MOMENTA, i), momentum, 1e-6);
+        cr_assert_float_eq(weight_with_residual(rig, next, i), aim, 1e-6);
         squares += gradient[i] * gradient[i];
     }
     cr_assert_float_eq(*(float *)next[GRAD_SQUARES], squares, 1e-4 * squares);
@@ -247,7 +248,7 @@ Test(outer_step, updates_of_zeros_change_nothing)
     for (int moving = 0; moving < 2; moving++) {
         void **next = outer_run(&rig);
         for (int p = 0; p < PARAMS; p++)
-            cr_assert_arr_eq(next[p], rig.state[p], count_of(&rig, p) * sizeof(float));
+            cr_assert_arr_eq(next[p], rig.state[p], param_element_count(&rig, p) * sizeof(float));
         cr_assert_float_eq(*(float *)next[GRAD_SQUARES], 0, 1e-28);
         state_replace(&rig, next);
         /* One huge update must change nothing either, since it is clipped to the median norm of
@@ -309,11 +310,11 @@ static double poison_check(struct rig *rig, uint32_t liar, void **honest)
     const double bound = gradient_bound(rig, liar, &high), slack = 1.0001;
     void **next = outer_run(rig);
     for (size_t i = 0; i < rig->count; i++) {
-        gradient =
-            hypot(gradient, element(rig, next + MOMENTA, i) - element(rig, honest + MOMENTA, i));
-        aim = hypot(aim, aim_of(rig, next, i) - aim_of(rig, honest, i));
-        weights = hypot(weights, element(rig, next, i) - element(rig, honest, i));
-        owed = hypot(owed, aim_of(rig, honest, i) - element(rig, rig->state, i));
+        gradient = hypot(gradient, flat_element(rig, next + MOMENTA, i) -
+                                       flat_element(rig, honest + MOMENTA, i));
+        aim = hypot(aim, weight_with_residual(rig, next, i) - weight_with_residual(rig, honest, i));
+        weights = hypot(weights, flat_element(rig, next, i) - flat_element(rig, honest, i));
+        owed = hypot(owed, weight_with_residual(rig, honest, i) - flat_element(rig, rig->state, i));
     }
     cr_assert_le(sqrt((double)*(float *)next[GRAD_SQUARES]), high * slack);
     cr_assert_le(gradient, bound * slack);

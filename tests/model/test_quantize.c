@@ -47,7 +47,8 @@ static void base_write(const char *path, uint16_t first_weight)
     gm_model_free(model);
 }
 
-static void found_check(const char *folder, const struct gm_weights *weights, uint32_t index)
+static void local_weights_check(const char *folder, const struct gm_weights *weights,
+                                uint32_t index)
 {
     static uint8_t imported[4 * WEIGHTS_MAX];
     static uint8_t found[4 * WEIGHTS_MAX];
@@ -83,7 +84,7 @@ Test(quantize, the_config_foretells_the_types_and_a_worker_makes_the_same_tensor
             cr_assert_eq(model->params[i].transposed, expected->params[i].transposed);
             quantized += model->params[i].desc.dtype == type;
             if (model->params[i].desc.dtype == type || !model->params[i].transposed)
-                found_check(folder.path, weights, i);
+                local_weights_check(folder.path, weights, i);
         }
         cr_assert_eq(quantized, type == GM_DTYPE_NF4 ? 3 : 4);
         gm_weights_close(weights);

@@ -53,7 +53,7 @@ static void programs_append(const struct gm_model *model, struct gm_buf *all)
     }
 }
 
-static void program_take(struct gm_program *program, struct gm_buf *all)
+static void program_append_and_free(struct gm_program *program, struct gm_buf *all)
 {
     cr_assert_eq(gm_program_encode(program, all), GM_OK);
     gm_program_free(program);
@@ -67,11 +67,11 @@ static void objectives_append(const struct gm_model *model, struct gm_buf *all)
     struct gm_program *p;
     programs_append(model, all);
     run_check(gm_train_loss_program(model, &dpo, GM_LOSS_WITH_GRADIENTS, 2, 16, &p, &err), &err);
-    program_take(p, all);
+    program_append_and_free(p, all);
     run_check(gm_train_weighted_program(model, 0.5, 2, 16, &p, &err), &err);
-    program_take(p, all);
+    program_append_and_free(p, all);
     if (gm_train_rollout_program(model, &sampling, 2, 16, &p, &err) == GM_OK)
-        program_take(p, all);
+        program_append_and_free(p, all);
 }
 
 /* Appends the packed programs, in the shapes from which train/compose/compose_batches.c reads its
@@ -91,7 +91,7 @@ static void packed_append(const struct gm_model *model, struct gm_buf *all)
                       &err);
             const uint64_t flops = gm_program_operations(program);
             gm_buf_append(all, &flops, sizeof flops);
-            program_take(program, all);
+            program_append_and_free(program, all);
         }
     }
 }
@@ -103,9 +103,9 @@ static void arrays_append(const struct gm_model *model, struct gm_buf *all)
     if (model->base != NULL) /* Models that train on arrays take no adapter. */
         return;
     run_check(gm_train_grad_program(model, 2, 0, &program, &err), &err);
-    program_take(program, all);
+    program_append_and_free(program, all);
     run_check(gm_train_init_program(model, GM_OPTIMIZER_SGD, false, &program, &err), &err);
-    program_take(program, all);
+    program_append_and_free(program, all);
 }
 
 static void hash_expect(const char *config, describer *describe, const char *expected)

@@ -35,7 +35,7 @@ static struct gm_input input_make(const char *name, enum gm_dtype dtype, uint32_
     return input;
 }
 
-static void root_find(const struct gm_input *input, const void *data, struct gm_hash *out)
+static void tensor_root_compute(const struct gm_input *input, const void *data, struct gm_hash *out)
 {
     struct gm_tile_layout layout;
     cr_assert_eq(gm_tensor_layout(&input->desc, &layout, NULL), GM_OK);
@@ -44,7 +44,7 @@ static void root_find(const struct gm_input *input, const void *data, struct gm_
 
 /* Creates a Hugging Face cache with this layout:
    hub/models--org--name/{blobs/HASH, snapshots/REVISION/model.safetensors -> ../../blobs/HASH} */
-static void shelf_make(struct shelf *shelf)
+static void hub_cache_make(struct shelf *shelf)
 {
     char command[3 * GM_FOLDER_PATH_SIZE];
     const struct gm_safetensors_item items[] = {
@@ -67,12 +67,12 @@ static void shelf_make(struct shelf *shelf)
                  GM_OK);
     shelf->wanted[0] = input_make("model.layers.0.up.weight", GM_DTYPE_BF16, 2);
     shelf->wanted[1] = input_make("layers.0.norm.weight", GM_DTYPE_F32, 1);
-    root_find(&shelf->wanted[0], shelf->half, &shelf->roots[0]);
-    root_find(&shelf->wanted[1], shelf->norm, &shelf->roots[1]);
+    tensor_root_compute(&shelf->wanted[0], shelf->half, &shelf->roots[0]);
+    tensor_root_compute(&shelf->wanted[1], shelf->norm, &shelf->roots[1]);
 }
 
-static bool found(const char *folder, const struct gm_input *input, const struct gm_hash *root,
-                  const void *wanted)
+static bool is_found_locally(const char *folder, const struct gm_input *input,
+                             const struct gm_hash *root, const void *wanted)
 {
     static uint8_t data[ROWS * COLUMNS * 4];
     memset(data, 0, sizeof data);
@@ -86,33 +86,34 @@ static bool found(const char *folder, const struct gm_input *input, const struct
 Test(shelf, weights_are_found_in_the_cache_and_in_a_folder_of_ones_own)
 {
     struct shelf shelf;
-    shelf_make(&shelf);
+    hub_cache_make(&shelf);
     const void *data[] = {shelf.half, shelf.norm};
     setenv("HF_HUB_CACHE", gm_folder_path(&shelf.folder, "nothing"), 1);
     for (int i = 0; i < 2; i++) {
-        cr_assert_not(found(NULL, &shelf.wanted[i], &shelf.roots[i], data[i]));
-        cr_assert(found(gm_folder_path(&shelf.folder, "hub"), &shelf.wanted[i], &shelf.roots[i],
-                        data[i]));
-        cr_assert(found(gm_folder_path(&shelf.folder, "hub/models--org--name/snapshots"),
-                        &shelf.wanted[i], &shelf.roots[i], data[i]));
+        cr_assert_not(is_found_locally(NULL, &shelf.wanted[i], &shelf.roots[i], data[i]));
+        cr_assert(is_found_locally(gm_folder_path(&shelf.folder, "hub"), &shelf.wanted[i],
+                                   &shelf.roots[i], data[i]));
+        cr_assert(is_found_locally(gm_folder_path(&shelf.folder, "hub/models--org--name/snapshots"),
+                                   &shelf.wanted[i], &shelf.roots[i], data[i]));
     }
     setenv("HF_HUB_CACHE", gm_folder_path(&shelf.folder, "hub"), 1);
     for (int i = 0; i < 2; i++)
-        cr_assert(found(NULL, &shelf.wanted[i], &shelf.roots[i], data[i]));
+        cr_assert(is_found_locally(NULL, &shelf.wanted[i], &shelf.roots[i], data[i]));
     gm_folder_free(&shelf.folder);
 }
 
 Test(shelf, what_differs_is_not_taken)
 {
     struct shelf shelf;
-    shelf_make(&shelf);
+    hub_cache_make(&shelf);
     setenv("HF_HUB_CACHE", gm_folder_path(&shelf.folder, "hub"), 1);
     struct gm_input other = shelf.wanted[0];
     snprintf(other.name, sizeof other.name, "model.layers.1.up.weight");
-    cr_assert_not(found(NULL, &other, &shelf.roots[0], NULL), "another layer's name");
+    cr_assert_not(is_found_locally(NULL, &other, &shelf.roots[0], NULL), "another layer's name");
     other = input_make(shelf.wanted[0].name, GM_DTYPE_F16, 2);
-    cr_assert_not(found(NULL, &other, &shelf.roots[0], NULL), "another type");
-    cr_assert_not(found(NULL, &shelf.wanted[0], &shelf.roots[1], NULL), "another model's root");
+    cr_assert_not(is_found_locally(NULL, &other, &shelf.roots[0], NULL), "another type");
+    cr_assert_not(is_found_locally(NULL, &shelf.wanted[0], &shelf.roots[1], NULL),
+                  "another model's root");
 
     /* A file with one corrupted byte must not be used. */
     FILE *file = fopen(shelf.weights, "r+b");
@@ -120,11 +121,12 @@ Test(shelf, what_differs_is_not_taken)
     cr_assert_eq(fseek(file, -1, SEEK_END), 0);
     cr_assert_neq(fputc(0x7e, file), EOF);
     cr_assert_eq(fclose(file), 0);
-    cr_assert_not(found(NULL, &shelf.wanted[0], &shelf.roots[0], NULL), "changed bytes");
-    cr_assert(found(NULL, &shelf.wanted[1], &shelf.roots[1], shelf.norm), "the rest is as it was");
+    cr_assert_not(is_found_locally(NULL, &shelf.wanted[0], &shelf.roots[0], NULL), "changed bytes");
+    cr_assert(is_found_locally(NULL, &shelf.wanted[1], &shelf.roots[1], shelf.norm),
+              "the rest is as it was");
 
     /* A truncated download must not be used. */
     cr_assert_eq(truncate(shelf.weights, 200), 0);
-    cr_assert_not(found(NULL, &shelf.wanted[1], &shelf.roots[1], NULL));
+    cr_assert_not(is_found_locally(NULL, &shelf.wanted[1], &shelf.roots[1], NULL));
     gm_folder_free(&shelf.folder);
 }

@@ -6,7 +6,7 @@
 static const uint32_t CONTEXTS[] = {512, 2048, 8192, 32768};
 
 /* Converts to MiB with a margin of 1 %, for what real jobs add, such as packed samples. */
-static unsigned long long mib(uint64_t bytes)
+static unsigned long long mib_with_margin(uint64_t bytes)
 {
     return bytes == 0 ? 0 : ((bytes + bytes / 100) >> 20) + 1;
 }
@@ -22,9 +22,10 @@ static enum gm_status shape_print(enum gm_lora_kind kind, enum gm_shape_id id, s
         /* This profile needs the most memory. */
         GM_TRY(fit_plan(&row, GM_PROFILE_TENSOR24, &m, err));
         (void)printf("GM_FIT(%s, %s, %u, %llu, %llu, %llu, %llu, %llu)\n",
-                     kind == GM_LORA ? "LORA" : "QLORA", ids[id], row.context, mib(m.plain_bytes),
-                     mib(m.least_bytes), mib(m.offloaded_bytes), mib(m.host_bytes),
-                     mib(m.host_tensor_bytes));
+                     kind == GM_LORA ? "LORA" : "QLORA", ids[id], row.context,
+                     mib_with_margin(m.plain_bytes), mib_with_margin(m.least_bytes),
+                     mib_with_margin(m.offloaded_bytes), mib_with_margin(m.host_bytes),
+                     mib_with_margin(m.host_tensor_bytes));
     }
     return GM_OK;
 }

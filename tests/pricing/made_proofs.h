@@ -33,7 +33,7 @@ static void must(bool holds)
 }
 
 /* Creates a report of two devices, which claim a FLOP rate far above what they will prove. */
-static void begin(void)
+static void fixture_open(void)
 {
     gm_key_from_seed(&worker, (const uint8_t[GM_KEY_SIZE]){1});
     gm_key_from_seed(&broker, (const uint8_t[GM_KEY_SIZE]){2});
@@ -52,7 +52,7 @@ static void begin(void)
     basis = (struct gm_price_basis){&file, &broker.public_key, 1, START_S};
 }
 
-static void end(void)
+static void fixture_close(void)
 {
     gm_buf_fini(&token);
     gm_price_file_fini(&file);
@@ -60,7 +60,7 @@ static void end(void)
 }
 
 /* Moves the token that was just signed into the report's newest proof, and returns its hash. */
-static struct gm_hash put(enum gm_report_token which, enum gm_status signing)
+static struct gm_hash token_store(enum gm_report_token which, enum gm_status signing)
 {
     struct gm_report_proof *proof = &report->proofs[report->proof_count - 1];
     const struct gm_hash hash = gm_token_hash(gm_buf_view(&token));
@@ -73,7 +73,7 @@ static struct gm_hash put(enum gm_report_token which, enum gm_status signing)
 
 /* Signs the lease and the attestation for a proof's chain of matmuls. Returns the attestation's
    hash. */
-static struct gm_hash chain_put(uint8_t id)
+static struct gm_hash lease_and_attestation_sign(uint8_t id)
 {
     struct gm_lease_token lease = {
         .worker = gm_key_thumbprint(&worker.public_key),
@@ -104,17 +104,19 @@ static struct gm_hash chain_put(uint8_t id)
     memcpy(attestation.work.profile, lease.profile, sizeof lease.profile);
     gm_task_fini(&task);
     gm_program_free(program);
-    (void)put(GM_REPORT_LEASE, gm_lease_token_sign(&lease, &broker, &token, NULL));
-    return put(GM_REPORT_ATTESTATION, gm_attestation_sign(&attestation, &worker, &token, NULL));
+    (void)token_store(GM_REPORT_LEASE, gm_lease_token_sign(&lease, &broker, &token, NULL));
+    return token_store(GM_REPORT_ATTESTATION,
+                       gm_attestation_sign(&attestation, &worker, &token, NULL));
 }
 
 /* Adds a proof that the device computed under lease `id`, starting at second `from_s`. With
    `recall`, it also proves the device's memory. */
-static void prove(uint32_t device, uint8_t id, uint64_t from_s, bool recall)
+static void proof_add(uint32_t device, uint8_t id, uint64_t from_s, bool recall)
 {
     report->proofs[report->proof_count++] =
         (struct gm_report_proof){.device = device, .size = shape.size, .steps = shape.steps};
-    const struct gm_hash attested = chain_put(id), who = gm_key_thumbprint(&worker.public_key);
+    const struct gm_hash attested = lease_and_attestation_sign(id),
+                         who = gm_key_thumbprint(&worker.public_key);
     const struct gm_receipt_token receipt = {.worker = who,
                                              .issued_s = START_S + from_s,
                                              .attestation = attested,
@@ -139,11 +141,12 @@ static void prove(uint32_t device, uint8_t id, uint64_t from_s, bool recall)
                                        .has_answer = true,
                                        .tile_count = 400,
                                        .recall_ns = recall ? 1000000 : 0};
-    (void)put(GM_REPORT_RECEIPT, gm_receipt_token_sign(&receipt, &broker, &token, NULL));
-    answer.challenge = verdict.challenge =
-        put(GM_REPORT_CHALLENGE, gm_challenge_token_sign(&challenge, &broker, &token, NULL));
-    verdict.answer = put(GM_REPORT_ANSWER, gm_answer_token_sign(&answer, &worker, &token, NULL));
-    (void)put(GM_REPORT_VERDICT, gm_verdict_token_sign(&verdict, &broker, &token, NULL));
+    (void)token_store(GM_REPORT_RECEIPT, gm_receipt_token_sign(&receipt, &broker, &token, NULL));
+    answer.challenge = verdict.challenge = token_store(
+        GM_REPORT_CHALLENGE, gm_challenge_token_sign(&challenge, &broker, &token, NULL));
+    verdict.answer =
+        token_store(GM_REPORT_ANSWER, gm_answer_token_sign(&answer, &worker, &token, NULL));
+    (void)token_store(GM_REPORT_VERDICT, gm_verdict_token_sign(&verdict, &broker, &token, NULL));
 }
 
 #endif

@@ -27,9 +27,9 @@ static void device_fill(struct gm_report_device *device, const char *backend, co
 
 static void proofs_add(uint8_t lease, enum gm_profile profile)
 {
-    prove(0, lease, 0, false);
-    prove(1, (uint8_t)(lease + 1), 0, false);
-    prove(1, (uint8_t)(lease + 2), 10, false);
+    proof_add(0, lease, 0, false);
+    proof_add(1, (uint8_t)(lease + 1), 0, false);
+    proof_add(1, (uint8_t)(lease + 2), 10, false);
     if (profile != GM_PROFILE_EXACT) {
         struct gm_figure *claim = gm_report_figure_add(&report->devices[0].figures);
         *claim = report->devices[0].figures.list[0];
@@ -38,7 +38,7 @@ static void proofs_add(uint8_t lease, enum gm_profile profile)
     }
     shape = (struct gm_capacity_shape){64, 2000,
                                        gm_profile_is_tensor(profile) ? profile : GM_PROFILE_EXACT};
-    prove(0, (uint8_t)(lease + 3), 10, false);
+    proof_add(0, (uint8_t)(lease + 3), 10, false);
 }
 
 int main(int argc, char **argv)
@@ -52,7 +52,7 @@ int main(int argc, char **argv)
     const double cpus = strtod(argv[4], NULL), gpu = strtod(argv[5], NULL);
     if (profile >= GM_PROFILE_END)
         return 3;
-    begin();
+    fixture_open();
     device_fill(&report->devices[0], "cuda", argv[7], strtol(argv[6], NULL, 10));
     device_fill(&report->devices[1], "cpu", "CPU", 0);
     if (lease != 0)
@@ -66,6 +66,6 @@ int main(int argc, char **argv)
     must(gm_file_write(argv[1], 0644, gm_buf_view(&bytes), NULL) == GM_OK);
     (void)puts(gm_key_public_hex(hex, &broker.public_key));
     gm_buf_fini(&bytes);
-    end();
+    fixture_close();
     return 0;
 }

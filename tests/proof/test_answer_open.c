@@ -80,7 +80,7 @@ static void stream_fini(struct stream *s)
     }
 }
 
-static void equals_the_whole(const struct gm_audit_need *need, const uint8_t *tensor)
+static void opening_matches_blob_check(const struct gm_audit_need *need, const uint8_t *tensor)
 {
     const struct gm_tile_layout *layout = &need->layout;
     uint8_t *blob = gm_mem_new(layout->blob_bytes, 1);
@@ -113,7 +113,7 @@ Test(answer_open, any_pieces_give_the_chunks_and_siblings_of_the_whole_blob)
         cr_assert_eq(gm_answer_open(&s.needs, &(struct gm_audit_values){&s, stream_tap}, &err),
                      GM_OK, "%s", err.text);
         for (gm_value v = 0; v < VALUES; v++)
-            equals_the_whole(&s.list[v], s.data[v]);
+            opening_matches_blob_check(&s.list[v], s.data[v]);
         stream_fini(&s);
     }
 }

@@ -42,7 +42,7 @@ static enum gm_status run_counted(struct gm_prepared *prepared, struct gm_buffer
     return counted.real->run(prepared, inputs, outputs, err);
 }
 
-static void info_claimed(const struct gm_device *device, struct gm_device_info *out)
+static void fake_info_get(const struct gm_device *device, struct gm_device_info *out)
 {
     counted.real->info(device, out);
     if (counted.tiny)
@@ -62,12 +62,12 @@ static enum gm_status prepare_counted(struct gm_device *device, const struct gm_
     return counted.real->prepare(device, plan, profile, workspace, out, err);
 }
 
-static struct gm_device *counting(struct gm_device *device)
+static struct gm_device *device_wrap_counting(struct gm_device *device)
 {
     counted.real = device->ops;
     counted.ops = *device->ops;
     counted.ops.run = run_counted;
-    counted.ops.info = info_claimed;
+    counted.ops.info = fake_info_get;
     counted.ops.prepare = prepare_counted;
     device->ops = &counted.ops;
     return device;
@@ -118,7 +118,7 @@ static void outputs_are_intact(const struct rig *rig)
     }
 }
 
-static void answers_alike(struct rig *rig, enum gm_challenge_kind kind, const char *text)
+static void same_answer_check(struct rig *rig, enum gm_challenge_kind kind, const char *text)
 {
     struct scene *scene = rig->scene;
     struct gm_error err = {0};
@@ -156,35 +156,35 @@ static void ballast_take(struct gm_device *device, struct gm_buffer **ballast)
     }
 }
 
-static void scene_answers(struct scene *scene, struct gm_device *device, const char *text)
+static void scene_answers_check(struct scene *scene, struct gm_device *device, const char *text)
 {
     struct gm_buffer *ballast[BALLAST_BITS];
     struct gm_error err = {0};
     struct rig rig = {.scene = scene, .device = device};
     cr_assert_eq(rig_run(&rig, &err), GM_OK, "%s: %s", text, err.text);
     ballast_take(device, ballast);
-    answers_alike(&rig, GM_CHALLENGE_FULL_SET, text);
-    answers_alike(&rig, GM_CHALLENGE_OPERATION, text);
+    same_answer_check(&rig, GM_CHALLENGE_FULL_SET, text);
+    same_answer_check(&rig, GM_CHALLENGE_OPERATION, text);
     for (int bit = 0; bit < BALLAST_BITS; bit++)
         device->ops->buffer_free(ballast[bit]);
     rig_end(&rig);
 }
 
-static void family_answers(struct gm_device *cpu, struct gm_device *device, const char *family,
-                           enum gm_profile profile)
+static void family_answers_check(struct gm_device *cpu, struct gm_device *device,
+                                 const char *family, enum gm_profile profile)
 {
     static struct scene_training t;
     char text[64];
     (void)snprintf(text, sizeof text, "%s, %s", family, gm_profile_name(profile));
     scene_training_init_under(&t, cpu, family, GM_TRAINING_GRAD_A, 3, profile);
-    scene_answers(&t.scene, device, text);
+    scene_answers_check(&t.scene, device, text);
     scene_training_fini(&t);
 }
 
 /* Tests the awkward cases: three iterations with a carried value, values larger than one streamed
    piece, and outputs that share buffers in the executor's cache, namely two equal ones and one that
    equals an input. */
-static void awkward_answers(struct gm_device *cpu, struct gm_device *device)
+static void edge_case_answers_check(struct gm_device *cpu, struct gm_device *device)
 {
     static struct scene scene;
     const uint64_t dims[2][2] = {{13200, 20}, {20, 20}};
@@ -211,7 +211,7 @@ static void awkward_answers(struct gm_device *cpu, struct gm_device *device)
     cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
     scene_init(&scene, program, inputs, 0, 3, 1);
     scene_run(&scene, cpu, program);
-    scene_answers(&scene, device, "awkward");
+    scene_answers_check(&scene, device, "awkward");
     scene_fini(&scene);
     gm_program_free(program);
     gm_host_tensors_fini(inputs, 2);
@@ -226,7 +226,7 @@ static struct gm_device *device_open(const struct test_device *which)
     struct gm_error err = {0};
     (void)fprintf(stderr, "on %s\n", test_device_text(which));
     cr_assert_eq(gm_device_open_info(&which->info, &options, &device, &err), GM_OK, "%s", err.text);
-    return counting(device);
+    return device_wrap_counting(device);
 }
 
 Test(answer_rerun, every_family_on_every_device)
@@ -237,12 +237,12 @@ Test(answer_rerun, every_family_on_every_device)
     for (uint32_t d = 0; d < devices.count; d++) {
         struct gm_device *device = device_open(&devices.devices[d]);
         for (uint32_t i = 0; i < gm_training_setup_count; i++)
-            family_answers(cpu, device, gm_training_setups[i].name, GM_PROFILE_EXACT);
-        family_answers(cpu, device, "llama+lora", GM_PROFILE_EXACT);
-        family_answers(cpu, device, "gpt2+lora", GM_PROFILE_TENSOR24);
-        family_answers(cpu, device, "llama+lora", GM_PROFILE_INT8);
-        family_answers(cpu, device, "llama", GM_PROFILE_TENSOR25);
-        awkward_answers(cpu, device);
+            family_answers_check(cpu, device, gm_training_setups[i].name, GM_PROFILE_EXACT);
+        family_answers_check(cpu, device, "llama+lora", GM_PROFILE_EXACT);
+        family_answers_check(cpu, device, "gpt2+lora", GM_PROFILE_TENSOR24);
+        family_answers_check(cpu, device, "llama+lora", GM_PROFILE_INT8);
+        family_answers_check(cpu, device, "llama", GM_PROFILE_TENSOR25);
+        edge_case_answers_check(cpu, device);
         device->ops->close(device);
     }
     cpu->ops->close(cpu);
@@ -281,8 +281,8 @@ static void weights_fill(struct gm_draw *draw, struct gm_tensor *tensor)
     }
 }
 
-static void shape_answers(struct gm_device *cpu, struct gm_device *device,
-                          const struct shape *shape, enum gm_profile profile)
+static void shape_answers_check(struct gm_device *cpu, struct gm_device *device,
+                                const struct shape *shape, enum gm_profile profile)
 {
     static struct scene scene;
     struct gm_draw draw = {.seed = 2};
@@ -295,7 +295,7 @@ static void shape_answers(struct gm_device *cpu, struct gm_device *device,
     }
     scene_init(&scene, program, inputs, VOCAB, 1, 1);
     scene_run(&scene, cpu, program);
-    scene_answers(&scene, device, shape->config);
+    scene_answers_check(&scene, device, shape->config);
     scene_fini(&scene);
     gm_host_tensors_fini(inputs, program->input_count);
     gm_mem_free(inputs);
@@ -315,8 +315,8 @@ Test(answer_rerun, with_recomputation_bands_and_host_memory)
         counted.tiny = true;
         counted.bands = counted.recomputed = counted.on_host = 0;
         for (size_t i = 0; i < (all ? sizeof SHAPES / sizeof *SHAPES : SHAPES_ON_GPUS); i++)
-            shape_answers(cpu, device, &SHAPES[i], GM_PROFILE_EXACT);
-        shape_answers(cpu, device, &SHAPES[0], GM_PROFILE_TENSOR25);
+            shape_answers_check(cpu, device, &SHAPES[i], GM_PROFILE_EXACT);
+        shape_answers_check(cpu, device, &SHAPES[0], GM_PROFILE_TENSOR25);
         cr_assert_gt(counted.bands, 0);
         cr_assert_gt(counted.recomputed, 0);
         cr_assert_eq(counted.on_host > 0, info.host_memory_bytes > 0);

@@ -110,7 +110,7 @@ static void layer_fini(struct layer *l)
     gm_program_free(l->program);
 }
 
-static float *row(const struct gm_tensor *tensor, uint64_t t)
+static float *tensor_row(const struct gm_tensor *tensor, uint64_t t)
 {
     return (float *)tensor->data + t * gm_tensor_cols(&tensor->desc);
 }
@@ -122,7 +122,7 @@ static size_t rows_bytes(const struct gm_tensor *tensor, uint64_t count)
 
 /* Fills one of two packed samples with NaN, and checks that the other's outputs and gradients keep
    their bits. */
-static void expect_apart(uint32_t second, bool spoil_first)
+static void samples_isolated_expect(uint32_t second, bool spoil_first)
 {
     const struct sizes z = {150, 4, 2, 8};
     const uint64_t first = spoil_first ? second : 0, end = spoil_first ? z.tokens : second;
@@ -132,14 +132,14 @@ static void expect_apart(uint32_t second, bool spoil_first)
     for (uint64_t t = 0; t < z.tokens; t++) {
         for (uint32_t i = 0; i < 3 && (t < first || t >= end); i++) {
             const struct gm_tensor *tensor = &spoilt.in[(int[]){X, GATES, DY}[i]];
-            memset(row(tensor, t), 0xff, rows_bytes(tensor, 1));
+            memset(tensor_row(tensor, t), 0xff, rows_bytes(tensor, 1));
         }
     }
     layer_run(&clean);
     layer_run(&spoilt);
     for (uint32_t j = 0; j < 3; j++) {
-        cr_assert(isnan(*row(&spoilt.out[j], spoil_first ? 1 : z.tokens - 1)));
-        cr_assert_eq(memcmp(row(&clean.out[j], first), row(&spoilt.out[j], first),
+        cr_assert(isnan(*tensor_row(&spoilt.out[j], spoil_first ? 1 : z.tokens - 1)));
+        cr_assert_eq(memcmp(tensor_row(&clean.out[j], first), tensor_row(&spoilt.out[j], first),
                             rows_bytes(&clean.out[j], end - first)),
                      0, "output %u, second sample from %u", j, second);
     }
@@ -150,8 +150,8 @@ static void expect_apart(uint32_t second, bool spoil_first)
 Test(delta, lets_no_nan_pass_between_packed_samples)
 {
     for (uint32_t second = 62; second < 67; second++) {
-        expect_apart(second, true);
-        expect_apart(second, false);
+        samples_isolated_expect(second, true);
+        samples_isolated_expect(second, false);
     }
 }
 
@@ -165,16 +165,18 @@ Test(delta, goes_on_from_a_kept_state_with_the_bits_of_the_whole)
     for (size_t p = 0; p < sizeof pieces / sizeof *pieces; t += pieces[p++]) {
         struct layer l;
         layer_init(&l, (struct sizes){pieces[p], 4, 2, 8}, true, 0);
-        memcpy(l.in[X].data, row(&whole.in[X], t), rows_bytes(&l.in[X], pieces[p]));
+        memcpy(l.in[X].data, tensor_row(&whole.in[X], t), rows_bytes(&l.in[X], pieces[p]));
         memcpy(l.in[W].data, whole.in[W].data, gm_tensor_size_bytes(&l.in[W].desc));
-        memcpy(l.in[GATES].data, row(&whole.in[GATES], t), rows_bytes(&l.in[GATES], pieces[p]));
+        memcpy(l.in[GATES].data, tensor_row(&whole.in[GATES], t),
+               rows_bytes(&l.in[GATES], pieces[p]));
         memcpy(l.in[OFFSETS].data, (uint32_t *)whole.in[OFFSETS].data + t, 4 * pieces[p]);
         for (uint32_t i = 0; p > 0 && i < 2; i++)
             memcpy(l.in[PAST + i].data, before.out[1 + i].data,
                    gm_tensor_size_bytes(&l.in[PAST + i].desc));
         layer_run(&l);
-        cr_assert_eq(memcmp(l.out[0].data, row(&whole.out[0], t), rows_bytes(&l.out[0], pieces[p])),
-                     0, "piece %zu", p);
+        cr_assert_eq(
+            memcmp(l.out[0].data, tensor_row(&whole.out[0], t), rows_bytes(&l.out[0], pieces[p])),
+            0, "piece %zu", p);
         layer_fini(&before);
         before = l;
     }

@@ -10,7 +10,7 @@
 #include "kit.h"
 #include "scene.h"
 
-static struct gm_program *finish(struct gm_builder *b, gm_value y)
+static struct gm_program *program_finish(struct gm_builder *b, gm_value y)
 {
     struct gm_program *program = NULL;
     struct gm_error err = {0};
@@ -20,13 +20,13 @@ static struct gm_program *finish(struct gm_builder *b, gm_value y)
 }
 
 /* Returns an f32 matrix shape, or a vector's if `rows` is 0. */
-static struct gm_tensor_desc shape(uint64_t rows, uint64_t cols)
+static struct gm_tensor_desc f32_desc(uint64_t rows, uint64_t cols)
 {
     const uint64_t dims[] = {rows, cols};
     return gm_tensor_desc_make(GM_DTYPE_F32, rows == 0 ? 1 : 2, rows == 0 ? dims + 1 : dims);
 }
 
-static gm_value unpacked(struct gm_builder *b, uint64_t start, struct gm_tensor_desc y)
+static gm_value unpack_node_add(struct gm_builder *b, uint64_t start, struct gm_tensor_desc y)
 {
     const uint64_t count = start + gm_int4_words(gm_tensor_count(&y));
     const gm_value words = gm_builder_input(b, GM_SOURCE_TENSOR, "words",
@@ -48,7 +48,7 @@ static struct gm_program *update_program(const uint64_t (*shapes)[2], uint32_t s
         char name[16];
         (void)snprintf(name, sizeof name, "x%u", i);
         const uint64_t *s = shapes[i % shape_count];
-        v[i] = gm_builder_input(b, GM_SOURCE_TENSOR, name, shape(s[0], s[1]));
+        v[i] = gm_builder_input(b, GM_SOURCE_TENSOR, name, f32_desc(s[0], s[1]));
     }
     for (uint32_t i = 0; i < count; i++) {
         v[i] = gm_builder_node(b, GM_OP_SCALE, 1, &v[i], &half, 0, NULL);
@@ -59,10 +59,11 @@ static struct gm_program *update_program(const uint64_t (*shapes)[2], uint32_t s
             v[i / 8] = gm_builder_node(b, GM_OP_CONCAT_COLS, count - i < 8 ? count - i : 8, v + i,
                                        NULL, 0, NULL);
     }
-    return finish(b, v[0]);
+    return program_finish(b, v[0]);
 }
 
-static void run(const struct gm_program *program, struct gm_tensor *in, struct gm_tensor *out)
+static void program_run(const struct gm_program *program, struct gm_tensor *in,
+                        struct gm_tensor *out)
 {
     struct gm_device *device = test_cpu_open(NULL, 2);
     const struct gm_exec_args args = {.iterations = 1};
@@ -77,7 +78,8 @@ Test(int4, every_scale_and_code_unpack_to_zero_or_a_normal_number_below_the_boun
 {
     enum { GROUPS = 1 << 15 };
     struct gm_builder *b = gm_builder_new();
-    struct gm_program *program = finish(b, unpacked(b, 0, shape(GROUPS, GM_INT4_GROUP)));
+    struct gm_program *program =
+        program_finish(b, unpack_node_add(b, 0, f32_desc(GROUPS, GM_INT4_GROUP)));
     struct gm_tensor in = test_tensor_new(&program->values[0]), out;
     uint32_t *word = in.data;
     for (uint32_t g = 0; g < GROUPS; g++) {
@@ -85,7 +87,7 @@ Test(int4, every_scale_and_code_unpack_to_zero_or_a_normal_number_below_the_boun
         for (uint32_t i = 0; i < 16; i++)
             *word++ = i % 2 == 0 ? 0x76543210 : 0xfedcba98;
     }
-    run(program, &in, &out);
+    program_run(program, &in, &out);
     const float *y = out.data;
     uint64_t wrong = 0;
     for (uint64_t i = 0; i < gm_tensor_count(&out.desc); i++) {
@@ -115,13 +117,13 @@ Test(int4, packs_ties_zeros_tiny_and_infinite_values_as_documented)
         [0] = 0x4f7f3f80,  [1] = 0x600e2097,  [9] = 0x00001997, [17] = 0x00800000,
         [26] = 0x000001f7, [34] = 0x3f810000, [43] = 0x00000007};
     struct gm_builder *b = gm_builder_new();
-    const gm_value x = gm_builder_input(b, GM_SOURCE_TENSOR, "x", shape(0, 5 * 64 + 8));
+    const gm_value x = gm_builder_input(b, GM_SOURCE_TENSOR, "x", f32_desc(0, 5 * 64 + 8));
     struct gm_program *program =
-        finish(b, gm_builder_node(b, GM_OP_PACK_INT4, 1, &x, NULL, 0, NULL));
+        program_finish(b, gm_builder_node(b, GM_OP_PACK_INT4, 1, &x, NULL, 0, NULL));
     struct gm_tensor in = test_tensor_new(&program->values[0]), out;
     for (size_t i = 0; i < sizeof X / sizeof *X; i++)
         memcpy((float *)in.data + 64 * i, X[i], sizeof *X);
-    run(program, &in, &out);
+    program_run(program, &in, &out);
     cr_assert_eq(gm_tensor_size_bytes(&out.desc), sizeof WORDS);
     for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++)
         cr_assert_eq(((uint32_t *)out.data)[i], WORDS[i], "word %zu", i);
@@ -186,8 +188,8 @@ Test(int4, tiles_of_large_tensors_have_small_cones)
 {
     for (uint32_t i = 0; i < REAL_SHAPE_COUNT; i++) {
         struct gm_builder *b = gm_builder_new();
-        const struct gm_tensor_desc y = shape(REAL_SHAPES[i][0], REAL_SHAPES[i][1]);
-        expect_small_cones(finish(b, unpacked(b, 1100000003, y)), 32 << 10);
+        const struct gm_tensor_desc y = f32_desc(REAL_SHAPES[i][0], REAL_SHAPES[i][1]);
+        expect_small_cones(program_finish(b, unpack_node_add(b, 1100000003, y)), 32 << 10);
         expect_small_cones(update_program(REAL_SHAPES + i, 1, 1), 160 << 10);
     }
     struct gm_program *update = update_program(REAL_SHAPES, REAL_SHAPE_COUNT, TENSORS_MAX);
@@ -199,15 +201,15 @@ Test(int4, tiles_of_large_tensors_have_small_cones)
 Test(int4, tall_regions_are_unpacked_in_bands)
 {
     struct gm_builder *b = gm_builder_new();
-    const gm_value x = unpacked(b, 5, shape(101, 300));
+    const gm_value x = unpack_node_add(b, 5, f32_desc(101, 300));
     struct gm_program *program =
-        finish(b, gm_builder_node(b, GM_OP_SUM_ROWS, 1, &x, NULL, 0, NULL));
+        program_finish(b, gm_builder_node(b, GM_OP_SUM_ROWS, 1, &x, NULL, 0, NULL));
     struct gm_tensor in = test_tensor_new(&program->values[0]), out[4];
     struct audit_cost cost = {0};
     cr_assert_eq(values_show(program, NULL), GM_OK);
     program->nodes[0].commit = 0;
     gm_draw_fill(&(struct gm_draw){.seed = 1}, &in, GM_FILL_SMALL_U32, UINT32_MAX);
-    run(program, &in, out);
+    program_run(program, &in, out);
     for (uint64_t chunk = 0; chunk < 2; chunk++)
         test_audit(program, values_of(program, out), program->outputs[0].value, chunk, &cost,
                    "sums");
@@ -218,7 +220,7 @@ Test(int4, tall_regions_are_unpacked_in_bands)
 
 /* Checks that an honest run passes its audit, and that a run with a wrong bit in every output word
    is proven wrong. */
-static void expect_judged(struct gm_program *program, const char *operation)
+static void audit_verdicts_expect(struct gm_program *program, const char *operation)
 {
     struct gm_device *device = test_cpu_open(NULL, 1);
     struct gm_tensor inputs[TENSORS_MAX];
@@ -258,7 +260,8 @@ Test(int4, a_wrong_update_is_proven_wrong)
 {
     static const uint64_t SHAPES[][2] = {{33, 50}, {0, 1}, {70, 3}, {0, 300}, {2, 129}};
     struct gm_builder *b = gm_builder_new();
-    expect_judged(finish(b, unpacked(b, 300, shape(40, 333))), "unpack_int4");
-    expect_judged(update_program(SHAPES, 1, 1), "pack_int4");
-    expect_judged(update_program(SHAPES, 5, 201), "concat_cols");
+    audit_verdicts_expect(program_finish(b, unpack_node_add(b, 300, f32_desc(40, 333))),
+                          "unpack_int4");
+    audit_verdicts_expect(update_program(SHAPES, 1, 1), "pack_int4");
+    audit_verdicts_expect(update_program(SHAPES, 5, 201), "concat_cols");
 }

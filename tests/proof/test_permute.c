@@ -147,7 +147,8 @@ Test(permute, plans_a_region_of_any_size_in_a_few_operands)
 /* ---- costs ---- */
 
 /* Finishes the program with a loss on y, and outputs that loss's gradient for each input. */
-static struct gm_program *trained(struct gm_builder *b, gm_value y, uint32_t input_count)
+static struct gm_program *gradient_program_finish(struct gm_builder *b, gm_value y,
+                                                  uint32_t input_count)
 {
     const gm_value loss = gm_builder_node(b, GM_OP_SUM_SQUARES, 1, &y, NULL, 0, NULL);
     gm_value inputs[8], gradients[8];
@@ -161,7 +162,7 @@ static struct gm_program *trained(struct gm_builder *b, gm_value y, uint32_t inp
 
 /* Returns the most bytes that an audit must read to check one strip of `op`'s hashed outputs. It
    tries 16 evenly spaced chunks of each output. */
-static uint64_t opened_bytes(const struct gm_program *program, enum gm_op op)
+static uint64_t audit_read_bytes_max(const struct gm_program *program, enum gm_op op)
 {
     uint64_t most = 0;
     for (gm_value value = program->input_count; value < program->value_count; value++) {
@@ -194,13 +195,13 @@ static struct gm_program *image_program(uint64_t images, uint64_t channels, uint
     y = permute(b, matmul(b, y, w, true, false), pixels, channels, 1,
                 DIMS(images, channels, side, side));
     y = gm_builder_node(b, GM_OP_CONV2D, 2, (gm_value[]){y, filter}, window, 0, NULL);
-    return trained(b, y, 3);
+    return gradient_program_finish(b, y, 3);
 }
 
 Test(permute, of_an_image_opens_a_few_tiles_of_its_32_mib)
 {
     struct gm_program *program = image_program(8, 64, 128);
-    const uint64_t bytes = opened_bytes(program, GM_OP_PERMUTE);
+    const uint64_t bytes = audit_read_bytes_max(program, GM_OP_PERMUTE);
     cr_assert(bytes > 0 && bytes <= 128 * KIB);
     gm_program_free(program);
 }
@@ -223,7 +224,7 @@ static struct gm_program *attention_program(uint64_t batch, uint64_t tokens, uin
     y = gm_builder_node(b, GM_OP_SOFTMAX, 1, &y, (uint64_t[]){0}, 0, NULL);
     y = permute(b, matmul(b, y, qkv[2], false, true), heads, tokens, head,
                 DIMS(batch, tokens, width));
-    return trained(b, matmul(b, y, w[3], true, false), 5);
+    return gradient_program_finish(b, matmul(b, y, w[3], true, false), 5);
 }
 
 /* These are the sizes of Whisper-tiny's encoder, where one head's attention scores take 9 MB. */
@@ -238,9 +239,9 @@ Test(softmax, in_attention_commits_statistics_and_no_tile_opens_a_square_of_scor
                                                   : 2,
                          "%s has %u", gm_op_find(n->op)->name, n->commit);
     }
-    cr_assert_le(opened_bytes(program, GM_OP_MATMUL), MIB);
-    cr_assert_le(opened_bytes(program, GM_OP_SOFTMAX), 100 * KIB);
-    cr_assert_le(opened_bytes(program, GM_OP_SOFTMAX_GRAD), 200 * KIB);
+    cr_assert_le(audit_read_bytes_max(program, GM_OP_MATMUL), MIB);
+    cr_assert_le(audit_read_bytes_max(program, GM_OP_SOFTMAX), 100 * KIB);
+    cr_assert_le(audit_read_bytes_max(program, GM_OP_SOFTMAX_GRAD), 200 * KIB);
     gm_program_free(program);
 }
 

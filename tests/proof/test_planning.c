@@ -51,7 +51,7 @@ static struct gm_audit_unreached unreached_of(const struct gm_program *program)
 }
 
 /* Returns the gradient program of Llama 8B with a LoRA adapter of rank 16. */
-static const struct gm_program *llama_8b(struct gm_training *training, uint64_t tokens)
+static const struct gm_program *llama_8b_program_make(struct gm_training *training, uint64_t tokens)
 {
     static struct gm_training_setup setup;
     setup = gm_training_setups[0];
@@ -125,15 +125,15 @@ Test(planning, the_bound_takes_nothing_from_resnet_18_or_from_8b)
     expect_unchanged(resnet);
     gm_program_free(resnet);
     for (uint64_t tokens = 2048; tokens <= 8192; tokens *= 4) {
-        expect_unchanged(llama_8b(&training, tokens));
+        expect_unchanged(llama_8b_program_make(&training, tokens));
         gm_training_fini(&training);
     }
 }
 
 /* Samples tiles in proportion to their work, as an audit does, and returns the share that is too
    expensive to check. */
-static double redrawn_share(const struct gm_program *program, enum gm_challenge_draw draw,
-                            int count)
+static double too_expensive_share(const struct gm_program *program, enum gm_challenge_draw draw,
+                                  int count)
 {
     struct gm_audit_view view;
     struct gm_audit_groups groups;
@@ -171,7 +171,7 @@ static double redrawn_share(const struct gm_program *program, enum gm_challenge_
 static void expect_near(uint32_t ppm, const struct gm_program *program, enum gm_challenge_draw draw)
 {
     enum { COUNT = 3000 };
-    const double share = ppm / 1e6, redrawn = redrawn_share(program, draw, COUNT);
+    const double share = ppm / 1e6, redrawn = too_expensive_share(program, draw, COUNT);
     cr_expect_gt(redrawn, 0.05);
     cr_expect_leq(fabs(share - redrawn), 3 * sqrt(redrawn / COUNT) + redrawn / 10,
                   "%.4f is stated, and %.4f are drawn again", share, redrawn);
@@ -183,7 +183,7 @@ Test(planning, the_stated_share_is_how_often_a_sample_is_drawn_again)
     struct gm_training training;
     expect_near(unreached_of(unet).ppm, unet, GM_CHALLENGE_NEWEST);
     gm_program_free(unet);
-    const struct gm_program *llama = llama_8b(&training, 32768);
+    const struct gm_program *llama = llama_8b_program_make(&training, 32768);
     expect_near(unreached_of(llama).older_ppm, llama, GM_CHALLENGE_BY_TRAIL);
     gm_training_fini(&training);
 }
@@ -193,7 +193,7 @@ Test(planning, the_stated_share_is_how_often_a_sample_is_drawn_again)
 Test(planning, samples_of_every_bounded_draw_reach_large_sums)
 {
     struct gm_training training;
-    const struct gm_program *llama = llama_8b(&training, 8192);
+    const struct gm_program *llama = llama_8b_program_make(&training, 8192);
     uint32_t large[2] = {0, 0};
     for (int bounded = 0; bounded <= 1; bounded++) {
         struct gm_audit_tiles tiles;
@@ -253,7 +253,7 @@ Test(planning, a_full_set_of_resnet_18_keeps_to_the_bound)
         figures_print("ResNet-18", 32, resnet);
         figures_print("UNet", 8, unet);
         for (uint64_t tokens = 2048; tokens <= 131072; tokens *= 4) {
-            figures_print("Llama 8B", tokens, llama_8b(&training, tokens));
+            figures_print("Llama 8B", tokens, llama_8b_program_make(&training, tokens));
             gm_training_fini(&training);
         }
     }

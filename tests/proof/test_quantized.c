@@ -7,14 +7,14 @@
 
 enum { ROWS = 5, SHORT = 64, LONG = 1088, INPUTS = 3 };
 
-static gm_value matrix(struct gm_builder *b, enum gm_source source, const char *name,
-                       enum gm_dtype dtype, uint64_t rows, uint64_t cols)
+static gm_value matrix_input_add(struct gm_builder *b, enum gm_source source, const char *name,
+                                 enum gm_dtype dtype, uint64_t rows, uint64_t cols)
 {
     return gm_builder_input(b, source, name,
                             gm_tensor_desc_make(dtype, 2, (uint64_t[]){rows, cols}));
 }
 
-static gm_value product(struct gm_builder *b, gm_value x, gm_value w, bool trans_b)
+static gm_value matmul_add(struct gm_builder *b, gm_value x, gm_value w, bool trans_b)
 {
     return gm_builder_node(b, GM_OP_MATMUL, 2, (gm_value[]){x, w}, (uint64_t[]){0, trans_b, 0}, 0,
                            NULL);
@@ -27,11 +27,11 @@ static struct gm_program *program_new(enum gm_dtype dtype)
     struct gm_program *program;
     struct gm_error err = {.text = ""};
     struct gm_builder *b = gm_builder_new();
-    const gm_value wide = matrix(b, GM_SOURCE_FROZEN, "wide", dtype, SHORT, LONG);
-    const gm_value tall = matrix(b, GM_SOURCE_FROZEN, "tall", dtype, LONG, SHORT);
-    gm_value x = matrix(b, GM_SOURCE_DATA, "x", GM_DTYPE_F32, ROWS, LONG);
-    x = product(b, product(b, x, wide, true), wide, false);
-    gm_builder_output(b, "y", product(b, product(b, x, tall, false), tall, true));
+    const gm_value wide = matrix_input_add(b, GM_SOURCE_FROZEN, "wide", dtype, SHORT, LONG);
+    const gm_value tall = matrix_input_add(b, GM_SOURCE_FROZEN, "tall", dtype, LONG, SHORT);
+    gm_value x = matrix_input_add(b, GM_SOURCE_DATA, "x", GM_DTYPE_F32, ROWS, LONG);
+    x = matmul_add(b, matmul_add(b, x, wide, true), wide, false);
+    gm_builder_output(b, "y", matmul_add(b, matmul_add(b, x, tall, false), tall, true));
     cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
     return program;
 }
@@ -71,7 +71,7 @@ static void run_fini(struct run *r)
     r->device->ops->close(r->device);
 }
 
-static void expect_right(enum gm_dtype dtype, enum gm_profile profile)
+static void audit_pass_expect(enum gm_dtype dtype, enum gm_profile profile)
 {
     struct run r;
     run_init(&r, dtype, profile);
@@ -86,11 +86,11 @@ static void expect_right(enum gm_dtype dtype, enum gm_profile profile)
 
 Test(quantized, an_honest_worker_passes_audits_of_tiles_and_of_whole_matmuls)
 {
-    expect_right(GM_DTYPE_NF4, GM_PROFILE_EXACT);
-    expect_right(GM_DTYPE_Q8, GM_PROFILE_EXACT);
-    expect_right(GM_DTYPE_NF4, GM_PROFILE_TENSOR24);
-    expect_right(GM_DTYPE_NF4, GM_PROFILE_INT8);
-    expect_right(GM_DTYPE_Q8, GM_PROFILE_INT8);
+    audit_pass_expect(GM_DTYPE_NF4, GM_PROFILE_EXACT);
+    audit_pass_expect(GM_DTYPE_Q8, GM_PROFILE_EXACT);
+    audit_pass_expect(GM_DTYPE_NF4, GM_PROFILE_TENSOR24);
+    audit_pass_expect(GM_DTYPE_NF4, GM_PROFILE_INT8);
+    audit_pass_expect(GM_DTYPE_Q8, GM_PROFILE_INT8);
 }
 
 static void expect_convicted(struct run *r)

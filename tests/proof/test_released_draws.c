@@ -14,8 +14,8 @@ static uint64_t mixed(uint64_t print, uint64_t word)
 
 /* Mixes into the fingerprint `print` the tiles that the challenge selects, and the size of its
    answer, which reflects the data that they reveal. */
-static uint64_t draw_print(const struct gm_program *program,
-                           const struct gm_challenge_token *challenge, uint64_t print)
+static uint64_t draw_fingerprint_add(const struct gm_program *program,
+                                     const struct gm_challenge_token *challenge, uint64_t print)
 {
     const struct gm_task task = {.iterations = 1};
     const struct gm_attestation attestation = {0};
@@ -44,7 +44,7 @@ static void expect_print(const char *name, const struct gm_program *program,
          challenge.draw++) {
         for (challenge.kind = GM_CHALLENGE_TILES; challenge.kind <= last; challenge.kind++) {
             challenge.nonce[0]++;
-            print = draw_print(program, &challenge, print);
+            print = draw_fingerprint_add(program, &challenge, print);
         }
     }
     cr_expect_eq(print, expected, "%s has %#llx", name, (unsigned long long)print);

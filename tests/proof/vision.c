@@ -54,7 +54,7 @@ static gm_value conv(struct net *net, gm_value x, uint64_t channels, uint64_t si
 }
 
 /* Multiplies each channel of x by a weight of its own, and adds a bias. */
-static gm_value affine(struct net *net, gm_value x)
+static gm_value channel_affine_add(struct net *net, gm_value x)
 {
     const struct gm_tensor_desc desc = desc_of(net, x);
     const gm_value zeros = fill(net, 0, desc.rank, desc.dims);
@@ -108,7 +108,7 @@ static gm_value group_norm(struct net *net, gm_value x, uint64_t groups)
     const gm_value rows = view(net, x, DIMS(desc.dims[0], groups, width));
     const gm_value ones = fill(net, 1, DIMS(width)), zeros = fill(net, 0, DIMS(width));
     const gm_value normed = NODE(net, LAYERNORM, ATTRS(gm_attr_from_f32(1e-5f)), rows, ones, zeros);
-    return affine(net, view(net, normed, desc.rank, desc.dims));
+    return channel_affine_add(net, view(net, normed, desc.rank, desc.dims));
 }
 
 static gm_value level(struct net *net, gm_value x, uint64_t channels)
@@ -124,7 +124,7 @@ static gm_value halve(struct net *net, gm_value x)
 
 /* Adds a UNet's upsampling step, which doubles x's height and width and appends `skip`'s
    channels. */
-static gm_value rise(struct net *net, gm_value x, gm_value skip)
+static gm_value upsample_and_concat(struct net *net, gm_value x, gm_value skip)
 {
     const struct gm_tensor_desc low = desc_of(net, x), high = desc_of(net, skip);
     const uint64_t batch = low.dims[0], side = high.dims[3];
@@ -143,8 +143,9 @@ struct gm_program *vision_unet(uint64_t batch, uint64_t side)
     const gm_value images = data(net, "x", GM_DTYPE_F32, DIMS(batch, 1, side, side));
     const gm_value masks = data(net, "y", GM_DTYPE_F32, DIMS(batch, 3, side, side));
     const gm_value a = level(net, images, 16), b = level(net, halve(net, a), 32);
-    const gm_value c = level(net, halve(net, b), 64), d = level(net, rise(net, c, b), 32);
-    const gm_value out = conv(net, level(net, rise(net, d, a), 16), 3, 1, 1);
+    const gm_value c = level(net, halve(net, b), 64),
+                   d = level(net, upsample_and_concat(net, c, b), 32);
+    const gm_value out = conv(net, level(net, upsample_and_concat(net, d, a), 16), 3, 1, 1);
     return finish(net, NODE(net, MSE, NULL, out, masks));
 }
 
@@ -152,10 +153,10 @@ struct gm_program *vision_unet(uint64_t batch, uint64_t side)
 
 static gm_value residual(struct net *net, gm_value x, uint64_t channels, uint64_t stride)
 {
-    gm_value y = relu(net, affine(net, conv(net, x, channels, 3, stride)));
-    y = affine(net, conv(net, y, channels, 3, 1));
+    gm_value y = relu(net, channel_affine_add(net, conv(net, x, channels, 3, stride)));
+    y = channel_affine_add(net, conv(net, y, channels, 3, 1));
     if (stride > 1)
-        x = affine(net, conv(net, x, channels, 1, stride));
+        x = channel_affine_add(net, conv(net, x, channels, 1, stride));
     return relu(net, NODE(net, ADD, NULL, x, y));
 }
 
@@ -164,7 +165,7 @@ struct gm_program *vision_resnet18(uint64_t batch, uint64_t side)
     struct net own = {.builder = gm_builder_new()}, *net = &own;
     gm_value x = data(net, "x", GM_DTYPE_F32, DIMS(batch, 3, side, side));
     const gm_value labels = data(net, "y", GM_DTYPE_U32, DIMS(batch));
-    x = halve(net, relu(net, affine(net, conv(net, x, 64, 7, 2))));
+    x = halve(net, relu(net, channel_affine_add(net, conv(net, x, 64, 7, 2))));
     for (uint64_t channels = 64; channels <= 512; channels *= 2)
         x = residual(net, residual(net, x, channels, channels == 64 ? 1 : 2), channels, 1);
     const gm_value planes = view(net, x, DIMS(1, batch * 512, side / 32, side / 32));

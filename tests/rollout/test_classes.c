@@ -92,8 +92,8 @@ static enum gm_status blob_read(void *blob, const struct gm_hash *root, uint64_t
 }
 
 /* Runs one shard's gradient task, and adds its flattened outputs to `sums`. */
-static size_t task_add(const struct gm_composed *job, const struct gm_recipe *step, uint32_t shard,
-                       struct gm_buf *rows, double *sums)
+static size_t gradient_accumulate(const struct gm_composed *job, const struct gm_recipe *step,
+                                  uint32_t shard, struct gm_buf *rows, double *sums)
 {
     const struct gm_task_id id = {GM_TASK_GRADIENT, 0, 0, shard};
     const struct gm_program *program = gm_graph_program(step, &job->programs, id);
@@ -152,7 +152,7 @@ static void update_run(const struct job *job, uint32_t longest, struct update *o
     cr_assert_eq(rows.size_bytes, gm_feed_rows_bytes(&composed->recipe, &out->feed));
     const struct gm_recipe step = gm_feed_recipe(&composed->recipe, &out->feed);
     for (uint32_t shard = 0; shard < out->feed.shard_count; shard++)
-        out->count = task_add(composed, &step, shard, &rows, out->sums);
+        out->count = gradient_accumulate(composed, &step, shard, &rows, out->sums);
     out->flops = gm_feed_flops(&cost, &out->feed, true);
     gm_buf_fini(&rows);
 }

@@ -60,7 +60,7 @@ static struct gm_device *device_open(void)
     return device;
 }
 
-static void trial_open(struct trial *t, const char *config, enum gm_profile profile)
+static void fixture_open(struct trial *t, const char *config, enum gm_profile profile)
 {
     struct gm_error err = {0};
     struct gm_json *doc;
@@ -92,7 +92,7 @@ static void trial_open(struct trial *t, const char *config, enum gm_profile prof
                                        .ctx = t};
 }
 
-static void trial_close(struct trial *t)
+static void fixture_close(struct trial *t)
 {
     for (uint32_t i = 0; i < t->model->param_count; i++)
         t->decoding.device->ops->buffer_free(t->weights[i]);
@@ -103,8 +103,8 @@ static void trial_close(struct trial *t)
 }
 
 /* A reference for the sampling rule, without the shortcut that saves logarithms. */
-static uint32_t token_choose(const float *logits, uint32_t vocab, float temperature, uint64_t seed,
-                             uint64_t stream)
+static uint32_t reference_token_sample(const float *logits, uint32_t vocab, float temperature,
+                                       uint64_t seed, uint64_t stream)
 {
     uint32_t best = 0;
     float best_score = 0;
@@ -178,8 +178,8 @@ static void answer_check(struct trial *t, const struct gm_decode_request *reques
         if (answer->inserted[i])
             continue;
         cr_assert_eq(answer->tokens[i],
-                     token_choose(logits + at * vocab, vocab, t->decoding.temperature, SEED,
-                                  gm_sample_stream(number, at)),
+                     reference_token_sample(logits + at * vocab, vocab, t->decoding.temperature,
+                                            SEED, gm_sample_stream(number, at)),
                      "%s: answer %u, token %u", t->model->config_text, number, i);
         cr_assert(answer->logprobs[i] == -losses[at], "%s: answer %u, token %u: %a, not %a",
                   t->model->config_text, number, i, (double)answer->logprobs[i],
@@ -225,8 +225,8 @@ static bool are_equal(const struct kept_answer *a, const struct kept_answer *b)
     return equal;
 }
 
-static void same_with_slots(struct trial *t, const struct gm_decode_request *requests, size_t count,
-                            uint32_t slots)
+static void same_answers_with_slots_check(struct trial *t, const struct gm_decode_request *requests,
+                                          size_t count, uint32_t slots)
 {
     static struct kept_answer before[ANSWERS_MAX];
     memcpy(before, t->answers, sizeof before);
@@ -246,10 +246,10 @@ static void families_check(enum gm_profile profile)
                                                  {tokens + 3, 2, 1, &ends, 8, 2}};
     for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
         struct trial t;
-        trial_open(&t, family_configs[i], profile);
+        fixture_open(&t, family_configs[i], profile);
         answers_check(&t, requests, 4);
-        same_with_slots(&t, requests, 4, 1 + 2 * (i % 2));
-        trial_close(&t);
+        same_answers_with_slots_check(&t, requests, 4, 1 + 2 * (i % 2));
+        fixture_close(&t);
     }
 }
 
@@ -275,11 +275,11 @@ Test(decode, a_long_prompt_is_cut_where_a_training_row_is)
     const struct gm_decode_request request = {prompt_tokens(), 1020, 10, &ends, 0, 2};
     for (int i = 0; i < 4; i++) {
         struct trial t;
-        trial_open(&t,
-                   i % 2 == 0 ? FAMILY("llama", "") : FAMILY("mistral", ",\"sliding_window\":9"),
-                   i < 2 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24);
+        fixture_open(&t,
+                     i % 2 == 0 ? FAMILY("llama", "") : FAMILY("mistral", ",\"sliding_window\":9"),
+                     i < 2 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24);
         answers_check(&t, &request, 1);
-        trial_close(&t);
+        fixture_close(&t);
     }
 }
 
@@ -300,7 +300,8 @@ static enum gm_status turn_ended(void *ctx, const struct gm_answer *answer, bool
 
 /* Plays a tool that replies with 1 to 23 tokens, including end tokens. A reply that is too long is
    truncated or refused. */
-static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, struct gm_error *err)
+static enum gm_status tool_reply(void *ctx, struct gm_turn *turns, uint32_t count,
+                                 struct gm_error *err)
 {
     (void)ctx, (void)err;
     replied.largest_batch = (uint32_t)gm_u64_max(replied.largest_batch, count);
@@ -315,7 +316,7 @@ static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, st
     return GM_OK;
 }
 
-static const struct gm_replier replier = {turn_ended, reply, NULL};
+static const struct gm_replier replier = {turn_ended, tool_reply, NULL};
 
 /* With only three slots, tool replies are processed while a prompt's recurrent state is still
    needed for its further answers. */
@@ -323,7 +324,7 @@ Test(decode, answers_of_several_turns_have_the_bits_of_training_in_any_batch)
 {
     for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
         struct trial t;
-        trial_open(&t, family_configs[i], i % 3 == 0 ? GM_PROFILE_TENSOR24 : GM_PROFILE_EXACT);
+        fixture_open(&t, family_configs[i], i % 3 == 0 ? GM_PROFILE_TENSOR24 : GM_PROFILE_EXACT);
         const uint32_t most = (uint32_t)gm_u64_min(40, t.model->kept_positions - 7);
         const struct gm_decode_request requests[] = {
             {prompt_tokens() + 1, 7, most, &turn_ends, 0, 6},
@@ -332,8 +333,8 @@ Test(decode, answers_of_several_turns_have_the_bits_of_training_in_any_batch)
         replied.replies = 0;
         answers_check(&t, requests, 2);
         cr_assert_gt(replied.replies, 0, "%s", family_configs[i]);
-        same_with_slots(&t, requests, 2, 3);
-        trial_close(&t);
+        same_answers_with_slots_check(&t, requests, 2, 3);
+        fixture_close(&t);
     }
     cr_assert(replied.filled > 0 && replied.refused > 0 && replied.largest_batch >= 4);
 }
@@ -360,14 +361,14 @@ Test(decode, a_recurrent_model_reads_a_prompt_once_and_in_large_batches)
 {
     const struct gm_decode_request request = {prompt_tokens(), 1 + 5 + 256 + 64, 2, &ends, 0, 3};
     struct trial t;
-    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    fixture_open(&t, recurrent_config(), GM_PROFILE_EXACT);
     answers_check(&t, &request, 1);
     struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
     ops.run = run_counted;
     t.decoding.device->ops = &ops;
-    same_with_slots(&t, &request, 1, 2);
+    same_answers_with_slots_check(&t, &request, 1, 2);
     cr_assert_le(run_count, 3 + 2 * request.tokens_max);
-    trial_close(&t);
+    fixture_close(&t);
 }
 
 /* Counts the program runs: three for the prompt, one for each sampled token, and one for each power
@@ -377,13 +378,13 @@ Test(decode, a_turn_goes_on_from_the_cache_and_the_state_of_the_last)
     const struct gm_decode_request request = {
         prompt_tokens(), 1 + 5 + 256 + 64, 48, &turn_ends, 1, 1};
     struct trial t;
-    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    fixture_open(&t, recurrent_config(), GM_PROFILE_EXACT);
     t.decoding.replier = &replier;
     answers_check(&t, &request, 1);
     struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
     ops.run = run_counted;
     t.decoding.device->ops = &ops;
-    same_with_slots(&t, &request, 1, 1);
+    same_answers_with_slots_check(&t, &request, 1, 1);
     uint32_t expected = 3, turns = 0;
     for (uint32_t i = 0, reply_count = 0; i < t.answers[1].count; i++) {
         reply_count += t.answers[1].inserted[i];
@@ -394,7 +395,7 @@ Test(decode, a_turn_goes_on_from_the_cache_and_the_state_of_the_last)
         reply_count = 0;
     }
     cr_assert(turns > 0 && run_count == expected, "%u turns, %u runs", turns, run_count);
-    trial_close(&t);
+    fixture_close(&t);
 }
 
 static uint64_t buffer_bytes_max;
@@ -412,12 +413,12 @@ Test(decode, in_little_memory_a_prompt_is_read_in_smaller_batches)
 {
     const struct gm_decode_request request = {prompt_tokens(), 260, 2, &ends, 0, 2};
     struct trial t;
-    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    fixture_open(&t, recurrent_config(), GM_PROFILE_EXACT);
     answers_check(&t, &request, 1);
     struct gm_workspace workspace = {.device = t.decoding.device};
     struct gm_decode_device kept = {.workspace = &workspace};
     t.decoding.kept = &kept;
-    same_with_slots(&t, &request, 1, 1);
+    same_answers_with_slots_check(&t, &request, 1, 1);
     buffer_bytes_max = workspace.buffer->size_bytes * 3 / 4;
     gm_decode_device_clear(&kept);
     cr_assert(gm_workspace_release(&workspace));
@@ -425,10 +426,10 @@ Test(decode, in_little_memory_a_prompt_is_read_in_smaller_batches)
     ops.buffer_new = buffer_limited;
     t.decoding.device->ops = &ops;
     kept.shape.cache_rows = kept.shape.keys = 8192;
-    same_with_slots(&t, &request, 1, 0);
+    same_answers_with_slots_check(&t, &request, 1, 0);
     gm_decode_device_clear(&kept);
     cr_assert(gm_workspace_release(&workspace));
-    trial_close(&t);
+    fixture_close(&t);
 }
 
 /* Between two rounds of sampling, training overwrites the KV cache and recurrent states, and may
@@ -438,7 +439,7 @@ Test(decode, a_kept_decoder_ignores_what_its_workspace_holds)
     const struct gm_decode_request requests[] = {{prompt_tokens(), 1, 3, &ends, 0, 1},
                                                  {prompt_tokens(), 2, 4, &ends, 1, 2}};
     struct trial t;
-    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    fixture_open(&t, recurrent_config(), GM_PROFILE_EXACT);
     struct gm_workspace workspace = {.device = t.decoding.device};
     struct gm_decode_device kept = {.workspace = &workspace};
     t.decoding.kept = &kept;
@@ -448,12 +449,12 @@ Test(decode, a_kept_decoder_ignores_what_its_workspace_holds)
     cr_assert_eq(workspace.device->ops->write(workspace.buffer, 0, nans, size_bytes, NULL), GM_OK);
     cr_assert_eq(workspace.device->ops->wait(workspace.device, NULL), GM_OK);
     gm_mem_free(nans);
-    same_with_slots(&t, requests, 2, 0);
+    same_answers_with_slots_check(&t, requests, 2, 0);
     cr_assert(gm_workspace_release(&workspace));
-    same_with_slots(&t, requests, 2, 0);
+    same_answers_with_slots_check(&t, requests, 2, 0);
     gm_decode_device_clear(&kept);
     cr_assert(gm_workspace_release(&workspace));
-    trial_close(&t);
+    fixture_close(&t);
 }
 
 Test(decode, more_answers_than_slots_and_greedy_ones)
@@ -462,24 +463,24 @@ Test(decode, more_answers_than_slots_and_greedy_ones)
     const struct gm_decode_request requests[] = {{tokens, 5, 12, &ends, 0, 70},
                                                  {tokens + 4, 9, 12, &ends, 70, 10}};
     struct trial t;
-    trial_open(&t, FAMILY("llama", ""), GM_PROFILE_EXACT);
+    fixture_open(&t, FAMILY("llama", ""), GM_PROFILE_EXACT);
     answers_check(&t, requests, 2);
-    same_with_slots(&t, requests, 2, 13);
+    same_answers_with_slots_check(&t, requests, 2, 13);
     cr_assert(!are_equal(&t.answers[0], &t.answers[1]));
     t.decoding.temperature = 0;
     answers_check(&t, requests + 1, 1);
     cr_assert(are_equal(&t.answers[70], &t.answers[79]));
-    trial_close(&t);
+    fixture_close(&t);
 }
 
 Test(decode, other_profiles_are_refused_with_the_reason)
 {
     struct trial t;
     struct gm_error err = {0};
-    trial_open(&t, FAMILY("llama", ""), GM_PROFILE_INT8);
+    fixture_open(&t, FAMILY("llama", ""), GM_PROFILE_INT8);
     cr_assert_eq(gm_decode(&t.decoding, NULL, 0, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "not under int8/1"), "%s", err.text);
-    trial_close(&t);
+    fixture_close(&t);
 }
 
 Test(sample, known_answers)

@@ -20,8 +20,8 @@ static double number_at(const gradmill_record *batch, const char *list, size_t i
     return gradmill_record_number(batch, path);
 }
 
-static gradmill_status tools(void *user, const gradmill_record *batch,
-                             gradmill_tool_results *results, size_t count)
+static gradmill_status tool_calls_answer(void *user, const gradmill_record *batch,
+                                         gradmill_tool_results *results, size_t count)
 {
     struct host *host = user;
     for (size_t i = 0; i + (strcmp(host->mode, "forgets") == 0) < count; i++, host->calls++) {
@@ -36,8 +36,8 @@ static gradmill_status tools(void *user, const gradmill_record *batch,
     return strcmp(host->mode, "fails") == 0 ? GRADMILL_IO : GRADMILL_OK;
 }
 
-static gradmill_status reward(void *user, const gradmill_record *batch, double *rewards,
-                              size_t count)
+static gradmill_status rewards_compute(void *user, const gradmill_record *batch, double *rewards,
+                                       size_t count)
 {
     (void)user;
     for (size_t i = 0; i < count; i++)
@@ -49,8 +49,8 @@ int main(int count, char **words)
 {
     struct host host = {count > 1 ? words[1] : "", 0};
     gradmill_context *context = gradmill_context_new(NULL, &host);
-    gradmill_context_set_reward(context, reward);
-    gradmill_context_set_tools(context, tools);
+    gradmill_context_set_reward(context, rewards_compute);
+    gradmill_context_set_tools(context, tool_calls_answer);
     gradmill_status status = gradmill_train(context, "job.json", (gradmill_options)words + 2);
     const gradmill_record *result = gradmill_context_result(context);
     if (status == GRADMILL_OK) {

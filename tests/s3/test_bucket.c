@@ -37,7 +37,7 @@ static void file_put(const char *folder, const char *name, size_t size_bytes)
     free(path);
 }
 
-static void run(const char *format, const char *folder)
+static void shell_run(const char *format, const char *folder)
 {
     char command[256];
     snprintf(command, sizeof command, format, folder, folder, folder);
@@ -60,7 +60,7 @@ static enum gm_status object_count(void *ctx, const char *name, uint64_t size_by
     return GM_OK;
 }
 
-static struct sum list(struct gm_bucket *bucket)
+static struct sum objects_total(struct gm_bucket *bucket)
 {
     struct sum sum = {0};
     struct gm_error err = {.text = ""};
@@ -75,7 +75,7 @@ Test(bucket, files_go_there_and_come_back)
     const char *names[FILES];
     struct gm_error err = {.text = ""};
     struct gm_bucket *bucket = bucket_open("many");
-    run("mkdir %s/a %s/b", folder.path);
+    shell_run("mkdir %s/a %s/b", folder.path);
     char *from = gm_path_join(folder.path, "a"), *to = gm_path_join(folder.path, "b");
     uint64_t bytes = 0;
     for (size_t i = 0; i < FILES; i++) {
@@ -85,24 +85,24 @@ Test(bucket, files_go_there_and_come_back)
         file_put(from, names[i], size_bytes);
         bytes += size_bytes;
     }
-    cr_assert_eq(list(bucket).count, 0);
+    cr_assert_eq(objects_total(bucket).count, 0);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, from, names, FILES, &err), GM_OK,
                  "%s", err.text);
-    const struct sum there = list(bucket);
+    const struct sum there = objects_total(bucket);
     cr_assert_eq(there.count, FILES);
     cr_assert_eq(there.bytes, bytes);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_GET, to, names, FILES, &err), GM_OK,
                  "%s", err.text);
-    run("diff -r %s/a %s/b", folder.path);
+    shell_run("diff -r %s/a %s/b", folder.path);
 
     /* Downloading a missing object must leave no file behind, and deleting one is no error. */
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_DROP, to, names, FILES - 1, &err),
                  GM_OK, "%s", err.text);
-    cr_assert_eq(list(bucket).count, 1);
-    run("rm -r %s/b && mkdir %s/b", folder.path);
+    cr_assert_eq(objects_total(bucket).count, 1);
+    shell_run("rm -r %s/b && mkdir %s/b", folder.path);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_GET, to, names, FILES, &err), GM_OK,
                  "%s", err.text);
-    run("test \"$(ls -A %s/b | wc -l)\" -eq 1", folder.path);
+    shell_run("test \"$(ls -A %s/b | wc -l)\" -eq 1", folder.path);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_DROP, to, names, 2, &err), GM_OK);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, to, names, 2, &err), GM_OK, "%s",
                  err.text);
@@ -113,7 +113,7 @@ Test(bucket, files_go_there_and_come_back)
 }
 
 /* Runs curl with these arguments and our S3 credentials, and returns its exit code. */
-static int ask(const char *arguments)
+static int signed_curl_run(const char *arguments)
 {
     char command[1024];
     snprintf(command, sizeof command,
@@ -135,23 +135,23 @@ Test(bucket, a_large_file_goes_there_in_parts)
     const struct gm_folder folder = gm_folder_new();
     struct gm_error err = {.text = ""};
     struct gm_bucket *bucket = bucket_open("large");
-    run("mkdir %s/a %s/b", folder.path);
+    shell_run("mkdir %s/a %s/b", folder.path);
     char *from = gm_path_join(folder.path, "a"), *to = gm_path_join(folder.path, "b");
     for (size_t i = 0; i < FILES_HERE; i++)
         file_put(from, names[i], sizes[i]);
     gm_bucket_multipart_sizes_set(bucket, 6 * MIB, 5 * MIB);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_PUT, from, names, FILES_HERE, &err),
                  GM_OK, "%s", err.text);
-    cr_assert_eq(list(bucket).count, FILES_HERE);
+    cr_assert_eq(objects_total(bucket).count, FILES_HERE);
     cr_assert_eq(gm_bucket_files_transfer(bucket, GM_BUCKET_GET, to, names, FILES_HERE, &err),
                  GM_OK, "%s", err.text);
-    run("diff -r %s/a %s/b", folder.path);
+    shell_run("diff -r %s/a %s/b", folder.path);
 
-    cr_assert_eq(ask(begin), 0);
-    cr_assert_eq(ask(uploads), 0, "somebody has begun, and died");
+    cr_assert_eq(signed_curl_run(begin), 0);
+    cr_assert_eq(signed_curl_run(uploads), 0, "somebody has begun, and died");
     cr_assert_eq(gm_bucket_stale_uploads_abort(bucket, &err), GM_OK, "%s", err.text);
-    cr_assert_neq(ask(uploads), 0);
-    cr_assert_eq(list(bucket).count, FILES_HERE);
+    cr_assert_neq(signed_curl_run(uploads), 0);
+    cr_assert_eq(objects_total(bucket).count, FILES_HERE);
     gm_bucket_close(bucket);
     gm_folder_free(&folder);
     free(from);
@@ -160,8 +160,8 @@ Test(bucket, a_large_file_goes_there_in_parts)
 
 /* Returns whether a client without credentials gets ten bytes of the file from its presigned
    URL. */
-static bool is_open(struct gm_bucket *bucket, const char *folder, const char *name, uint64_t from_s,
-                    int first)
+static bool presigned_url_works(struct gm_bucket *bucket, const char *folder, const char *name,
+                                uint64_t from_s, int first)
 {
     char command[2048];
     struct gm_buf address;
@@ -189,9 +189,10 @@ Test(bucket, an_address_opens_one_file_for_a_while)
                  GM_OK, "%s", err.text);
     cr_assert_eq(gm_bucket_public_origin_set(bucket, getenv("AWS_ENDPOINT_URL"), &err), GM_OK, "%s",
                  err.text);
-    cr_assert(is_open(bucket, folder.path, names[0], now_s, 0));
-    cr_assert(is_open(bucket, folder.path, names[1], now_s, 2000));
-    cr_assert_not(is_open(bucket, folder.path, names[0], now_s - 3600, 0), "its time is over");
+    cr_assert(presigned_url_works(bucket, folder.path, names[0], now_s, 0));
+    cr_assert(presigned_url_works(bucket, folder.path, names[1], now_s, 2000));
+    cr_assert_not(presigned_url_works(bucket, folder.path, names[0], now_s - 3600, 0),
+                  "its time is over");
     static const char *const wrong[] = {"host",          "ftp://host", "https://",   "https://a/b",
                                         "https://u:p@a", "http://a b", "https://a?b"};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
@@ -200,7 +201,7 @@ Test(bucket, an_address_opens_one_file_for_a_while)
     gm_folder_free(&folder);
 }
 
-static void refusal(const char *url, enum gm_status wanted, const char *text)
+static void open_refusal_expect(const char *url, enum gm_status wanted, const char *text)
 {
     struct gm_bucket *bucket;
     struct gm_error err = {.text = ""};
@@ -215,19 +216,19 @@ static void refusal(const char *url, enum gm_status wanted, const char *text)
 
 Test(bucket, what_cannot_be_opened_is_named)
 {
-    refusal("gradmill/blobs", GM_USAGE, "expected s3://");
-    refusal("s3://", GM_USAGE, "expected s3://");
-    refusal("s3://a b", GM_USAGE, "expected s3://");
-    refusal("s3://gradmill/a//b", GM_USAGE, "expected s3://");
-    refusal("s3://gradmill/a/../b", GM_USAGE, "expected s3://");
-    refusal("s3://nobody-s-bucket", GM_NOT_FOUND, "404");
+    open_refusal_expect("gradmill/blobs", GM_USAGE, "expected s3://");
+    open_refusal_expect("s3://", GM_USAGE, "expected s3://");
+    open_refusal_expect("s3://a b", GM_USAGE, "expected s3://");
+    open_refusal_expect("s3://gradmill/a//b", GM_USAGE, "expected s3://");
+    open_refusal_expect("s3://gradmill/a/../b", GM_USAGE, "expected s3://");
+    open_refusal_expect("s3://nobody-s-bucket", GM_NOT_FOUND, "404");
     setenv("AWS_SECRET_ACCESS_KEY", "another", 1);
-    refusal("s3://gradmill", GM_REFUSED, "signature");
+    open_refusal_expect("s3://gradmill", GM_REFUSED, "signature");
     unsetenv("AWS_SECRET_ACCESS_KEY");
-    refusal("s3://gradmill", GM_USAGE, "AWS_SECRET_ACCESS_KEY");
+    open_refusal_expect("s3://gradmill", GM_USAGE, "AWS_SECRET_ACCESS_KEY");
     setenv("AWS_SECRET_ACCESS_KEY", "another", 1);
     setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1", 1);
-    refusal("s3://gradmill", GM_IO, "127.0.0.1:1: ");
+    open_refusal_expect("s3://gradmill", GM_IO, "127.0.0.1:1: ");
     setenv("AWS_ENDPOINT_URL", "ftp://127.0.0.1", 1);
-    refusal("s3://gradmill", GM_USAGE, "AWS_ENDPOINT_URL");
+    open_refusal_expect("s3://gradmill", GM_USAGE, "AWS_ENDPOINT_URL");
 }

@@ -84,8 +84,8 @@ Test(xml, a_truncated_or_malformed_document_is_refused)
     }
 }
 
-static enum gm_status parse(const char *file, const char *profile, struct gm_credentials *keys,
-                            struct gm_error *err)
+static enum gm_status credentials_parse(const char *file, const char *profile,
+                                        struct gm_credentials *keys, struct gm_error *err)
 {
     char copy[1024];
     (void)snprintf(copy, sizeof copy, "%s", file);
@@ -108,11 +108,11 @@ Test(credentials, a_profile_is_read_as_the_sdks_read_it)
                                "  aws_session_token = new=";
     struct gm_credentials keys;
     struct gm_error err = {.text = ""};
-    cr_assert_eq(parse(file, "broker", &keys, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(credentials_parse(file, "broker", &keys, &err), GM_OK, "%s", err.text);
     cr_assert_str_eq(keys.key_id, "ID2");
     cr_assert_str_eq(keys.secret, "two");
     cr_assert_str_eq(keys.token, "new=");
-    cr_assert_eq(parse(file, "default", &keys, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(credentials_parse(file, "default", &keys, &err), GM_OK, "%s", err.text);
     cr_assert_str_eq(keys.key_id, "ID1");
     cr_assert_str_eq(keys.secret, "a+b/c#d;e==");
     cr_assert_str_eq(keys.token, "");
@@ -135,7 +135,7 @@ Test(credentials, a_bad_file_is_named_and_never_quoted)
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct gm_credentials keys;
         struct gm_error err = {.text = ""};
-        cr_assert_eq(parse(cases[i][0], "p", &keys, &err), GM_USAGE, "%s", cases[i][0]);
+        cr_assert_eq(credentials_parse(cases[i][0], "p", &keys, &err), GM_USAGE, "%s", cases[i][0]);
         cr_assert_str_eq(err.text, cases[i][1]);
     }
 }

@@ -27,7 +27,7 @@ static void broker_open(struct broker *broker)
     cr_assert_eq(gm_s3_mirror_open(&config, &broker->mirror, &err), GM_OK, "%s", err.text);
 }
 
-static void broker_settle(struct broker *broker)
+static void mirror_flush(struct broker *broker)
 {
     struct gm_error err = {.text = ""};
     cr_assert_eq(gm_s3_mirror_sync(broker->mirror, &err), GM_OK, "%s", err.text);
@@ -39,7 +39,7 @@ static void broker_close(struct broker *broker)
     gm_folder_free(&broker->folder);
 }
 
-static bool has(const struct broker *broker, const char *name, const char *text)
+static bool has_file_with_text(const struct broker *broker, const char *name, const char *text)
 {
     struct gm_buf found;
     gm_buf_init(&found, 100);
@@ -55,24 +55,26 @@ Test(mirror, who_follows_has_the_proofs_of_all_before)
     static struct broker first, second, third;
     broker_open(&first);
     gm_folder_write(&first.folder, "fraud/01.fraud", "one", 3);
-    broker_settle(&first);
+    mirror_flush(&first);
     gm_folder_write(&first.folder, "fraud/02.fraud", "two", 3);
     gm_folder_write(&first.folder, "fraud/note", "no proof", 8);
-    broker_settle(&first);
+    mirror_flush(&first);
     broker_close(&first);
 
     broker_open(&second);
     gm_folder_write(&second.folder, "fraud/03.fraud", "three", 5);
-    broker_settle(&second);
-    cr_assert(has(&second, "fraud/01.fraud", "one") && has(&second, "fraud/02.fraud", "two"));
-    cr_assert_not(has(&second, "fraud/note", "no proof"));
+    mirror_flush(&second);
+    cr_assert(has_file_with_text(&second, "fraud/01.fraud", "one") &&
+              has_file_with_text(&second, "fraud/02.fraud", "two"));
+    cr_assert_not(has_file_with_text(&second, "fraud/note", "no proof"));
     cr_assert_eq(gm_s3_mirror_pull(second.mirror, NULL), GM_OK);
     cr_assert_eq(gm_folder_files(gm_folder_path(&second.folder, "blobs"), 0), 0,
                  "they are no blobs");
     broker_close(&second);
 
     broker_open(&third);
-    broker_settle(&third);
-    cr_assert(has(&third, "fraud/02.fraud", "two") && has(&third, "fraud/03.fraud", "three"));
+    mirror_flush(&third);
+    cr_assert(has_file_with_text(&third, "fraud/02.fraud", "two") &&
+              has_file_with_text(&third, "fraud/03.fraud", "three"));
     broker_close(&third);
 }

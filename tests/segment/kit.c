@@ -78,7 +78,7 @@ static void files_write(const struct kit_job *job, struct kit_shape shape)
     text_write(job, "base/config.json", text);
 }
 
-static void compose(struct kit_job *job, struct kit_shape shape, const char *model)
+static void job_compose(struct kit_job *job, struct kit_shape shape, const char *model)
 {
     char text[1024], every[32] = "", diloco[64] = "";
     if (shape.eval_every > 0)
@@ -149,14 +149,14 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape)
     *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
     files_write(job, shape);
     MUST(gm_blob_store_open(gm_folder_path(&job->folder, "blobs"), 0, &job->store, &kit_err));
-    compose(job, shape, "\"model\": {\"config\": \"base/config.json\"}");
+    job_compose(job, shape, "\"model\": {\"config\": \"base/config.json\"}");
     struct gm_local *local = local_start(job, device);
     if (shape.adapter) {
         MUST(gm_local_write_model(local, gm_folder_path(&job->folder, "base/model.safetensors"),
                                   &name, &kit_err));
         gm_local_free(local);
         gm_composed_fini(&job->composed);
-        compose(job, shape, "\"model\": {\"base\": \"base\"}, \"adapter\": {\"rank\": 16}");
+        job_compose(job, shape, "\"model\": {\"base\": \"base\"}, \"adapter\": {\"rank\": 16}");
         local = local_start(job, device);
     }
     state_note(job, local);
@@ -181,7 +181,7 @@ void kit_job_close(struct kit_job *job)
     gm_folder_free(&job->folder);
 }
 
-void kit_job_fill(struct kit_job *job, uint32_t step, uint32_t tensor, uint32_t bits)
+void kit_state_tensor_fill(struct kit_job *job, uint32_t step, uint32_t tensor, uint32_t bits)
 {
     const struct gm_program *update = job->composed.programs.update;
     const struct gm_tensor_desc *desc = &update->values[update->outputs[tensor].value];
@@ -262,7 +262,7 @@ void kit_worker_close(struct kit_worker *worker)
     worker->device->ops->close(worker->device);
 }
 
-static void state_name(const struct kit_job *job, struct gm_segment *segment)
+static void segment_state_set(const struct kit_job *job, struct gm_segment *segment)
 {
     const struct gm_recipe *recipe = job->recipe;
     if (!gm_diloco_is_inner(recipe)) {
@@ -277,8 +277,8 @@ static void state_name(const struct kit_job *job, struct gm_segment *segment)
     segment->updates = segment->state + job->composed.recipe.state_count - GM_DILOCO_UPDATES_KEPT;
 }
 
-enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
-                       struct gm_state_copy *start)
+enum gm_status kit_segment_try_begin(struct kit_worker *worker, struct gm_segment segment,
+                                     struct gm_state_copy *start)
 {
     const struct kit_job *job = worker->job;
     const struct gm_key broker = key_of(0);
@@ -303,7 +303,7 @@ enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
     worker->engine = NULL;
     segment.recipe = job->composed.recipe_name;
     segment.purpose = segment.purpose == 0 ? GM_SEGMENT_TRAIN : segment.purpose;
-    state_name(job, &segment);
+    segment_state_set(job, &segment);
     worker->segment = segment;
     const struct gm_memory_request request =
         gm_memory_request_make(job->recipe, &job->programs, worker->device, GM_MEMORY_SEGMENTS);
@@ -311,9 +311,10 @@ enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
     return gm_engine_new(&config, start, &worker->engine, &kit_err);
 }
 
-void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start)
+void kit_segment_begin(struct kit_worker *worker, struct gm_segment segment,
+                       struct gm_state_copy *start)
 {
-    MUST(kit_try(worker, segment, start));
+    MUST(kit_segment_try_begin(worker, segment, start));
 }
 
 enum gm_status kit_step(struct kit_worker *worker)
@@ -326,10 +327,10 @@ enum gm_status kit_step(struct kit_worker *worker)
     return gm_engine_step(worker->engine, &worker->held[step], &kit_err);
 }
 
-void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count)
+void kit_segment_run(struct kit_worker *worker, uint32_t first, uint32_t count)
 {
-    kit_begin(worker, (struct gm_segment){.first = first, .count = count, .audit_ppm = GM_PPM},
-              NULL);
+    kit_segment_begin(
+        worker, (struct gm_segment){.first = first, .count = count, .audit_ppm = GM_PPM}, NULL);
     for (uint32_t i = 0; i < count; i++)
         MUST(kit_step(worker));
 }
@@ -339,14 +340,14 @@ void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count)
 static struct kit_flip flip_of;
 static struct gm_hash flip_program;
 
-static bool flip_instead(struct gm_executor *executor, const struct gm_task *task,
-                         struct gm_task_result *out)
+static bool flip_hook_instead(struct gm_executor *executor, const struct gm_task *task,
+                              struct gm_task_result *out)
 {
     (void)executor, (void)task, (void)out;
     return false;
 }
 
-static enum gm_status flip_before(struct gm_run *run, struct gm_error *err)
+static enum gm_status flip_hook_before(struct gm_run *run, struct gm_error *err)
 {
     (void)run, (void)err;
     return GM_OK;
@@ -360,8 +361,8 @@ static bool reads_sample(const struct gm_task *task, uint64_t position)
     return input->slice.position == position;
 }
 
-static enum gm_status flip_after(struct gm_run *run, struct gm_task_result *out,
-                                 struct gm_error *err)
+static enum gm_status flip_hook_after(struct gm_run *run, struct gm_task_result *out,
+                                      struct gm_error *err)
 {
     const struct gm_device_ops *ops = run->executor->device->ops;
     const struct gm_program *program = run->program->program;
@@ -388,9 +389,9 @@ static enum gm_status flip_after(struct gm_run *run, struct gm_task_result *out,
     return GM_OK;
 }
 
-void kit_flip(struct kit_worker *worker, struct kit_flip flip)
+void kit_bit_flip_set(struct kit_worker *worker, struct kit_flip flip)
 {
-    static const struct gm_run_hooks hooks = {flip_instead, flip_before, flip_after};
+    static const struct gm_run_hooks hooks = {flip_hook_instead, flip_hook_before, flip_hook_after};
     flip_of = flip;
     flip_program = *gm_graph_program_name(worker->job->recipe, flip.task);
     gm_executor_set_hooks(worker->executor, &hooks, 0);
@@ -456,7 +457,7 @@ void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t ste
     }
 }
 
-enum gm_status kit_answer(struct kit_query *q)
+enum gm_status kit_evidence_make(struct kit_query *q)
 {
     return gm_engine_evidence(q->worker->engine, q->worker->held[q->asked.query.step],
                               &q->asked.query, &q->evidence, &q->faulty, &kit_err);
@@ -464,8 +465,9 @@ enum gm_status kit_answer(struct kit_query *q)
 
 /* Reads data and frozen weights only. The test's store also has the states, but a real broker's
    does not, so reading one aborts. */
-static enum gm_status fixed_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
-                                 void *out, uint64_t size_bytes, struct gm_error *err)
+static enum gm_status data_or_frozen_read(void *ctx, const struct gm_hash *root,
+                                          uint64_t offset_bytes, void *out, uint64_t size_bytes,
+                                          struct gm_error *err)
 {
     const struct kit_job *job = ctx;
     bool fixed = false;
@@ -478,9 +480,9 @@ static enum gm_status fixed_read(void *ctx, const struct gm_hash *root, uint64_t
     return gm_blob_store_read(job->store, root, offset_bytes, out, size_bytes, err);
 }
 
-enum gm_status kit_check(struct kit_query *q, struct gm_bytes evidence)
+enum gm_status kit_evidence_check(struct kit_query *q, struct gm_bytes evidence)
 {
-    const struct gm_audit_known known = {q->worker->job, fixed_read};
+    const struct gm_audit_known known = {q->worker->job, data_or_frozen_read};
     struct gm_fraud_report report;
     q->proof.size_bytes = 0;
     GM_TRY(gm_evidence_check(&q->asked, evidence, &known, &q->result, &q->proof, &kit_err));
@@ -496,8 +498,8 @@ struct gm_evidence_result kit_audit(struct kit_worker *worker, uint32_t step, ui
 {
     struct kit_query q;
     kit_audit_init(&q, worker, step, seed);
-    MUST(kit_answer(&q));
-    MUST(kit_check(&q, gm_buf_view(&q.evidence)));
+    MUST(kit_evidence_make(&q));
+    MUST(kit_evidence_check(&q, gm_buf_view(&q.evidence)));
     kit_query_fini(&q);
     return q.result;
 }

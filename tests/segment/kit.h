@@ -45,7 +45,7 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape);
 void kit_job_close(struct kit_job *job);
 /* Replaces a tensor of the state before `step` with one whose elements all have the bit pattern
    `bits`. */
-void kit_job_fill(struct kit_job *job, uint32_t step, uint32_t tensor, uint32_t bits);
+void kit_state_tensor_fill(struct kit_job *job, uint32_t step, uint32_t tensor, uint32_t bits);
 
 /* ---- a worker ---- */
 
@@ -74,14 +74,15 @@ void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t nam
 void kit_worker_close(struct kit_worker *worker);
 /* Ends the worker's previous segment, if any, and begins this one. A purpose of 0 means
    training. */
-void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start);
-enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
-                       struct gm_state_copy *start) GM_MUST_USE;
+void kit_segment_begin(struct kit_worker *worker, struct gm_segment segment,
+                       struct gm_state_copy *start);
+enum gm_status kit_segment_try_begin(struct kit_worker *worker, struct gm_segment segment,
+                                     struct gm_state_copy *start) GM_MUST_USE;
 /* Ends the segment, and leaves nothing on the device. */
 void kit_device_clear(struct kit_worker *worker);
 enum gm_status kit_step(struct kit_worker *worker) GM_MUST_USE;
 /* Runs a segment of `count` steps from `first`, in which every step can be audited. */
-void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count);
+void kit_segment_run(struct kit_worker *worker, uint32_t first, uint32_t count);
 
 /* Describes one bit that a cheating worker flips in every run of one task. */
 struct kit_flip {
@@ -92,7 +93,7 @@ struct kit_flip {
 };
 /* Makes the worker flip this bit, which only one worker can do at a time. Open the worker with
    KIT_LIE, so that it does not report itself as faulty. */
-void kit_flip(struct kit_worker *worker, struct kit_flip flip);
+void kit_bit_flip_set(struct kit_worker *worker, struct kit_flip flip);
 #define KIT_LIE GM_LIE_STATE
 
 /* ---- the broker's side of an audit ---- */
@@ -113,11 +114,12 @@ void kit_query_fini(struct kit_query *q);
 void kit_challenge(struct kit_query *q, uint32_t task, struct gm_challenge_token challenge);
 /* Sets up the audit of a step as the broker would, with a nonce made from `seed`. */
 void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t step, uint32_t seed);
-enum gm_status kit_answer(struct kit_query *q) GM_MUST_USE;
+enum gm_status kit_evidence_make(struct kit_query *q) GM_MUST_USE;
 /* Checks the worker's evidence. Aborts unless there is a valid fraud proof against the worker
    exactly if the outcome is GM_AUDIT_WRONG. */
-enum gm_status kit_check(struct kit_query *q, struct gm_bytes evidence) GM_MUST_USE;
-/* Runs a whole audit of the step: kit_audit_init(), kit_answer() and kit_check(). */
+enum gm_status kit_evidence_check(struct kit_query *q, struct gm_bytes evidence) GM_MUST_USE;
+/* Runs a whole audit of the step: kit_audit_init(), kit_evidence_make() and kit_evidence_check().
+ */
 struct gm_evidence_result kit_audit(struct kit_worker *worker, uint32_t step, uint32_t seed);
 
 #endif

@@ -10,7 +10,7 @@ static struct gm_broker_checker checker;
 static struct gm_broker_finding *finding;
 static sem_t done;
 
-static void found(void *ctx, struct gm_broker_finding *result)
+static void finding_receive(void *ctx, struct gm_broker_finding *result)
 {
     (void)ctx;
     finding = result;
@@ -19,8 +19,8 @@ static void found(void *ctx, struct gm_broker_finding *result)
 
 /* Has the checker thread verify the queries' evidence, and waits for the result. The encodings are
    freed before it finishes, so it must have copied them. */
-static const struct gm_broker_checked *check(struct kit_query *queries, uint32_t count,
-                                             const struct gm_hash *recipe)
+static const struct gm_broker_checked *checker_run(struct kit_query *queries, uint32_t count,
+                                                   const struct gm_hash *recipe)
 {
     struct gm_broker_check asked = {.recipe = *recipe, .side_count = count};
     struct gm_buf bytes[4] = {{0}};
@@ -28,7 +28,7 @@ static const struct gm_broker_checked *check(struct kit_query *queries, uint32_t
         struct kit_query *q = &queries[i];
         struct gm_buf *commit = &bytes[i], *query = &bytes[2 + i];
         q->asked.query.number = 5 + i;
-        MUST(kit_answer(q));
+        MUST(kit_evidence_make(q));
         gm_buf_init(commit, 1 << 16);
         gm_buf_init(query, 1 << 16);
         gm_step_commit_encode(&q->asked.commit, commit);
@@ -58,28 +58,28 @@ Test(segment_checker, checks_one_side_and_compares_two)
     cr_assert_eq(sem_init(&done, 0, 0), 0);
     gm_broker_checker_init(&checker);
     checker.blobs = job.store;
-    checker.found = found;
+    checker.found = finding_receive;
     MUST(gm_broker_checker_start(&checker, 4, &kit_err));
     for (uint8_t i = 0; i < 2; i++) {
         kit_worker_open(&workers[i], &job, 1 + i, i == 0 ? GM_LIE_NONE : GM_LIE_UPDATE);
-        kit_run(&workers[i], 0, 2);
+        kit_segment_run(&workers[i], 0, 2);
     }
     kit_audit_init(queries, &workers[0], 1, 1);
-    const struct gm_broker_checked *checked = check(queries, 1, recipe);
+    const struct gm_broker_checked *checked = checker_run(queries, 1, recipe);
     cr_assert(checked->outcome == GM_BROKER_OUTCOME_RIGHT && checked->tile_count > 0 &&
               !checked->idle);
     kit_audit_init(queries, &workers[0], 1, 1);
-    cr_assert_eq(check(queries, 1, &unknown)->outcome, GM_BROKER_OUTCOME_FAILED);
+    cr_assert_eq(checker_run(queries, 1, &unknown)->outcome, GM_BROKER_OUTCOME_FAILED);
     kit_audit_init(queries, &workers[0], 1, 1);
     queries[0].asked.commit.loss ^= 1;
-    cr_assert_eq(check(queries, 1, recipe)->outcome, GM_BROKER_OUTCOME_UNANSWERED);
+    cr_assert_eq(checker_run(queries, 1, recipe)->outcome, GM_BROKER_OUTCOME_UNANSWERED);
     kit_audit_init(queries, &workers[1], 1, 1);
-    checked = check(queries, 1, recipe);
+    checked = checker_run(queries, 1, recipe);
     cr_assert_eq(checked->outcome, GM_BROKER_OUTCOME_WRONG);
     MUST(gm_fraud_verify(checked->proof, &report, &kit_err));
     for (int i = 0; i < 2; i++)
         kit_query_init(&queries[i], &workers[i], 1, GM_QUERY_TRACE);
-    checked = check(queries, 2, recipe);
+    checked = checker_run(queries, 2, recipe);
     cr_assert(checked->outcome == GM_BROKER_OUTCOME_RIGHT && checked->difference.found);
     cr_assert_eq(checked->difference.place.task, 2);
     gm_broker_checker_fini(&checker);

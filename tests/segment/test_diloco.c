@@ -11,7 +11,7 @@ enum { INNER = 3 };
 static struct kit_job job;
 static struct kit_worker worker;
 
-static void begin(bool adapter, int shards, enum gm_lie lie)
+static void fixture_open(bool adapter, int shards, enum gm_lie lie)
 {
     kit_job_open(
         &job, (struct kit_shape){
@@ -19,13 +19,13 @@ static void begin(bool adapter, int shards, enum gm_lie lie)
     kit_worker_open(&worker, &job, 1, lie);
 }
 
-static void end(void)
+static void fixture_close(void)
 {
     kit_worker_close(&worker);
     kit_job_close(&job);
 }
 
-static uint32_t replica_first(uint32_t round, uint32_t replica)
+static uint32_t replica_first_step(uint32_t round, uint32_t replica)
 {
     const struct gm_task_id id = {GM_TASK_GRADIENT, round, 0, replica};
     return gm_diloco_run_of(&job.recipe->diloco, id).first;
@@ -66,27 +66,27 @@ static void result_check(uint32_t round, uint32_t replica)
 Test(diloco, a_replica_and_an_evaluation_give_what_train_gives)
 {
     for (int adapter = 0; adapter < 2; adapter++) {
-        begin(adapter, 4, GM_LIE_NONE);
+        fixture_open(adapter, 4, GM_LIE_NONE);
         for (uint32_t round = 0; round < 2; round++) {
-            kit_run(&worker, replica_first(round, round), INNER);
+            kit_segment_run(&worker, replica_first_step(round, round), INNER);
             result_check(round, round);
-            kit_run(&worker, evaluation_step(round), 1);
+            kit_segment_run(&worker, evaluation_step(round), 1);
             const struct gm_step_commit *commit =
                 gm_held_step_commit(worker.held[evaluation_step(round)]);
             cr_assert_eq(commit->validation[0], job.validations[round]);
             cr_assert(commit->loss == 0 && commit->validation[1] == GM_STEP_NO_LOSS);
             cr_assert(gm_hash_equal(&commit->state, &worker.before[evaluation_step(round)]));
         }
-        end();
+        fixture_close();
     }
 }
 
 Test(diloco, audits_and_interruptions_between_the_steps_change_nothing)
 {
-    begin(true, 4, GM_LIE_NONE);
-    const uint32_t first = replica_first(2, 1);
-    kit_begin(&worker, (struct gm_segment){.first = first, .count = INNER, .audit_ppm = GM_PPM},
-              NULL);
+    fixture_open(true, 4, GM_LIE_NONE);
+    const uint32_t first = replica_first_step(2, 1);
+    kit_segment_begin(
+        &worker, (struct gm_segment){.first = first, .count = INNER, .audit_ppm = GM_PPM}, NULL);
     for (uint32_t i = 0; i < INNER; i++) {
         atomic_store(&worker.stop, true);
         cr_assert_eq(kit_step(&worker), GM_CANCELLED);
@@ -95,20 +95,20 @@ Test(diloco, audits_and_interruptions_between_the_steps_change_nothing)
         cr_assert_eq(kit_audit(&worker, first + i, i).outcome, GM_AUDIT_RIGHT);
     }
     result_check(2, 1);
-    end();
+    fixture_close();
 }
 
 Test(diloco, a_segment_must_lie_at_the_beginning_of_one_run)
 {
-    begin(true, 2, GM_LIE_NONE);
+    fixture_open(true, 2, GM_LIE_NONE);
     const struct gm_segment wrong[] = {{.first = 1, .count = 1},
                                        {.first = 0, .count = INNER + 1},
                                        {.first = evaluation_step(0), .count = 2},
                                        {.first = evaluation_step(KIT_STEPS), .count = 2}};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
-        cr_assert_eq(kit_try(&worker, wrong[i], NULL), GM_INVALID, "%zu", i);
+        cr_assert_eq(kit_segment_try_begin(&worker, wrong[i], NULL), GM_INVALID, "%zu", i);
     cr_assert_eq(worker.fetched, 0);
-    end();
+    fixture_close();
 }
 
 /* ---- evidence ---- */
@@ -120,15 +120,15 @@ static struct gm_evidence_result task_audit(uint32_t step, uint32_t task)
     kit_query_init(&q, &worker, step, GM_QUERY_AUDIT);
     kit_challenge(&q, task,
                   (struct gm_challenge_token){.kind = GM_CHALLENGE_FULL_SET, .samples = 1});
-    MUST(kit_answer(&q));
-    MUST(kit_check(&q, gm_buf_view(&q.evidence)));
+    MUST(kit_evidence_make(&q));
+    MUST(kit_evidence_check(&q, gm_buf_view(&q.evidence)));
     kit_query_fini(&q);
     return q.result;
 }
 
 static void honest_check(uint32_t first, uint32_t count)
 {
-    kit_run(&worker, first, count);
+    kit_segment_run(&worker, first, count);
     for (uint32_t step = first; step < first + count; step++) {
         const uint32_t tasks = gm_segment_task_count(job.recipe, step);
         for (uint32_t i = 0; i < tasks + 2; i++) {
@@ -142,11 +142,11 @@ static void honest_check(uint32_t first, uint32_t count)
 
 Test(diloco, every_task_of_every_step_has_evidence)
 {
-    begin(true, 4, GM_LIE_NONE);
-    honest_check(replica_first(0, 1), INNER);
+    fixture_open(true, 4, GM_LIE_NONE);
+    honest_check(replica_first_step(0, 1), INNER);
     honest_check(evaluation_step(0), 1);
     honest_check(evaluation_step(KIT_STEPS), 1);
-    end();
+    fixture_close();
 }
 
 Test(diloco, an_evaluation_of_several_tasks_gives_the_loss_of_train_and_has_evidence)
@@ -159,16 +159,16 @@ Test(diloco, an_evaluation_of_several_tasks_gives_the_loss_of_train_and_has_evid
     cr_assert_eq(gm_segment_task_count(job.recipe, step), 4);
     honest_check(step, 1);
     cr_assert_eq(gm_held_step_commit(worker.held[step])->validation[0], job.validations[1]);
-    end();
+    fixture_close();
 }
 
 Test(diloco, a_replica_of_one_step_has_evidence)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2, .inner_steps = 1});
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-    honest_check(replica_first(1, 1), 1);
+    honest_check(replica_first_step(1, 1), 1);
     result_check(1, 1);
-    end();
+    fixture_close();
 }
 
 Test(diloco, an_audit_finds_every_lie)
@@ -183,12 +183,12 @@ Test(diloco, an_audit_finds_every_lie)
         {GM_LIE_ZERO, 0, 0, true},   {GM_LIE_RANDOM, 0, 0, true},   {GM_LIE_TRUNCATED, 0, 0, true},
         {GM_LIE_LOW, 0, 0, true},    {GM_LIE_SKIP, 0, 0, true},     {GM_LIE_MOMENTS, 0, 0, false},
         {GM_LIE_STEPS, 1, 0, false}, {GM_LIE_GARBAGE, 0, 0, false}, {GM_LIE_ANSWER, 0, 0, false}};
-    begin(false, 2, GM_LIE_NONE);
-    const uint32_t first = replica_first(1, 0);
+    fixture_open(false, 2, GM_LIE_NONE);
+    const uint32_t first = replica_first_step(1, 0);
     for (size_t i = 0; i < sizeof lies / sizeof *lies; i++) {
         kit_worker_close(&worker);
         kit_worker_open(&worker, &job, 1, lies[i].lie);
-        kit_run(&worker, first, lies[i].lie == GM_LIE_STEPS ? INNER : lies[i].step + 1);
+        kit_segment_run(&worker, first, lies[i].lie == GM_LIE_STEPS ? INNER : lies[i].step + 1);
         const struct gm_evidence_result result = task_audit(first + lies[i].step, lies[i].task);
         cr_assert(lies[i].proven ? result.outcome == GM_AUDIT_WRONG
                                  : result.outcome != GM_AUDIT_RIGHT,
@@ -196,30 +196,30 @@ Test(diloco, an_audit_finds_every_lie)
         if (lies[i].lie == GM_LIE_MOMENTS)
             cr_assert_not_null(strstr(result.text, "began with another state"));
     }
-    end();
+    fixture_close();
 }
 
 /* Reusing a stale gradient needs two consecutive tasks with the same program, hence four shards. */
 Test(diloco, a_gradient_that_is_given_twice_is_found)
 {
-    begin(false, 4, GM_LIE_STALE);
-    kit_run(&worker, 0, 1);
+    fixture_open(false, 4, GM_LIE_STALE);
+    kit_segment_run(&worker, 0, 1);
     cr_assert_neq(task_audit(0, 1).outcome, GM_AUDIT_RIGHT);
-    end();
+    fixture_close();
 }
 
 Test(diloco, a_replica_that_begins_with_other_weights_is_refused)
 {
-    begin(false, 2, GM_LIE_NONE);
-    const uint32_t first = replica_first(1, 0);
+    fixture_open(false, 2, GM_LIE_NONE);
+    const uint32_t first = replica_first_step(1, 0);
     const struct gm_hash leased = gm_state_root(job.states[1], job.recipe->param_count);
-    kit_job_fill(&job, 1, 0, 0x3c000000);
-    kit_run(&worker, first, 1);
+    kit_state_tensor_fill(&job, 1, 0, 0x3c000000);
+    kit_segment_run(&worker, first, 1);
     worker.before[first] = leased;
     const struct gm_evidence_result result = kit_audit(&worker, first, 0);
     cr_assert_eq(result.outcome, GM_AUDIT_UNANSWERED);
     cr_assert_not_null(strstr(result.text, "began with another state"), "%s", result.text);
-    end();
+    fixture_close();
 }
 
 /* ---- downloads ---- */
@@ -245,84 +245,85 @@ static uint64_t download_bytes(uint32_t first, enum gm_segment_purpose purpose)
 {
     kit_device_clear(&worker);
     worker.fetched_bytes = 0;
-    kit_begin(&worker, (struct gm_segment){.purpose = purpose, .first = first, .count = 1}, NULL);
+    kit_segment_begin(&worker, (struct gm_segment){.purpose = purpose, .first = first, .count = 1},
+                      NULL);
     cr_assert_arr_eq(gm_engine_state(worker.engine), worker.segment.state,
                      job.recipe->param_count * sizeof(struct gm_hash));
     return worker.fetched_bytes;
 }
 
-static uint64_t train_bytes(uint32_t round)
+static uint64_t train_download_bytes(uint32_t round)
 {
-    return download_bytes(replica_first(round, 0), GM_SEGMENT_TRAIN);
+    return download_bytes(replica_first_step(round, 0), GM_SEGMENT_TRAIN);
 }
 
-static uint64_t replay_bytes(uint32_t round)
+static uint64_t replay_download_bytes(uint32_t round)
 {
-    return download_bytes(replica_first(round, 1), GM_SEGMENT_REPLAY);
+    return download_bytes(replica_first_step(round, 1), GM_SEGMENT_REPLAY);
 }
 
 Test(diloco, a_worker_that_has_missed_few_rounds_fetches_only_their_updates)
 {
-    begin(false, 2, GM_LIE_NONE);
+    fixture_open(false, 2, GM_LIE_NONE);
     cr_assert_lt(UPDATE_BYTES * 7, WEIGHTS_BYTES);
     for (uint32_t behind = 0; behind <= 5; behind++) {
         (void)gm_kept_weights_trim(&worker.weights, NULL, 0);
-        cr_assert_eq(train_bytes(1), WEIGHTS_BYTES);
+        cr_assert_eq(train_download_bytes(1), WEIGHTS_BYTES);
         cr_assert_eq(download_bytes(evaluation_step(1 + behind), GM_SEGMENT_TRAIN),
                      behind <= GM_DILOCO_UPDATES_KEPT ? behind * UPDATE_BYTES : WEIGHTS_BYTES,
                      "%u rounds behind", behind);
     }
-    end();
+    fixture_close();
 }
 
 Test(diloco, replays_of_older_rounds_do_not_cost_the_newest_weights)
 {
-    begin(false, 2, GM_LIE_NONE);
-    cr_assert_eq(train_bytes(3), WEIGHTS_BYTES);
-    cr_assert_eq(train_bytes(4), UPDATE_BYTES);
-    cr_assert_eq(replay_bytes(3), 0);
-    cr_assert_eq(replay_bytes(1), WEIGHTS_BYTES);
-    cr_assert_eq(replay_bytes(2), UPDATE_BYTES);
-    cr_assert_eq(train_bytes(4), 0);
-    cr_assert_eq(train_bytes(5), UPDATE_BYTES);
-    cr_assert_eq(replay_bytes(4), 0);
+    fixture_open(false, 2, GM_LIE_NONE);
+    cr_assert_eq(train_download_bytes(3), WEIGHTS_BYTES);
+    cr_assert_eq(train_download_bytes(4), UPDATE_BYTES);
+    cr_assert_eq(replay_download_bytes(3), 0);
+    cr_assert_eq(replay_download_bytes(1), WEIGHTS_BYTES);
+    cr_assert_eq(replay_download_bytes(2), UPDATE_BYTES);
+    cr_assert_eq(train_download_bytes(4), 0);
+    cr_assert_eq(train_download_bytes(5), UPDATE_BYTES);
+    cr_assert_eq(replay_download_bytes(4), 0);
     /* The job is now rolled back, so the newest cached weights are of no further use. */
-    cr_assert_eq(train_bytes(1), WEIGHTS_BYTES);
-    cr_assert_eq(train_bytes(2), UPDATE_BYTES);
-    cr_assert_eq(replay_bytes(1), 0);
-    end();
+    cr_assert_eq(train_download_bytes(1), WEIGHTS_BYTES);
+    cr_assert_eq(train_download_bytes(2), UPDATE_BYTES);
+    cr_assert_eq(replay_download_bytes(1), 0);
+    fixture_close();
 }
 
 Test(diloco, what_the_updates_do_not_give_is_fetched)
 {
-    begin(false, 2, GM_LIE_NONE);
+    fixture_open(false, 2, GM_LIE_NONE);
     const uint32_t newest = job.composed.recipe.state_count - GM_DILOCO_UPDATES_KEPT;
-    cr_assert_eq(train_bytes(1), WEIGHTS_BYTES);
-    kit_job_fill(&job, 2, 0, 0x3c000000);
+    cr_assert_eq(train_download_bytes(1), WEIGHTS_BYTES);
+    kit_state_tensor_fill(&job, 2, 0, 0x3c000000);
     worker.fetched = 0;
-    cr_assert_gt(train_bytes(2), UPDATE_BYTES);
+    cr_assert_gt(train_download_bytes(2), UPDATE_BYTES);
     cr_assert_eq(worker.fetched, 2, "the update, and the tensor that differs");
     /* Corrupt the update's hash, so that it cannot be fetched. */
     job.states[3][newest].bytes[0] ^= 1;
-    cr_assert_eq(train_bytes(3), WEIGHTS_BYTES);
+    cr_assert_eq(train_download_bytes(3), WEIGHTS_BYTES);
     MUST(kit_step(&worker));
-    end();
+    fixture_close();
 }
 
 Test(diloco, weights_give_way_to_other_work_and_to_time)
 {
     const uint64_t hour_ns = GM_KEPT_WEIGHTS_S * UINT64_C(1000000000);
-    begin(false, 2, GM_LIE_NONE);
-    cr_assert_eq(train_bytes(1) + train_bytes(2), WEIGHTS_BYTES + UPDATE_BYTES);
+    fixture_open(false, 2, GM_LIE_NONE);
+    cr_assert_eq(train_download_bytes(1) + train_download_bytes(2), WEIGHTS_BYTES + UPDATE_BYTES);
     const uint64_t both_bytes = gm_kept_weights_trim(&worker.weights, NULL, UINT64_MAX);
     cr_assert_eq(gm_kept_weights_trim(&worker.weights, &job.composed.recipe_name, 0), 0);
     cr_assert_eq(gm_kept_weights_trim(&worker.weights, NULL, both_bytes - 1), both_bytes / 2);
-    cr_assert_eq(train_bytes(2), 0);
+    cr_assert_eq(train_download_bytes(2), 0);
     const uint64_t now_ns = gm_clock_monotonic_ns();
     gm_kept_weights_touch(&worker.weights, &job.composed.recipe_name, now_ns + hour_ns);
     gm_kept_weights_expire(&worker.weights, now_ns + 2 * hour_ns);
     cr_assert_eq(gm_kept_weights_trim(&worker.weights, NULL, UINT64_MAX), both_bytes / 2);
     gm_kept_weights_expire(&worker.weights, now_ns + 2 * hour_ns + 1);
-    cr_assert_eq(train_bytes(2), WEIGHTS_BYTES);
-    end();
+    cr_assert_eq(train_download_bytes(2), WEIGHTS_BYTES);
+    fixture_close();
 }

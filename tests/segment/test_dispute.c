@@ -14,19 +14,19 @@ static struct kit_job job;
 static struct kit_worker workers[2];
 static struct kit_query queries[2];
 
-static void sides_open(enum gm_lie lie)
+static void both_workers_open(enum gm_lie lie)
 {
     kit_worker_open(&workers[HONEST], &job, 1, GM_LIE_NONE);
     kit_worker_open(&workers[LIAR], &job, 2, lie);
 }
 
-static void sides_run(uint32_t first, uint32_t count)
+static void both_workers_run(uint32_t first, uint32_t count)
 {
     for (int i = 0; i < 2; i++)
-        kit_run(&workers[i], first, count);
+        kit_segment_run(&workers[i], first, count);
 }
 
-static void sides_close(void)
+static void both_workers_close(void)
 {
     for (int i = 0; i < 2; i++) {
         kit_query_fini(&queries[i]);
@@ -34,7 +34,7 @@ static void sides_close(void)
     }
 }
 
-static void ask(uint32_t step, enum gm_query_kind kind, struct gm_query_place place)
+static void both_sides_query(uint32_t step, enum gm_query_kind kind, struct gm_query_place place)
 {
     const struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_CHUNK,
                                                  .node = place.node,
@@ -46,12 +46,12 @@ static void ask(uint32_t step, enum gm_query_kind kind, struct gm_query_place pl
         queries[i].asked.query.place = place;
         if (kind == GM_QUERY_TILE)
             kit_challenge(&queries[i], place.task, challenge);
-        MUST(kit_answer(&queries[i]));
+        MUST(kit_evidence_make(&queries[i]));
     }
 }
 
 /* Compares the two workers' evidence, and checks that their order does not matter. */
-static struct gm_evidence_difference compare(void)
+static struct gm_evidence_difference evidence_compare(void)
 {
     struct gm_evidence_difference out[2];
     for (int i = 0; i < 2; i++) {
@@ -65,46 +65,48 @@ static struct gm_evidence_difference compare(void)
     return out[0];
 }
 
-static struct gm_query_place round_play(uint32_t step, enum gm_query_kind kind,
-                                        struct gm_query_place place)
+static struct gm_query_place dispute_round_run(uint32_t step, enum gm_query_kind kind,
+                                               struct gm_query_place place)
 {
-    ask(step, kind, place);
-    const struct gm_evidence_difference difference = compare();
+    both_sides_query(step, kind, place);
+    const struct gm_evidence_difference difference = evidence_compare();
     cr_assert(difference.valid[HONEST] && difference.valid[LIAR] && difference.found);
     return difference.place;
 }
 
 static struct gm_query_place expect_proof(uint32_t step)
 {
-    struct gm_query_place place = round_play(step, GM_QUERY_TRACE, (struct gm_query_place){0});
-    place = round_play(step, GM_QUERY_CHUNKS, place);
-    ask(step, GM_QUERY_TILE, place);
+    struct gm_query_place place =
+        dispute_round_run(step, GM_QUERY_TRACE, (struct gm_query_place){0});
+    place = dispute_round_run(step, GM_QUERY_CHUNKS, place);
+    both_sides_query(step, GM_QUERY_TILE, place);
     for (int i = 0; i < 2; i++) {
-        MUST(kit_check(&queries[i], gm_buf_view(&queries[i].evidence)));
+        MUST(kit_evidence_check(&queries[i], gm_buf_view(&queries[i].evidence)));
         cr_assert_eq(queries[i].result.outcome, i == LIAR ? GM_AUDIT_WRONG : GM_AUDIT_RIGHT, "%s",
                      queries[i].result.text);
     }
     return place;
 }
 
-static void flips_find(struct gm_task_id task)
+static void bit_flips_prove(struct gm_task_id task)
 {
     const uint32_t count = gm_graph_program(job.recipe, &job.composed.programs, task)->output_count;
-    sides_open(KIT_LIE);
-    kit_run(&workers[HONEST], 1, 1);
+    both_workers_open(KIT_LIE);
+    kit_segment_run(&workers[HONEST], 1, 1);
     for (uint32_t output = 0; output<count; output += count> 2 ? gm_trials(1, 7, 23) : 1) {
-        kit_flip(&workers[LIAR], (struct kit_flip){task, output, (uint64_t)output * 7919 + 4000});
-        kit_run(&workers[LIAR], 1, 1);
+        kit_bit_flip_set(&workers[LIAR],
+                         (struct kit_flip){task, output, (uint64_t)output * 7919 + 4000});
+        kit_segment_run(&workers[LIAR], 1, 1);
         cr_assert_eq(expect_proof(1).task, gm_segment_task_index(job.recipe, 1, task));
     }
-    sides_close();
+    both_workers_close();
 }
 
 Test(dispute, one_bit_in_any_output_of_a_gradient_or_evaluation_is_proven)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 1, .eval_every = 1});
-    flips_find((struct gm_task_id){GM_TASK_GRADIENT, 1, 0, 0});
-    flips_find((struct gm_task_id){GM_TASK_EVALUATE, 2, 0, 0});
+    bit_flips_prove((struct gm_task_id){GM_TASK_GRADIENT, 1, 0, 0});
+    bit_flips_prove((struct gm_task_id){GM_TASK_EVALUATE, 2, 0, 0});
     kit_job_close(&job);
 }
 
@@ -113,31 +115,32 @@ Test(dispute, one_bit_in_any_task_of_an_evaluation_is_proven)
     kit_job_open(&job, (struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true});
     cr_assert_eq(job.recipe->evaluate_tasks, 4);
     for (uint32_t task = 0; task < 4; task++)
-        flips_find((struct gm_task_id){GM_TASK_EVALUATE, 2, 0, task});
+        bit_flips_prove((struct gm_task_id){GM_TASK_EVALUATE, 2, 0, task});
     kit_job_close(&job);
 }
 
 Test(dispute, one_bit_in_any_output_of_an_update_is_proven)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2, .adapter = true});
-    flips_find((struct gm_task_id){GM_TASK_UPDATE, 1, 0, 0});
+    bit_flips_prove((struct gm_task_id){GM_TASK_UPDATE, 1, 0, 0});
     kit_job_close(&job);
 }
 
 Test(dispute, one_bit_in_any_output_of_a_reduction_is_proven)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 10, .adapter = true});
-    flips_find((struct gm_task_id){GM_TASK_REDUCE, 1, 1, 1});
+    bit_flips_prove((struct gm_task_id){GM_TASK_REDUCE, 1, 1, 1});
     kit_job_close(&job);
 }
 
 /* Runs these steps as a dispute's segment, without recording intermediate values. */
 static void disputed_run(struct kit_worker *worker, uint32_t first, uint32_t count)
 {
-    kit_begin(worker,
-              (struct gm_segment){
-                  .purpose = GM_SEGMENT_DISPUTE, .first = first, .count = count, .untraced = true},
-              NULL);
+    kit_segment_begin(
+        worker,
+        (struct gm_segment){
+            .purpose = GM_SEGMENT_DISPUTE, .first = first, .count = count, .untraced = true},
+        NULL);
     for (uint32_t i = 0; i < count; i++)
         MUST(kit_step(worker));
 }
@@ -145,23 +148,23 @@ static void disputed_run(struct kit_worker *worker, uint32_t first, uint32_t cou
 Test(dispute, sides_that_have_traced_nothing_before_the_step_can_prove_it)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2});
-    sides_open(GM_LIE_GRADIENT);
+    both_workers_open(GM_LIE_GRADIENT);
     for (int i = 0; i < 2; i++)
         disputed_run(&workers[i], 0, 2);
     (void)expect_proof(1);
-    sides_close();
+    both_workers_close();
     kit_job_close(&job);
 }
 
 Test(dispute, a_step_that_gives_nan_is_traced_and_stands)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2});
-    kit_job_fill(&job, 1, 0, 0x7fc00000);
-    sides_open(GM_LIE_ZERO);
+    kit_state_tensor_fill(&job, 1, 0, 0x7fc00000);
+    both_workers_open(GM_LIE_ZERO);
     for (int i = 0; i < 2; i++)
         disputed_run(&workers[i], 1, 1);
     (void)expect_proof(1);
-    sides_close();
+    both_workers_close();
     kit_job_close(&job);
 }
 
@@ -172,11 +175,11 @@ Test(dispute, drills_are_proven)
     kit_job_open(&job, (struct kit_shape){.shards = 2, .width = 32, .layers = 1, .seq = 300});
     for (size_t i = 0; i < sizeof lies / sizeof *lies; i++) {
         const uint32_t step = lies[i] >= GM_LIE_SEGMENT_FIRST ? 2 : 1;
-        sides_open(lies[i]);
-        sides_run(1, step);
+        both_workers_open(lies[i]);
+        both_workers_run(1, step);
         cr_assert(gm_hash_equal(&workers[HONEST].before[step], &workers[LIAR].before[step]));
         cr_assert_eq(expect_proof(step).task, lies[i] == GM_LIE_UPDATE ? 2 : 0);
-        sides_close();
+        both_workers_close();
     }
     kit_job_close(&job);
 }
@@ -187,9 +190,9 @@ static uint32_t replica_dispute(enum gm_lie lie, uint32_t count)
 {
     const struct gm_segment segment = {.purpose = GM_SEGMENT_DISPUTE, .first = 9, .count = count};
     const uint32_t step = segment.first + count - 1;
-    sides_open(lie);
+    both_workers_open(lie);
     for (int i = 0; i < 2; i++) {
-        kit_begin(&workers[i], segment, NULL);
+        kit_segment_begin(&workers[i], segment, NULL);
         for (uint32_t j = 0; j < count; j++)
             MUST(kit_step(&workers[i]));
     }
@@ -208,14 +211,14 @@ Test(dispute, drills_in_replicas_are_proven_or_invalid)
     kit_job_open(&job, (struct kit_shape){.shards = 2, .inner_steps = 3});
     for (size_t i = 0; i < sizeof lies / sizeof *lies; i++) {
         cr_assert_eq(expect_proof(replica_dispute(lies[i].lie, lies[i].count)).task, lies[i].task);
-        sides_close();
+        both_workers_close();
     }
     for (uint32_t count = 1; count <= 2; count++) {
-        ask(replica_dispute(count == 1 ? GM_LIE_MOMENTS : GM_LIE_STEPS, count), GM_QUERY_TRACE,
-            (struct gm_query_place){0});
-        const struct gm_evidence_difference difference = compare();
+        both_sides_query(replica_dispute(count == 1 ? GM_LIE_MOMENTS : GM_LIE_STEPS, count),
+                         GM_QUERY_TRACE, (struct gm_query_place){0});
+        const struct gm_evidence_difference difference = evidence_compare();
         cr_assert(difference.valid[HONEST] && !difference.valid[LIAR]);
-        sides_close();
+        both_workers_close();
     }
     kit_job_close(&job);
 }
@@ -235,8 +238,8 @@ static void chunks_check(uint32_t task)
                 queries, task,
                 (struct gm_challenge_token){
                     .kind = GM_CHALLENGE_CHUNK, .node = node, .output = j, .chunk = count - 1});
-            MUST(kit_answer(queries));
-            MUST(kit_check(queries, gm_buf_view(&queries->evidence)));
+            MUST(kit_evidence_make(queries));
+            MUST(kit_evidence_check(queries, gm_buf_view(&queries->evidence)));
             cr_assert_eq(queries->result.outcome, GM_AUDIT_RIGHT, "%s", queries->result.text);
             kit_query_fini(queries);
         }
@@ -251,7 +254,7 @@ Test(dispute, an_honest_worker_is_right_in_the_last_chunk_of_every_value)
                      (struct kit_shape){
                          .shards = 1, .adapter = adapter, .width = 20, .layers = 1, .seq = 270});
         kit_worker_open(workers, &job, 1, GM_LIE_NONE);
-        kit_run(workers, 1, 1);
+        kit_segment_run(workers, 1, 1);
         chunks_check(0);
         chunks_check(1);
         kit_worker_close(workers);
@@ -261,7 +264,7 @@ Test(dispute, an_honest_worker_is_right_in_the_last_chunk_of_every_value)
 
 static void expect_liar_invalid(void)
 {
-    const struct gm_evidence_difference difference = compare();
+    const struct gm_evidence_difference difference = evidence_compare();
     cr_assert(difference.valid[HONEST] && !difference.valid[LIAR] && !difference.found);
 }
 
@@ -280,13 +283,14 @@ static void changes_check(void)
 Test(dispute, changed_evidence_is_not_valid)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 1, .adapter = true});
-    sides_open(GM_LIE_UPDATE);
-    sides_run(0, 2);
-    const struct gm_query_place place = round_play(1, GM_QUERY_TRACE, (struct gm_query_place){0});
+    both_workers_open(GM_LIE_UPDATE);
+    both_workers_run(0, 2);
+    const struct gm_query_place place =
+        dispute_round_run(1, GM_QUERY_TRACE, (struct gm_query_place){0});
     changes_check();
-    (void)round_play(1, GM_QUERY_CHUNKS, place);
+    (void)dispute_round_run(1, GM_QUERY_CHUNKS, place);
     changes_check();
-    sides_close();
+    both_workers_close();
     kit_job_close(&job);
 }
 
@@ -296,10 +300,10 @@ Test(dispute, a_commit_must_follow_from_its_records)
     struct gm_cbor_reader reader;
     struct gm_manifest manifest;
     kit_job_open(&job, (struct kit_shape){.shards = 1});
-    sides_open(GM_LIE_NONE);
-    sides_run(0, 1);
-    ask(0, GM_QUERY_TRACE, (struct gm_query_place){0});
-    const struct gm_evidence_difference same = compare();
+    both_workers_open(GM_LIE_NONE);
+    both_workers_run(0, 1);
+    both_sides_query(0, GM_QUERY_TRACE, (struct gm_query_place){0});
+    const struct gm_evidence_difference same = evidence_compare();
     cr_assert(same.valid[HONEST] && same.valid[LIAR] && !same.found);
     commit->loss ^= 1;
     expect_liar_invalid();
@@ -310,18 +314,18 @@ Test(dispute, a_commit_must_follow_from_its_records)
     queries[LIAR].evidence.data[gm_manifest_state_after(&manifest)->bytes - reader.input.data] ^= 1;
     *commit = gm_manifest_commit(&manifest);
     expect_liar_invalid();
-    sides_close();
+    both_workers_close();
     kit_job_close(&job);
 }
 
 Test(dispute, a_skipped_step_is_not_valid)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 1});
-    sides_open(GM_LIE_STEPS);
-    sides_run(0, 2);
-    ask(1, GM_QUERY_TRACE, (struct gm_query_place){0});
+    both_workers_open(GM_LIE_STEPS);
+    both_workers_run(0, 2);
+    both_sides_query(1, GM_QUERY_TRACE, (struct gm_query_place){0});
     expect_liar_invalid();
-    sides_close();
+    both_workers_close();
     kit_job_close(&job);
 }
 
@@ -329,21 +333,21 @@ Test(dispute, a_skipped_step_is_not_valid)
 
 static enum gm_op forged_op;
 
-static bool forge_instead(struct gm_executor *executor, const struct gm_task *task,
-                          struct gm_task_result *out)
+static bool forge_hook_instead(struct gm_executor *executor, const struct gm_task *task,
+                               struct gm_task_result *out)
 {
     (void)executor, (void)task, (void)out;
     return false;
 }
 
-static enum gm_status forge_before(struct gm_run *run, struct gm_error *err)
+static enum gm_status forge_hook_before(struct gm_run *run, struct gm_error *err)
 {
     (void)run, (void)err;
     return GM_OK;
 }
 
-static enum gm_status forge_after(struct gm_run *run, struct gm_task_result *out,
-                                  struct gm_error *err)
+static enum gm_status forge_hook_after(struct gm_run *run, struct gm_task_result *out,
+                                       struct gm_error *err)
 {
     (void)err;
     for (uint64_t i = 0; i < out->record_count; i++)
@@ -356,15 +360,17 @@ static enum gm_status forge_after(struct gm_run *run, struct gm_task_result *out
    on both sides. The dispute must examine the statistics first. */
 Test(dispute, forged_statistics_are_asked_for_before_what_follows_from_them)
 {
-    static const struct gm_run_hooks hooks = {forge_instead, forge_before, forge_after};
+    static const struct gm_run_hooks hooks = {forge_hook_instead, forge_hook_before,
+                                              forge_hook_after};
     kit_job_open(&job, (struct kit_shape){.shards = 1});
-    sides_open(KIT_LIE);
+    both_workers_open(KIT_LIE);
     forged_op = GM_OP_ATTENTION;
     gm_executor_set_hooks(workers[LIAR].executor, &hooks, 0);
-    sides_run(0, 1);
-    const struct gm_query_place place = round_play(0, GM_QUERY_TRACE, (struct gm_query_place){0});
+    both_workers_run(0, 1);
+    const struct gm_query_place place =
+        dispute_round_run(0, GM_QUERY_TRACE, (struct gm_query_place){0});
     cr_assert(job.composed.programs.gradient->nodes[place.node].op == forged_op &&
               place.output == 1);
-    sides_close();
+    both_workers_close();
     kit_job_close(&job);
 }

@@ -37,17 +37,17 @@ static void expect_attested(const struct kit_worker *worker, uint32_t step)
     }
 }
 
-static void cuts_check(struct kit_shape shape)
+static void segment_splits_check(struct kit_shape shape)
 {
     struct kit_job job;
     struct kit_worker whole, cut;
     kit_job_open(&job, shape);
     kit_worker_open(&whole, &job, 1, GM_LIE_NONE);
-    kit_run(&whole, 0, KIT_STEPS);
+    kit_segment_run(&whole, 0, KIT_STEPS);
     kit_worker_open(&cut, &job, 2, GM_LIE_NONE);
-    kit_run(&cut, 4, 2);
-    kit_run(&cut, 0, 1);
-    kit_run(&cut, 1, 3);
+    kit_segment_run(&cut, 4, 2);
+    kit_segment_run(&cut, 0, 1);
+    kit_segment_run(&cut, 1, 3);
     for (uint32_t step = 0; step < KIT_STEPS; step++) {
         expect_as_train(&whole, step);
         expect_as_train(&cut, step);
@@ -62,25 +62,25 @@ static void cuts_check(struct kit_shape shape)
 
 Test(engine, one_shard_gives_the_bits_of_train)
 {
-    cuts_check((struct kit_shape){.shards = 1, .eval_every = 4});
+    segment_splits_check((struct kit_shape){.shards = 1, .eval_every = 4});
 }
 
 Test(engine, trees_of_shards_give_the_bits_of_train)
 {
-    cuts_check((struct kit_shape){.shards = 3});
-    cuts_check((struct kit_shape){.shards = 9, .eval_every = 1});
-    cuts_check((struct kit_shape){.shards = 18});
+    segment_splits_check((struct kit_shape){.shards = 3});
+    segment_splits_check((struct kit_shape){.shards = 9, .eval_every = 1});
+    segment_splits_check((struct kit_shape){.shards = 18});
 }
 
 Test(engine, evaluations_of_several_tasks_give_the_bits_of_train)
 {
-    cuts_check((struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true});
+    segment_splits_check((struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true});
 }
 
 Test(engine, an_adapter_gives_the_bits_of_train)
 {
-    cuts_check((struct kit_shape){.shards = 1, .adapter = true});
-    cuts_check((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
+    segment_splits_check((struct kit_shape){.shards = 1, .adapter = true});
+    segment_splits_check((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
 }
 
 /* Some of this base model's tensors have the same size as the adapter's, so they compete for the
@@ -92,7 +92,8 @@ Test(engine, audits_take_no_more_memory_and_nothing_is_fetched_twice)
         struct kit_worker worker;
         kit_job_open(&job, (struct kit_shape){.shards = shards, .eval_every = 2, .adapter = true});
         kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-        kit_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
+        kit_segment_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM},
+                          NULL);
         MUST(kit_step(&worker));
         const uint64_t fetched = worker.fetched;
         MUST(kit_step(&worker));
@@ -144,11 +145,12 @@ Test(engine, the_last_state_is_uploaded_while_the_next_segment_starts_from_it)
     kit_job_open(&job, (struct kit_shape){.shards = 2});
     kit_worker_open(&first, &job, 1, GM_LIE_NONE);
     kit_worker_open(&second, &job, 1, GM_LIE_NONE);
-    kit_run(&first, 0, 3);
+    kit_segment_run(&first, 0, 3);
     MUST(gm_engine_state_copy(first.engine, &copy, &kit_err));
     cr_assert_eq(pthread_create(&thread, NULL, blobs_check, gm_state_copy_ref(copy)), 0);
     kit_worker_close(&first);
-    kit_begin(&second, (struct gm_segment){.first = 3, .count = 1, .audit_ppm = GM_PPM}, copy);
+    kit_segment_begin(&second, (struct gm_segment){.first = 3, .count = 1, .audit_ppm = GM_PPM},
+                      copy);
     gm_state_copy_free(copy);
     MUST(kit_step(&second));
     expect_as_train(&second, 3);
@@ -165,14 +167,15 @@ Test(engine, only_steps_that_can_be_queried_hold_their_input)
     struct kit_query q;
     kit_job_open(&job, (struct kit_shape){.shards = 1});
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-    kit_begin(&worker, (struct gm_segment){.purpose = GM_SEGMENT_DISPUTE, .count = 2}, NULL);
+    kit_segment_begin(&worker, (struct gm_segment){.purpose = GM_SEGMENT_DISPUTE, .count = 2},
+                      NULL);
     for (uint32_t step = 0; step < 2; step++) {
         MUST(kit_step(&worker));
         cr_assert_eq(gm_held_step_size_bytes(worker.held[step]) >
                          gm_composed_state_bytes(&job.composed),
                      step == 1);
         kit_query_init(&q, &worker, step, GM_QUERY_TRACE);
-        cr_assert_eq(kit_answer(&q), step == 1 ? GM_OK : GM_INVALID);
+        cr_assert_eq(kit_evidence_make(&q), step == 1 ? GM_OK : GM_INVALID);
         kit_query_fini(&q);
     }
     kit_worker_close(&worker);
@@ -186,7 +189,7 @@ Test(engine, an_audit_catches_up_from_an_earlier_copy_of_the_state)
     kit_job_open(&job, (struct kit_shape){.shards = 3, .eval_every = 2, .adapter = true});
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
     worker.copy_every = 4;
-    kit_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
+    kit_segment_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
     for (uint32_t step = 0; step + 1 < KIT_STEPS; step++)
         MUST(kit_step(&worker));
     const uint64_t bytes = worker.executor->tensors.bytes_max;
@@ -210,21 +213,21 @@ static struct {
     bool diverges; /* That run gives NaN, instead of being cancelled. */
 } mishap;
 
-static bool mishap_instead(struct gm_executor *executor, const struct gm_task *task,
-                           struct gm_task_result *out)
+static bool failure_hook_instead(struct gm_executor *executor, const struct gm_task *task,
+                                 struct gm_task_result *out)
 {
     (void)executor, (void)task, (void)out;
     return false;
 }
 
-static enum gm_status mishap_before(struct gm_run *run, struct gm_error *err)
+static enum gm_status failure_hook_before(struct gm_run *run, struct gm_error *err)
 {
     (void)run, (void)err;
     return GM_OK;
 }
 
-static enum gm_status mishap_after(struct gm_run *run, struct gm_task_result *out,
-                                   struct gm_error *err)
+static enum gm_status failure_hook_after(struct gm_run *run, struct gm_task_result *out,
+                                         struct gm_error *err)
 {
     (void)run;
     if (--mishap.runs != 0)
@@ -236,9 +239,10 @@ static enum gm_status mishap_after(struct gm_run *run, struct gm_task_result *ou
     return out->records == NULL ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
 }
 
-static void mishap_set(struct kit_worker *worker, uint32_t runs, bool diverges)
+static void failure_schedule(struct kit_worker *worker, uint32_t runs, bool diverges)
 {
-    static const struct gm_run_hooks hooks = {mishap_instead, mishap_before, mishap_after};
+    static const struct gm_run_hooks hooks = {failure_hook_instead, failure_hook_before,
+                                              failure_hook_after};
     mishap.worker = worker;
     mishap.runs = runs;
     mishap.diverges = diverges;
@@ -253,13 +257,13 @@ Test(engine, a_failure_in_any_task_leaves_the_state)
     struct kit_query q;
     kit_job_open(&job, (struct kit_shape){.shards = 10, .eval_every = 1});
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-    kit_begin(&worker, (struct gm_segment){.count = 3, .audit_ppm = GM_PPM}, NULL);
+    kit_segment_begin(&worker, (struct gm_segment){.count = 3, .audit_ppm = GM_PPM}, NULL);
     MUST(kit_step(&worker));
     const uint32_t count = gm_segment_task_count(job.recipe, 1);
     for (uint32_t task = 1; task <= count; task++) {
-        mishap_set(&worker, task, false);
+        failure_schedule(&worker, task, false);
         cr_assert_eq(kit_step(&worker), GM_CANCELLED);
-        mishap_set(&worker, task, true);
+        failure_schedule(&worker, task, true);
         /* NaN in the last task, the evaluation, does not fail the step. */
         cr_assert_eq(kit_step(&worker), task < count ? GM_DIVERGED : GM_OK);
         cr_assert_eq(gm_engine_head(worker.engine)->count, task < count ? 1 : 2);
@@ -267,14 +271,14 @@ Test(engine, a_failure_in_any_task_leaves_the_state)
     expect_as_train(&worker, 1);
     enum gm_status status = GM_CANCELLED;
     for (uint32_t run = 1; status == GM_CANCELLED; run++) {
-        mishap_set(&worker, run, false);
+        failure_schedule(&worker, run, false);
         kit_audit_init(&q, &worker, 1, 1);
-        status = kit_answer(&q);
+        status = kit_evidence_make(&q);
         cr_assert_not(q.faulty);
         kit_query_fini(&q);
     }
     cr_assert_eq(status, GM_OK);
-    mishap_set(&worker, 0, false);
+    failure_schedule(&worker, 0, false);
     MUST(kit_step(&worker));
     expect_as_train(&worker, 2);
     kit_worker_close(&worker);
@@ -286,9 +290,9 @@ Test(engine, nan_in_the_state_diverges)
     struct kit_job job;
     struct kit_worker worker;
     kit_job_open(&job, (struct kit_shape){.shards = 2, .eval_every = 1});
-    kit_job_fill(&job, 0, 0, NAN_BITS);
+    kit_state_tensor_fill(&job, 0, 0, NAN_BITS);
     kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
-    kit_begin(&worker, (struct gm_segment){.count = 1}, NULL);
+    kit_segment_begin(&worker, (struct gm_segment){.count = 1}, NULL);
     cr_assert_eq(kit_step(&worker), GM_DIVERGED);
     cr_assert_not_null(strstr(kit_err.text, "gradient"), "%s", kit_err.text);
     kit_worker_close(&worker);
@@ -302,9 +306,10 @@ Test(engine, an_untraced_segment_gives_the_same_states_and_traces_only_a_dispute
     kit_job_open(&job, (struct kit_shape){.shards = 3, .eval_every = 2});
     kit_worker_open(&traced, &job, 1, GM_LIE_NONE);
     kit_worker_open(&twin, &job, 2, GM_LIE_NONE);
-    kit_run(&traced, 0, 3);
+    kit_segment_run(&traced, 0, 3);
     for (enum gm_segment_purpose why = GM_SEGMENT_TRAIN; why <= GM_SEGMENT_DISPUTE; why++) {
-        kit_begin(&twin, (struct gm_segment){.purpose = why, .count = 3, .untraced = true}, NULL);
+        kit_segment_begin(&twin, (struct gm_segment){.purpose = why, .count = 3, .untraced = true},
+                          NULL);
         for (uint32_t step = 0; step < 3; step++) {
             struct gm_attestation said;
             const bool disputed = why == GM_SEGMENT_DISPUTE && step == 2;

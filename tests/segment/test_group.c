@@ -12,7 +12,7 @@ static struct gm_parallel_member members[CARDS];
 
 /* A frozen clock makes all devices seem equally fast, so shard i of the first round goes to device
    i. */
-static uint64_t stopped_ns(void)
+static uint64_t frozen_clock_ns(void)
 {
     return 1;
 }
@@ -35,8 +35,8 @@ static void group_begin(enum gm_lie lie, bool overlaps)
 {
     for (int i = 0; i < CARDS; i++)
         kit_worker_open(&cards[i], &job, 1, lie);
-    MUST(gm_data_parallel_new(stopped_ns, &worker->group, &kit_err));
-    kit_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
+    MUST(gm_data_parallel_new(frozen_clock_ns, &worker->group, &kit_err));
+    kit_segment_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
     worker->memory.spare_results = overlaps ? 2 : 0;
     for (int i = 0; i < CARDS; i++) {
         cards[i].device->kernel_at = overlaps ? no_kernel : NULL;
@@ -58,10 +58,10 @@ static void group_end(void)
     }
 }
 
-static struct gm_hash chain_alone(uint32_t steps)
+static struct gm_hash single_device_chain(uint32_t steps)
 {
     kit_worker_open(worker, &job, 1, GM_LIE_NONE);
-    kit_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
+    kit_segment_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
     while (steps-- > 0)
         MUST(kit_step(worker));
     const struct gm_hash chain = gm_engine_head(worker->engine)->chain;
@@ -73,7 +73,7 @@ Test(group, the_chain_is_that_of_one_device_while_members_come_and_go)
 {
     static const uint32_t counts[] = {3, 1, 2, 3};
     kit_job_open(&job, (struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
-    const struct gm_hash expected = chain_alone(4);
+    const struct gm_hash expected = single_device_chain(4);
     for (int overlaps = gm_trials_least(); overlaps < 2; overlaps++) {
         group_begin(GM_LIE_NONE, overlaps);
         for (uint32_t step = 0; step < 4; step++) {
@@ -91,7 +91,7 @@ Test(group, the_chain_is_that_of_one_device_while_members_come_and_go)
 Test(group, a_step_that_loses_a_member_can_be_repeated_without_it)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 6});
-    const struct gm_hash expected = chain_alone(2);
+    const struct gm_hash expected = single_device_chain(2);
     group_begin(GM_LIE_NONE, true);
     MUST(kit_step(worker));
     cards[2].device->stop = &cards[2].stop;
@@ -122,8 +122,8 @@ Test(group, a_lie_on_the_second_device_gives_a_fraud_proof)
         struct kit_query q;
         cr_assert_eq(members[shard].shard_count, 1);
         shard_challenge(&q, shard);
-        MUST(kit_answer(&q));
-        MUST(kit_check(&q, gm_buf_view(&q.evidence)));
+        MUST(kit_evidence_make(&q));
+        MUST(kit_evidence_check(&q, gm_buf_view(&q.evidence)));
         cr_assert_eq(q.result.outcome, shard == 1 ? GM_AUDIT_WRONG : GM_AUDIT_RIGHT);
         kit_query_fini(&q);
     }
@@ -139,7 +139,7 @@ Test(group, an_honest_worker_finds_its_faulty_device_before_the_broker_does)
     gm_lie_set(cards[1].executor, GM_LIE_ELEMENT);
     MUST(kit_step(worker));
     shard_challenge(&q, 1);
-    cr_assert_eq(kit_answer(&q), GM_UNTRUSTED);
+    cr_assert_eq(kit_evidence_make(&q), GM_UNTRUSTED);
     cr_assert(q.faulty);
     kit_query_fini(&q);
     group_end();

@@ -54,9 +54,10 @@ static void order_check(const struct gm_recipe *recipe, uint32_t step)
         recipe->evaluate_every == 0 ? 0 : (1u + (step == 0)) * gm_evaluation_task_count(recipe));
 }
 
-static struct gm_segment_draw draw_of(const struct gm_segment *segment,
-                                      const struct gm_recipe *recipe, struct gm_segment_cost cost,
-                                      uint32_t step, const uint8_t *nonce)
+static struct gm_segment_draw audit_draw_of(const struct gm_segment *segment,
+                                            const struct gm_recipe *recipe,
+                                            struct gm_segment_cost cost, uint32_t step,
+                                            const uint8_t *nonce)
 {
     const struct gm_segment_head head = {.count = step + 1 - segment->first,
                                          .chain = segment->recipe};
@@ -170,7 +171,7 @@ Test(segment, a_nonce_is_the_commitment_to_the_next)
     }
 }
 
-static void expect_about(uint32_t count, uint32_t trials, double chance)
+static void frequency_expect(uint32_t count, uint32_t trials, double chance)
 {
     cr_assert_le(fabs(count - trials * chance), 4 * sqrt(trials * chance * (1 - chance)) + 1e-6,
                  "%u of %u, expected %f", count, trials, chance);
@@ -188,12 +189,12 @@ Test(segment, step_i_is_drawn_with_1_5_over_i_or_at_the_floor)
         uint32_t drawn = 0;
         for (uint32_t t = 0; t < TRIALS; t++) {
             gm_segment_nonce_back(nonce, 1);
-            drawn += draw_of(&segment, &recipe, cost, 49 + places[p], nonce).count > 0;
+            drawn += audit_draw_of(&segment, &recipe, cost, 49 + places[p], nonce).count > 0;
         }
-        expect_about(drawn, TRIALS, fmin(1, fmax(1.5 / places[p], 0.02)));
+        frequency_expect(drawn, TRIALS, fmin(1, fmax(1.5 / places[p], 0.02)));
     }
     segment.audit_ppm = 0;
-    cr_assert_eq(draw_of(&segment, &recipe, cost, 50, nonce).count, 0);
+    cr_assert_eq(audit_draw_of(&segment, &recipe, cost, 50, nonce).count, 0);
 }
 
 Test(segment, a_large_step_has_its_update_in_one_audit_of_four)
@@ -207,12 +208,12 @@ Test(segment, a_large_step_has_its_update_in_one_audit_of_four)
     recipe.tokens_per_sample = 1024;
     for (uint32_t t = 0; t < TRIALS; t++) {
         gm_segment_nonce_back(nonce, 1);
-        const struct gm_segment_draw draw =
-            draw_of(&segment, &recipe, (struct gm_segment_cost){.step_flops = 1000}, 0, nonce);
+        const struct gm_segment_draw draw = audit_draw_of(
+            &segment, &recipe, (struct gm_segment_cost){.step_flops = 1000}, 0, nonce);
         cr_assert(draw.count > 0 && draw.tasks[0] < 4, "a gradient is always challenged");
         updates += draw.count == 2;
     }
-    expect_about(updates, TRIALS, 0.25);
+    frequency_expect(updates, TRIALS, 0.25);
 }
 
 static void costs_check(uint32_t evaluate_tasks)
@@ -225,9 +226,9 @@ static void costs_check(uint32_t evaluate_tasks)
     uint32_t drawn[32] = {0}, outputs = 0;
     for (uint32_t t = 0; t < TRIALS; t++) {
         gm_segment_nonce_back(nonce, 1);
-        const struct gm_segment_draw draw =
-            draw_of(&segment, &recipe,
-                    (struct gm_segment_cost){.step_flops = 1000, .evaluate_flops = 500}, 0, nonce);
+        const struct gm_segment_draw draw = audit_draw_of(
+            &segment, &recipe, (struct gm_segment_cost){.step_flops = 1000, .evaluate_flops = 500},
+            0, nonce);
         cr_assert(draw.count == 3 && draw.tasks[0] < draw.tasks[1] &&
                   draw.tasks[1] < draw.tasks[2]);
         for (uint32_t i = 0; i < draw.count; i++)
@@ -239,8 +240,8 @@ static void costs_check(uint32_t evaluate_tasks)
                               [GM_TASK_REDUCE] = 0.5,
                               [GM_TASK_UPDATE] = 1};
     for (uint32_t i = 0; i < gm_segment_task_count(&recipe, 0); i++)
-        expect_about(drawn[i], TRIALS, chances[gm_segment_task(&recipe, 0, i).kind]);
-    expect_about(outputs, TRIALS, 0.25);
+        frequency_expect(drawn[i], TRIALS, chances[gm_segment_task(&recipe, 0, i).kind]);
+    frequency_expect(outputs, TRIALS, 0.25);
 }
 
 Test(segment, tasks_are_drawn_by_cost)
@@ -261,11 +262,11 @@ Test(segment, the_tasks_of_an_evaluation_of_diloco_are_drawn_alike)
         (struct gm_diloco){.replicas = 2, .inner_steps = 1, .step_count = 1, .inner = true};
     for (uint32_t t = 0; t < TRIALS; t++) {
         gm_segment_nonce_back(nonce, 1);
-        const struct gm_segment_draw draw =
-            draw_of(&segment, &recipe, (struct gm_segment_cost){.evaluate_flops = 500}, 2, nonce);
+        const struct gm_segment_draw draw = audit_draw_of(
+            &segment, &recipe, (struct gm_segment_cost){.evaluate_flops = 500}, 2, nonce);
         cr_assert(draw.count == 1 && draw.tasks[0] < TASKS);
         drawn[draw.tasks[0]]++;
     }
     for (uint32_t i = 0; i < TASKS; i++)
-        expect_about(drawn[i], TRIALS, 1.0 / TASKS);
+        frequency_expect(drawn[i], TRIALS, 1.0 / TASKS);
 }

@@ -18,7 +18,7 @@ static const char GPT2[] =
     "{\"model_type\": \"gpt2\", \"n_layer\": 12, \"n_head\": 12, \"n_embd\": 768,"
     " \"n_positions\": 1024, \"vocab_size\": 50257}";
 
-static void outline_open(struct kit_job *job, const char *config, const char *model, int seq)
+static void shape_only_job_open(struct kit_job *job, const char *config, const char *model, int seq)
 {
     static const char bytes[1 << 16] =
         "\x93NUMPY\x01\x00\x46\x00{'descr': '<u2', 'fortran_order': False, 'shape': (32728,), }"
@@ -75,7 +75,7 @@ static double reply_mib(const struct kit_job *job, struct gm_task_id id,
 static void sizes_check(const char *config, const char *model, int seq, double sums_mib_max)
 {
     struct kit_job job;
-    outline_open(&job, config, model, seq);
+    shape_only_job_open(&job, config, model, seq);
     const uint32_t count = gm_segment_task_count(job.recipe, 1);
     (void)fprintf(stderr, "%s, %d tokens: %u tasks, manifest of %zu KiB\n", model, seq, count,
                   gm_manifest_task_root_index(job.recipe, 1, count) * GM_HASH_SIZE >> 10);
@@ -205,7 +205,7 @@ static uint32_t node_find(const struct gm_program *program, uint32_t node, enum 
 Test(sizes, a_dispute_passes_over_what_is_too_expensive)
 {
     struct kit_job job;
-    outline_open(&job, GPT2, "\"model\": {\"config\": \"config.json\"}", 1024);
+    shape_only_job_open(&job, GPT2, "\"model\": {\"config\": \"config.json\"}", 1024);
     const struct gm_program *update = job.composed.programs.update;
     const uint32_t large = node_find(update, 0, GM_LIMIT), small = node_find(update, large, GM_OK);
     cr_assert_not(difference_of(&job, large, large).found);

@@ -16,7 +16,7 @@ static const char KERNEL[] = "gm_k_matmul_64_nn";
 static struct gm_load_subject subjects[2];
 static struct gm_error err;
 
-static void kernel_spoil(const char *name)
+static void kernel_corrupt(const char *name)
 {
     memcpy(strchr(wrong, '=') + 1, name, strlen(name) + 1);
 }
@@ -42,11 +42,11 @@ static void subjects_close(void)
 static bool card_watch(void *ctx, const struct gm_load_subject *subject)
 {
     if (subject == &subjects[1] && subject->product_count == LATE && ctx != NULL)
-        kernel_spoil(ctx);
+        kernel_corrupt(ctx);
     return subject == &subjects[1] && subject->product_count == LATE + 4;
 }
 
-static enum gm_status load(const char *late_kernel)
+static enum gm_status stress_test_run(const char *late_kernel)
 {
     const struct gm_load_calls calls = {card_watch, (void *)late_kernel};
     return gm_load_test(subjects, 2, HOUR_MS, calls, &err);
@@ -60,27 +60,27 @@ static void card_fault_expect(enum gm_status status, const char *fault)
     cr_assert_eq(subjects[0].fault.status, GM_OK, "%s", subjects[0].fault.text);
 }
 
-Test(load, sound_devices_pass_with_most_of_the_cards_memory_in_use)
+Test(stress_test_run, sound_devices_pass_with_most_of_the_cards_memory_in_use)
 {
     subjects_open();
-    cr_assert_eq(load(NULL), GM_CANCELLED, "%s: %s", err.text, subjects[1].fault.text);
+    cr_assert_eq(stress_test_run(NULL), GM_CANCELLED, "%s: %s", err.text, subjects[1].fault.text);
     cr_assert_gt(subjects[0].product_count, 0);
     cr_assert_gt(subjects[1].memory_bytes, MEMORY_BYTES / 2);
     subjects_close();
 }
 
-Test(load, a_kernel_that_is_always_wrong_differs_from_the_cpu)
+Test(stress_test_run, a_kernel_that_is_always_wrong_differs_from_the_cpu)
 {
     subjects_open();
-    kernel_spoil(KERNEL);
-    card_fault_expect(load(NULL), "differs from the CPU's");
+    kernel_corrupt(KERNEL);
+    card_fault_expect(stress_test_run(NULL), "differs from the CPU's");
     subjects_close();
 }
 
-Test(load, a_kernel_that_goes_wrong_after_a_while_is_found)
+Test(stress_test_run, a_kernel_that_goes_wrong_after_a_while_is_found)
 {
     subjects_open();
-    card_fault_expect(load(KERNEL), "differs from the same product's first");
+    card_fault_expect(stress_test_run(KERNEL), "differs from the same product's first");
     cr_assert_geq(subjects[1].product_count, LATE);
     subjects_close();
 }
@@ -103,14 +103,14 @@ static enum gm_status lossy_copy(struct gm_buffer *target, uint64_t offset_bytes
     return sound_ops->write(target, size_bytes / 2, &byte, 1, why);
 }
 
-Test(load, one_wrong_bit_in_memory_is_found)
+Test(stress_test_run, one_wrong_bit_in_memory_is_found)
 {
     subjects_open();
     sound_ops = subjects[1].device->ops;
     struct gm_device_ops lossy = *sound_ops;
     lossy.copy = lossy_copy;
     subjects[1].device->ops = &lossy;
-    card_fault_expect(load(NULL), "differs from the same product's first");
+    card_fault_expect(stress_test_run(NULL), "differs from the same product's first");
     cr_assert_eq(subjects[1].product_count, LATE);
     subjects_close();
 }

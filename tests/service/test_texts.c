@@ -12,14 +12,14 @@
 
 static struct gm_buf out;
 
-static struct gm_buf *fresh(void)
+static struct gm_buf *output_reset(void)
 {
     gm_buf_fini(&out);
     gm_buf_init(&out, GM_SERVICE_FILE_BYTES);
     return &out;
 }
 
-static void shipped_expect(const char *path)
+static void packaged_file_expect(const char *path)
 {
     struct gm_buf file;
     gm_buf_init(&file, GM_SERVICE_FILE_BYTES);
@@ -30,18 +30,18 @@ static void shipped_expect(const char *path)
 
 Test(service, the_package_ships_what_a_users_service_gets)
 {
-    gm_service_polkit_text(fresh(), "gradmill", false);
-    shipped_expect(GM_DEBIAN "/gradmill.rules");
-    gm_service_polkit_text(fresh(), "gradmill", true);
-    shipped_expect(GM_DEBIAN "/gradmill.pkla");
-    gm_service_autostart_text(fresh(), "/usr/bin/gradmill");
-    shipped_expect(GM_DEBIAN "/gradmill-desktop.desktop");
+    gm_service_polkit_text(output_reset(), "gradmill", false);
+    packaged_file_expect(GM_DEBIAN "/gradmill.rules");
+    gm_service_polkit_text(output_reset(), "gradmill", true);
+    packaged_file_expect(GM_DEBIAN "/gradmill.pkla");
+    gm_service_autostart_text(output_reset(), "/usr/bin/gradmill");
+    packaged_file_expect(GM_DEBIAN "/gradmill-desktop.desktop");
 }
 
 /* The Desktop Entry Specification gives these forms for a dollar sign and a backslash. */
 Test(service, an_autostart_entry_quotes_its_program)
 {
-    gm_service_autostart_text(fresh(), "/a b/$c\\d%e");
+    gm_service_autostart_text(output_reset(), "/a b/$c\\d%e");
     cr_assert_not_null(strstr(gm_service_buf_string(&out),
                               "\nExec=\"/a b/\\\\$c\\\\\\\\d%%e\" service desktop\n"));
 }
@@ -55,9 +55,9 @@ Test(service, settings_that_were_written_by_hand_are_read_and_kept)
     cr_assert_str_eq(value, "broker K at H");
     cr_assert(!gm_service_env_get(env, "JOIN", value, 4));
     cr_assert(!gm_service_env_get(env, "EMPTY", value, sizeof value));
-    gm_service_env_set(fresh(), env, "OPTIONS", NULL);
+    gm_service_env_set(output_reset(), env, "OPTIONS", NULL);
     cr_assert_null(strstr(gm_service_buf_string(&out), "--b"));
-    gm_service_env_set(fresh(), env, "JOIN", "$a \"b\" \\");
+    gm_service_env_set(output_reset(), env, "JOIN", "$a \"b\" \\");
     cr_assert_str_eq(gm_service_buf_string(&out),
                      "#JOIN='it's off\nJOIN=\"\\$a \\\"b\\\" \\\\\"\nOPTIONS=--a \\\n  --b\n"
                      "NOTE='two\nJOIN=lines'\nEMPTY=\nLAST=1\n");
@@ -81,7 +81,7 @@ static const char *options_of(const char *const *list, bool has_gpu)
     struct gm_args args;
     cr_assert_eq(gm_args_from_list(&verb, list, &args, NULL), GM_OK);
     cr_assert_eq(gm_service_options_complete(&args, has_gpu, NULL), GM_OK);
-    gm_service_options_write(fresh(), &args, true, gm_service_options_word);
+    gm_service_options_write(output_reset(), &args, true, gm_service_options_word);
     return gm_service_buf_string(&out);
 }
 

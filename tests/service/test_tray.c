@@ -13,21 +13,21 @@
 static struct gm_tray_state state;
 static uint64_t now_ms = 1000;
 
-static enum gm_tray_action after(uint64_t wait_ms, enum gm_tray_command command)
+static enum gm_tray_action tray_step_after(uint64_t wait_ms, enum gm_tray_command command)
 {
     now_ms += wait_ms;
     return gm_tray_step(&state, &(struct gm_tray_event){now_ms, true, false, 0, command});
 }
 
-static enum gm_tray_action ends(int exit_code)
+static enum gm_tray_action worker_exit_step(int exit_code)
 {
     return gm_tray_step(&state, &(struct gm_tray_event){now_ms, true, true, exit_code, 0});
 }
 
-static void begin(void)
+static void tray_start(void)
 {
     state = (struct gm_tray_state){0};
-    cr_assert_eq(after(0, GM_TRAY_NONE), GM_TRAY_START);
+    cr_assert_eq(tray_step_after(0, GM_TRAY_NONE), GM_TRAY_START);
 }
 
 Test(tray, no_worker_starts_without_the_icon)
@@ -35,8 +35,8 @@ Test(tray, no_worker_starts_without_the_icon)
     state = (struct gm_tray_state){0};
     for (int i = 0; i < 100; i++, now_ms += 60000)
         cr_assert_eq(gm_tray_step(&state, &(struct gm_tray_event){.now_ms = now_ms}), GM_TRAY_WAIT);
-    cr_assert_eq(after(0, GM_TRAY_NONE), GM_TRAY_START);
-    cr_assert_eq(after(60000, GM_TRAY_RETRY), GM_TRAY_WAIT, "one worker is enough");
+    cr_assert_eq(tray_step_after(0, GM_TRAY_NONE), GM_TRAY_START);
+    cr_assert_eq(tray_step_after(60000, GM_TRAY_RETRY), GM_TRAY_WAIT, "one worker is enough");
 }
 
 /* The systemd unit is the reference, so that Windows and Linux restart a worker after the same
@@ -51,32 +51,33 @@ Test(tray, a_worker_is_restarted_as_systemd_would_restart_it)
     gm_buf_fini(&unit);
     for (int code = -1; code < 256; code += code == -1 ? 2 : 1) {
         const bool lasting = code == 2 || code == 3 || code == 7;
-        begin();
-        cr_assert_eq(ends(code), lasting ? GM_TRAY_WARN : GM_TRAY_WAIT, "%d", code);
-        cr_assert_eq(after(9999, GM_TRAY_NONE), GM_TRAY_WAIT);
-        cr_assert_eq(after(1, GM_TRAY_NONE), lasting ? GM_TRAY_WAIT : GM_TRAY_START, "%d", code);
-        cr_assert_eq(after(0, GM_TRAY_RETRY), lasting ? GM_TRAY_START : GM_TRAY_WAIT);
+        tray_start();
+        cr_assert_eq(worker_exit_step(code), lasting ? GM_TRAY_WARN : GM_TRAY_WAIT, "%d", code);
+        cr_assert_eq(tray_step_after(9999, GM_TRAY_NONE), GM_TRAY_WAIT);
+        cr_assert_eq(tray_step_after(1, GM_TRAY_NONE), lasting ? GM_TRAY_WAIT : GM_TRAY_START, "%d",
+                     code);
+        cr_assert_eq(tray_step_after(0, GM_TRAY_RETRY), lasting ? GM_TRAY_START : GM_TRAY_WAIT);
     }
-    begin();
-    cr_assert_eq(ends(0), GM_TRAY_EXIT);
+    tray_start();
+    cr_assert_eq(worker_exit_step(0), GM_TRAY_EXIT);
 }
 
 Test(tray, quitting_waits_for_the_work_unless_the_owner_insists)
 {
-    begin();
-    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
-    cr_assert_eq(after(600000, GM_TRAY_QUIT), GM_TRAY_WAIT, "the grace is ten minutes");
-    cr_assert_eq(after(600000, GM_TRAY_NONE), GM_TRAY_KILL);
-    cr_assert_eq(ends(1), GM_TRAY_EXIT);
-    begin();
-    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
-    cr_assert_eq(after(1, GM_TRAY_QUIT_NOW), GM_TRAY_KILL);
-    begin();
-    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
-    cr_assert_eq(ends(75), GM_TRAY_EXIT, "a stopped worker reports a preemption");
-    begin();
-    cr_assert_eq(ends(6), GM_TRAY_WAIT);
-    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_EXIT);
+    tray_start();
+    cr_assert_eq(tray_step_after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
+    cr_assert_eq(tray_step_after(600000, GM_TRAY_QUIT), GM_TRAY_WAIT, "the grace is ten minutes");
+    cr_assert_eq(tray_step_after(600000, GM_TRAY_NONE), GM_TRAY_KILL);
+    cr_assert_eq(worker_exit_step(1), GM_TRAY_EXIT);
+    tray_start();
+    cr_assert_eq(tray_step_after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
+    cr_assert_eq(tray_step_after(1, GM_TRAY_QUIT_NOW), GM_TRAY_KILL);
+    tray_start();
+    cr_assert_eq(tray_step_after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
+    cr_assert_eq(worker_exit_step(75), GM_TRAY_EXIT, "a stopped worker reports a preemption");
+    tray_start();
+    cr_assert_eq(worker_exit_step(6), GM_TRAY_WAIT);
+    cr_assert_eq(tray_step_after(0, GM_TRAY_QUIT), GM_TRAY_EXIT);
 }
 
 static struct gm_tray_face face_of(const char *text)
@@ -89,7 +90,7 @@ static struct gm_tray_face face_of(const char *text)
     return face;
 }
 
-static bool offers(const struct gm_tray_face *face, enum gm_tray_command command)
+static bool menu_has_command(const struct gm_tray_face *face, enum gm_tray_command command)
 {
     for (unsigned i = 0; i < face->item_count; i++) {
         if (face->items[i].command == (int)command)
@@ -100,27 +101,29 @@ static bool offers(const struct gm_tray_face *face, enum gm_tray_command command
 
 Test(tray, the_icon_shows_the_state_and_the_earnings_and_always_offers_to_quit)
 {
-    begin();
+    tray_start();
     const struct gm_tray_face silent = face_of(NULL);
     const struct gm_tray_face works =
         face_of("{\"state\": \"working\", \"lines\": [\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
     const struct gm_tray_face waits = face_of("{\"state\": \"waiting\", \"why\": \"on battery\"}");
     const struct gm_tray_face paused = face_of("{\"state\": \"waiting\", \"paused\": true}");
-    cr_assert_eq(ends(7), GM_TRAY_WARN);
+    cr_assert_eq(worker_exit_step(7), GM_TRAY_WARN);
     const struct gm_tray_face failed = face_of(NULL);
     cr_assert_str_eq(works.tip, "Gradmill: working\nearned: 2 EUR in all");
     cr_assert_str_eq(works.items[2].text, "held: 1 EUR");
     cr_assert_str_eq(waits.tip, "Gradmill: waiting, on battery");
     cr_assert_not_null(strstr(failed.tip, "code 7"));
-    cr_assert(offers(&works, GM_TRAY_PAUSE) && !offers(&works, GM_TRAY_RESUME));
-    cr_assert(offers(&paused, GM_TRAY_RESUME) && offers(&failed, GM_TRAY_RETRY));
+    cr_assert(menu_has_command(&works, GM_TRAY_PAUSE) && !menu_has_command(&works, GM_TRAY_RESUME));
+    cr_assert(menu_has_command(&paused, GM_TRAY_RESUME) &&
+              menu_has_command(&failed, GM_TRAY_RETRY));
     const struct gm_tray_face *faces[] = {&works, &waits, &paused, &failed};
     for (int i = 0; i < 4; i++) {
-        cr_assert(offers(faces[i], GM_TRAY_QUIT) && offers(faces[i], GM_TRAY_LOG));
+        cr_assert(menu_has_command(faces[i], GM_TRAY_QUIT) &&
+                  menu_has_command(faces[i], GM_TRAY_LOG));
         for (int j = 0; j < i; j++)
             cr_assert_neq(faces[i]->color, faces[j]->color);
     }
-    cr_assert(offers(&silent, GM_TRAY_QUIT));
+    cr_assert(menu_has_command(&silent, GM_TRAY_QUIT));
 }
 
 Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
@@ -131,10 +134,10 @@ Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
     for (int i = 0; i < 40; i++)
         gm_buf_print(&text, ", \"a\\nQuit\\t%0900d\"", i);
     gm_buf_print(&text, "]}");
-    begin();
+    tray_start();
     const struct gm_tray_face face = face_of(gm_service_buf_string(&text));
     gm_buf_fini(&text);
-    cr_assert(offers(&face, GM_TRAY_QUIT) && offers(&face, GM_TRAY_PAUSE));
+    cr_assert(menu_has_command(&face, GM_TRAY_QUIT) && menu_has_command(&face, GM_TRAY_PAUSE));
     for (unsigned i = 0; i < face.item_count; i++)
         cr_assert_null(strpbrk(face.items[i].text, "\n\t"));
 }

@@ -85,7 +85,7 @@ static struct server {
 #define CALL(data)                                                                                 \
     "\"eth_call\",\"params\":[{\"to\":\"0x" CONTRACT "\",\"data\":\"0x" data "\"},\"latest\"]"
 
-static const char *result_of(const char *question)
+static const char *rpc_result_for(const char *question)
 {
     const char *const known[][2] = {
         {"\"eth_chainId\",\"params\":[]", server.chain},
@@ -111,7 +111,7 @@ enum gm_status post(const char *url, struct gm_bytes json, struct gm_buf *answer
     (void)err;
     (void)snprintf(question, sizeof question, "%.*s", (int)json.size_bytes,
                    (const char *)json.data);
-    const char *result = result_of(question);
+    const char *result = rpc_result_for(question);
     if (result != NULL)
         (void)snprintf(text, sizeof text, "{\"jsonrpc\":\"2.0\",\"id\":1,\"result\":\"0x%s\"}",
                        result);

@@ -7,8 +7,8 @@
 
 enum { MANY = 70 };
 
-static struct gm_payout payout(const struct gm_chain_contract *purse, const uint8_t *address,
-                               uint64_t total_nano, uint64_t before_nano)
+static struct gm_payout payout_make(const struct gm_chain_contract *purse, const uint8_t *address,
+                                    uint64_t total_nano, uint64_t before_nano)
 {
     return (struct gm_payout){gm_account_of_chain(purse, address), total_nano, before_nano};
 }
@@ -41,7 +41,7 @@ Test(payout_tree, of_an_evm_chain_is_openzeppelins)
     for (size_t i = 0; i < 3; i++) {
         uint8_t address[GM_CHAIN_ADDRESS_MAX];
         cr_assert_eq(gm_chain_address_parse(8453, homes[i], address, NULL), GM_OK);
-        payouts[i] = payout(&purse, address, nano[i], 0);
+        payouts[i] = payout_make(&purse, address, nano[i], 0);
     }
     expect_root(payouts, 3, "3cc55cdc47242e57e15ed03b838851593af3c3f155aa62b7b393a479dae4e859",
                 "1000000012.500001");
@@ -58,7 +58,7 @@ Test(payout_tree, of_solana_is_jitos)
     for (uint8_t i = 0; i < 4; i++) {
         uint8_t address[GM_CHAIN_ADDRESS_MAX];
         memset(address, i + 1, sizeof address);
-        payouts[i] = payout(&purse, address, 100 + (i < 3 ? days[i] : 0), 100);
+        payouts[i] = payout_make(&purse, address, 100 + (i < 3 ? days[i] : 0), 100);
     }
     expect_root(payouts, 4, "7d683c88d2996e13f147fc76928b69f6718c8d1b890c9ee075596efffcb2dbbe",
                 "1000.000000012");
@@ -86,7 +86,7 @@ Test(payout_tree, every_proof_leads_to_the_root)
         const struct gm_chain_contract purse = {.chain = chain, .decimals = 9, .address = {7}};
         for (size_t i = 0; i < MANY; i++) {
             const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {(uint8_t)(i + 1)};
-            payouts[i] = payout(&purse, address, 3 * i + 1, 0);
+            payouts[i] = payout_make(&purse, address, 3 * i + 1, 0);
         }
         for (size_t count = 1; count <= MANY; count++) {
             struct gm_payout_tree tree;
@@ -107,8 +107,8 @@ Test(payout_tree, contracts_do_not_mix)
                                                {.chain = 1, .decimals = 9, .address = {8}}};
     const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {1};
     for (size_t i = 0; i < 3; i++) {
-        const struct gm_payout payouts[] = {payout(&one, address, 1, 0),
-                                            payout(&others[i], address, 1, 0)};
+        const struct gm_payout payouts[] = {payout_make(&one, address, 1, 0),
+                                            payout_make(&others[i], address, 1, 0)};
         cr_assert_eq(gm_payouts_same_contract_count(payouts, 2), 1);
     }
 }

@@ -13,7 +13,7 @@ enum { DAY = 20811 };
     DATE "/8453-0x0100000000000000000000000000000000000000/"                                       \
          "0x0100000000000000000000000000000000000000.json"
 
-static struct gm_account account(uint8_t contract, uint8_t address)
+static struct gm_account chain_account_make(uint8_t contract, uint8_t address)
 {
     const struct gm_chain_contract purse = {.chain = 8453, .decimals = 6, .address = {contract}};
     return gm_account_of_chain(&purse, (const uint8_t[GM_CHAIN_ADDRESS_MAX]){address});
@@ -31,7 +31,7 @@ static enum gm_status page_add(struct gm_payout_list *list, uint64_t day, struct
 
 Test(payout_list, is_read_page_by_page_and_anew_when_the_day_changes)
 {
-    const struct gm_payout one = {account(1, 1), 9, 4},
+    const struct gm_payout one = {chain_account_make(1, 1), 9, 4},
                            house = {gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 1, 0};
     struct gm_payout_list list = {.count = 0};
     bool more;
@@ -60,14 +60,14 @@ static enum gm_status root_keep(void *ctx, const struct gm_payout_tree *tree, st
 Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
 {
     struct gm_tlog_balance balances[] = {{gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 7000, DAY, 0},
-                                         {account(1, 1), 5000, DAY, 2000},
-                                         {account(1, 2), 3000, DAY - 1, 0},
-                                         {account(2, 1), 8000, DAY - 1, 0},
-                                         {account(3, 1), 999, DAY, 0}};
-    struct gm_payout payouts[] = {{account(1, 1), 5000, 2000},
-                                  {account(1, 2), 3000, 3000},
-                                  {account(2, 1), 8000, 8000},
-                                  {account(3, 1), 999, 0}};
+                                         {chain_account_make(1, 1), 5000, DAY, 2000},
+                                         {chain_account_make(1, 2), 3000, DAY - 1, 0},
+                                         {chain_account_make(2, 1), 8000, DAY - 1, 0},
+                                         {chain_account_make(3, 1), 999, DAY, 0}};
+    struct gm_payout payouts[] = {{chain_account_make(1, 1), 5000, 2000},
+                                  {chain_account_make(1, 2), 3000, 3000},
+                                  {chain_account_make(2, 1), 8000, 8000},
+                                  {chain_account_make(3, 1), 999, 0}};
     const struct gm_tlog_books books = {.day = DAY, .list = balances, .count = 5};
     const struct gm_folder folder = gm_folder_new();
     struct gm_payout_history history = {.claims = "2026-12-23", .dir = folder.path};
@@ -94,7 +94,8 @@ Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
 
 static enum gm_status files_write(const char *dir, char **written)
 {
-    const struct gm_payout payouts[] = {{account(1, 1), 5000, 0}, {account(1, 2), 3000, 0}};
+    const struct gm_payout payouts[] = {{chain_account_make(1, 1), 5000, 0},
+                                        {chain_account_make(1, 2), 3000, 0}};
     struct gm_payout_tree tree;
     cr_assert_eq(gm_payout_tree_make(&tree, payouts, 2), GM_OK);
     const enum gm_status status = gm_settlement_write(dir, DAY, &tree, written, NULL);

@@ -7,24 +7,24 @@
 
 enum { TICK_MS = 2000 };
 
-static uint64_t draw(struct world *world, uint64_t count)
+static uint64_t random_below(struct world *world, uint64_t count)
 {
     return gm_draw_next(&world->random) % count;
 }
 
 static bool one_in(struct world *world, uint64_t count)
 {
-    return draw(world, count) == 0;
+    return random_below(world, count) == 0;
 }
 
 /* Returns a random end time for a failure. Most are short, some exceed the allowed outage, and a
    few exceed the host's limit of 12 hours. */
-static uint64_t until_draw(struct world *world)
+static uint64_t failure_end_draw(struct world *world)
 {
     const uint64_t longest_ms = one_in(world, 100) ? 2 * LIMIT_MS
                                 : one_in(world, 4) ? 40 * MINUTE_MS
                                                    : 2 * MINUTE_MS;
-    return world->now_ms + draw(world, longest_ms);
+    return world->now_ms + random_below(world, longest_ms);
 }
 
 void world_expect(struct world *world, bool holds, enum oracle oracle, const char *why)
@@ -95,24 +95,24 @@ static void reboot(struct world *world, struct node *node)
     if (world->login == node)
         logout(world);
     if (one_in(world, 2)) /* The rebooted host does not have the user's SSH key yet. */
-        world->refused_until_ms = until_draw(world);
+        world->refused_until_ms = failure_end_draw(world);
     world->has_new_key |= one_in(world, 12);
 }
 
 static void trouble_draw(struct world *world)
 {
-    struct node *node = &world->nodes[draw(world, world->node_count)];
-    const uint64_t kind = draw(world, 40);
+    struct node *node = &world->nodes[random_below(world, world->node_count)];
+    const uint64_t kind = random_below(world, 40);
     if (kind < 10)
-        world->cut_until_ms = until_draw(world);
+        world->cut_until_ms = failure_end_draw(world);
     else if (kind < 16)
-        world->refused_until_ms = until_draw(world);
+        world->refused_until_ms = failure_end_draw(world);
     else if (kind < 22)
-        world->full_until_ms = until_draw(world);
+        world->full_until_ms = failure_end_draw(world);
     else if (kind < 26)
         reboot(world, node);
     else if (kind < 28)
-        world->crashing_until_ms = until_draw(world);
+        world->crashing_until_ms = failure_end_draw(world);
     else if (kind < 30)
         node->has_janitor = false;
     else if (kind == 30)
@@ -137,7 +137,7 @@ static void node_tick(struct world *world, struct node *node)
     }
 }
 
-void world_pass(struct world *world, uint64_t span_ms)
+void world_time_advance(struct world *world, uint64_t span_ms)
 {
     for (const uint64_t until_ms = world->now_ms + span_ms; world->now_ms < until_ms;) {
         const bool was_linked = world->login != NULL;
@@ -154,25 +154,25 @@ void world_pass(struct world *world, uint64_t span_ms)
     }
 }
 
-void world_draw(struct world *world, uint64_t seed, enum plant plant, unsigned *met)
+void world_init_random(struct world *world, uint64_t seed, enum plant plant, unsigned *met)
 {
     *world = (struct world){.random = seed, .now_ms = 1, .plant = plant};
     world->met = met;
     const bool shares = !one_in(world, 4);
-    world->node_count = one_in(world, 3) ? 2 + (uint32_t)draw(world, NODES_MAX - 1) : 1;
+    world->node_count = one_in(world, 3) ? 2 + (uint32_t)random_below(world, NODES_MAX - 1) : 1;
     for (uint32_t i = 0; i < world->node_count; i++) {
         (void)snprintf(world->nodes[i].name, sizeof world->nodes[i].name, "node%c", 'a' + (int)i);
         world->nodes[i].home = &world->homes[shares ? 0 : i];
     }
-    world->trouble_ticks = 10U << draw(world, 6);
+    world->trouble_ticks = 10U << random_below(world, 6);
     world->logind_kills = one_in(world, 8);
     world->removal_fails = one_in(world, 8);
-    world->end_ms = draw(world, one_in(world, 10) ? MINUTE_MS : 180 * MINUTE_MS);
-    world->end = (enum gm_hosts_end)draw(world, 3);
+    world->end_ms = random_below(world, one_in(world, 10) ? MINUTE_MS : 180 * MINUTE_MS);
+    world->end = (enum gm_hosts_end)random_below(world, 3);
     world->login = world->nodes;
     world->homes[0].expired_count = one_in(world, 5);
     if (one_in(world, 5)) {
-        struct node *node = &world->nodes[shares ? draw(world, world->node_count) : 0];
+        struct node *node = &world->nodes[shares ? random_below(world, world->node_count) : 0];
         worker_begin(world, node);
         node->is_earlier = node->has_janitor = node->home->has_folder = true;
     }
@@ -218,15 +218,15 @@ static enum gm_status login(struct world *world, struct gm_error *err)
         return gm_error_set(err, GM_REFUSED, "<refused>");
     /* A cluster's host name usually resolves to the same login node for a long time. */
     const uint64_t era = world->now_ms / (25 * MINUTE_MS);
-    world->login =
-        &world->nodes[(era + (world->trouble_ticks > 40 ? draw(world, 3) : 0)) % world->node_count];
+    world->login = &world->nodes[(era + (world->trouble_ticks > 40 ? random_below(world, 3) : 0)) %
+                                 world->node_count];
     /* A node that accepts a login is not hung, so by now it has ended a worker whose record is
        gone. */
     world->login->has_worker &= world->login->home->recorded == world->login;
     return GM_OK;
 }
 
-static struct node *foreign_worker(const struct node *node)
+static struct node *other_node_with_worker(const struct node *node)
 {
     struct node *other = node->home->recorded;
     return other != NULL && other != node && other->has_worker ? other : NULL;
@@ -237,14 +237,15 @@ static enum gm_life_task task_state(const struct world *world, const struct node
     const struct home *home = node->home;
     if (node->has_worker)
         return GM_LIFE_TASK_RUNS;
-    if (foreign_worker(node) != NULL && world->plant != PLANT_BLIND_TO_NODES)
+    if (other_node_with_worker(node) != NULL && world->plant != PLANT_BLIND_TO_NODES)
         return GM_LIFE_TASK_ELSEWHERE;
     if (home->recorded != NULL && (home->recorded != node || home->recorded_boot != node->boot))
         return GM_LIFE_TASK_SILENT;
     return home->recorded != NULL && !node->has_janitor ? GM_LIFE_TASK_KILLED : GM_LIFE_TASK_NONE;
 }
 
-static enum gm_status greet(struct world *world, struct gm_life_greeting *out, struct gm_error *err)
+static enum gm_status greet_order_do(struct world *world, struct gm_life_greeting *out,
+                                     struct gm_error *err)
 {
     struct node *node = world->login;
     struct home *home = node->home;
@@ -284,9 +285,9 @@ static void worker_kill(struct world *world, struct node *node, const char *why)
     worker_end(node);
 }
 
-static void evict(struct world *world, struct gm_life_event *event)
+static void evict_order_do(struct world *world, struct gm_life_event *event)
 {
-    struct node *other = foreign_worker(world->login);
+    struct node *other = other_node_with_worker(world->login);
     /* The other node hangs, and does not notice the eviction in time. */
     if (other != NULL && one_in(world, 4)) {
         other->home->recorded = NULL;
@@ -298,12 +299,13 @@ static void evict(struct world *world, struct gm_life_event *event)
         worker_kill(world, other, "a worker on another node is ended within the allowance");
 }
 
-static enum gm_status start(struct world *world, bool is_worker, struct gm_life_event *event)
+static enum gm_status start_order_do(struct world *world, bool is_worker,
+                                     struct gm_life_event *event)
 {
     struct node *node = world->login;
     if (!node->home->has_program || !node->home->has_folder || node->has_worker)
         return gm_error_set(&event->result, GM_UNAVAILABLE, "<cannot start>");
-    evict(world, event);
+    evict_order_do(world, event);
     node->home->recorded = NULL;
     GM_TRY(space_check(world, &event->result));
     world_expect(world, node->home->expired_count == 0 || world->node_count > 1, NO_LIMIT,
@@ -314,9 +316,9 @@ static enum gm_status start(struct world *world, bool is_worker, struct gm_life_
     return GM_OK;
 }
 
-static enum gm_status watch(struct world *world, bool stops, struct gm_life_event *event)
+static enum gm_status watch_order_do(struct world *world, bool stops, struct gm_life_event *event)
 {
-    const uint64_t drained_ms = world->now_ms + draw(world, 3 * MINUTE_MS);
+    const uint64_t drained_ms = world->now_ms + random_below(world, 3 * MINUTE_MS);
     for (struct node *node = world->login; node->has_worker;) {
         event->saw_worker = true;
         node->is_earlier = false;
@@ -327,20 +329,20 @@ static enum gm_status watch(struct world *world, bool stops, struct gm_life_even
             worker_end(node);
             break;
         }
-        world_pass(world, TICK_MS);
+        world_time_advance(world, TICK_MS);
         GM_TRY(wanted_check(world, &event->result));
         GM_TRY(link_check(world, &event->result));
     }
     return GM_OK;
 }
 
-static enum gm_status clean(struct world *world, struct gm_life_event *event)
+static enum gm_status clean_order_do(struct world *world, struct gm_life_event *event)
 {
     struct node *node = world->login;
     if (!node->home->has_folder)
         return gm_error_set(&event->result, GM_UNAVAILABLE, "<no script>");
     worker_kill(world, node, "a worker is killed without a drain");
-    evict(world, event);
+    evict_order_do(world, event);
     event->is_idle = true;
     node->has_janitor = false;
     world->met[MET_FAILED_REMOVAL] += world->removal_fails;
@@ -358,7 +360,7 @@ static enum gm_status command_do(struct world *world, enum gm_life_order order,
         world->has_tunnel = true;
         return GM_OK;
     case GM_LIFE_GREET:
-        return greet(world, &event->greeting, &event->result);
+        return greet_order_do(world, &event->greeting, &event->result);
     case GM_LIFE_CHECK:
     case GM_LIFE_EQUIP:
         if (order == GM_LIFE_CHECK || !world->login->home->has_program)
@@ -367,13 +369,13 @@ static enum gm_status command_do(struct world *world, enum gm_life_order order,
         return GM_OK;
     case GM_LIFE_PULL:
     case GM_LIFE_START:
-        return start(world, order == GM_LIFE_START, event);
+        return start_order_do(world, order == GM_LIFE_START, event);
     case GM_LIFE_DRAIN:
-        return world->plant == PLANT_NO_DRAIN ? GM_OK : watch(world, true, event);
+        return world->plant == PLANT_NO_DRAIN ? GM_OK : watch_order_do(world, true, event);
     case GM_LIFE_WATCH:
-        return watch(world, false, event);
+        return watch_order_do(world, false, event);
     default:
-        return clean(world, event);
+        return clean_order_do(world, event);
     }
 }
 
@@ -385,9 +387,9 @@ static enum gm_status order_do(struct world *world, const struct gm_life_orders 
         return GM_OK;
     if (orders->order == GM_LIFE_LOGIN)
         logout(world);
-    for (; world->now_ms < orders->due_ms; world_pass(world, TICK_MS))
+    for (; world->now_ms < orders->due_ms; world_time_advance(world, TICK_MS))
         GM_TRY(wanted_check(world, err));
-    world_pass(world, TICK_MS);
+    world_time_advance(world, TICK_MS);
     if (!world->is_leaving)
         GM_TRY(wanted_check(world, err));
     if (orders->order == GM_LIFE_LOGIN)
@@ -405,7 +407,8 @@ static enum gm_status order_do(struct world *world, const struct gm_life_orders 
     return link_check(world, err);
 }
 
-void world_obey(struct world *world, const struct gm_life_orders *orders, struct gm_life_event *out)
+void world_orders_execute(struct world *world, const struct gm_life_orders *orders,
+                          struct gm_life_event *out)
 {
     *out = (struct gm_life_event){.is_idle = false};
     world->removed_count = 0;

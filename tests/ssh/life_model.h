@@ -91,11 +91,11 @@ struct world {
     char why[2 * GM_ERROR_TEXT_SIZE + 100];
 };
 
-void world_draw(struct world *world, uint64_t seed, enum plant plant, unsigned *met);
+void world_init_random(struct world *world, uint64_t seed, enum plant plant, unsigned *met);
 /* Advances the simulated time, injecting random failures. */
-void world_pass(struct world *world, uint64_t span_ms);
-void world_obey(struct world *world, const struct gm_life_orders *orders,
-                struct gm_life_event *out);
+void world_time_advance(struct world *world, uint64_t span_ms);
+void world_orders_execute(struct world *world, const struct gm_life_orders *orders,
+                          struct gm_life_event *out);
 bool world_has_worker(const struct world *world);
 /* Records `oracle` as violated unless `holds`. Only the first violation is kept. */
 void world_expect(struct world *world, bool holds, enum oracle oracle, const char *why);

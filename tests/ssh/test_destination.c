@@ -4,7 +4,7 @@
 #include "gm_test.h"
 #include "pool/ssh/destination.h"
 
-static struct gm_ssh_destination parsed(const char *text)
+static struct gm_ssh_destination destination_parse(const char *text)
 {
     struct gm_ssh_destination destination;
     struct gm_error err;
@@ -13,8 +13,8 @@ static struct gm_ssh_destination parsed(const char *text)
 }
 
 /* Returns the arguments that ssh would get, each followed by "|". */
-static const char *words_of(const struct gm_ssh_destination *destination,
-                            char out[static GM_SSH_TEXT_CHARS])
+static const char *ssh_arguments_text(const struct gm_ssh_destination *destination,
+                                      char out[static GM_SSH_TEXT_CHARS])
 {
     const char *words[GM_SSH_DESTINATION_WORDS];
     const size_t count = gm_ssh_destination_argv(destination, words);
@@ -60,8 +60,8 @@ Test(destination, the_forms_that_providers_print_are_read)
     };
     char words[GM_SSH_TEXT_CHARS];
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        const struct gm_ssh_destination destination = parsed(cases[i].text);
-        cr_assert_str_eq(words_of(&destination, words), cases[i].words);
+        const struct gm_ssh_destination destination = destination_parse(cases[i].text);
+        cr_assert_str_eq(ssh_arguments_text(&destination, words), cases[i].words);
         cr_assert_str_eq(destination.folder, cases[i].folder);
         cr_assert_str_eq(destination.ignored, cases[i].ignored);
     }
@@ -156,9 +156,11 @@ Test(destination, only_the_five_fields_reach_ssh_and_the_advised_text_means_the_
             if (strcmp(words[w], "-i") != 0)
                 cr_assert(words[w + 1][0] != '-' && !strpbrk(words[w + 1], " $('\"\\"), "%s", text);
         }
-        const struct gm_ssh_destination again = parsed(gm_ssh_destination_text(&destination, text));
+        const struct gm_ssh_destination again =
+            destination_parse(gm_ssh_destination_text(&destination, text));
         cr_assert_null(strchr(text, '\''));
-        cr_assert_str_eq(words_of(&again, second), words_of(&destination, first));
+        cr_assert_str_eq(ssh_arguments_text(&again, second),
+                         ssh_arguments_text(&destination, first));
         cr_assert_str_eq(again.folder, destination.folder);
         cr_assert_str_eq(again.ignored, "");
     }
@@ -166,7 +168,7 @@ Test(destination, only_the_five_fields_reach_ssh_and_the_advised_text_means_the_
 }
 
 /* Asks OpenSSH, through a shell, where these arguments would connect. `ssh -G` contacts nobody. */
-static bool route_ask(const char *arguments, char out[static GM_SSH_TEXT_CHARS])
+static bool openssh_config_query(const char *arguments, char out[static GM_SSH_TEXT_CHARS])
 {
     char command[2 * GM_SSH_TEXT_CHARS], line[GM_SSH_TEXT_CHARS], word[32];
     (void)snprintf(command, sizeof command, "exec ssh -F /dev/null -G %s 2>/dev/null", arguments);
@@ -188,7 +190,7 @@ Test(destination, a_command_leads_where_it_leads_openssh)
                                           "-NL 1:a:2 -o \"User them\" -oport=26",
                                           "-tt -- id -p 27"};
     char text[GM_SSH_TEXT_CHARS], theirs[GM_SSH_TEXT_CHARS], ours[GM_SSH_TEXT_CHARS];
-    if (!route_ask("box", theirs))
+    if (!openssh_config_query("box", theirs))
         cr_skip_test("ssh is not installed");
     /* The fifth entry of `options` is only used after the destination. */
     for (size_t i = 0; i < 3 * 4 * 5; i++) {
@@ -196,10 +198,11 @@ Test(destination, a_command_leads_where_it_leads_openssh)
         if (before == after)
             before = "";
         (void)snprintf(text, sizeof text, "ssh %s %s %s", before, logins[i % 3], after);
-        const struct gm_ssh_destination destination = parsed(text);
-        cr_assert(route_ask(text + strlen("ssh "), theirs), "%s", text);
+        const struct gm_ssh_destination destination = destination_parse(text);
+        cr_assert(openssh_config_query(text + strlen("ssh "), theirs), "%s", text);
         (void)gm_ssh_destination_text(&destination, text);
-        cr_assert(route_ask(text + (strstr(text, "ssh ") == text ? strlen("ssh ") : 0), ours));
+        cr_assert(
+            openssh_config_query(text + (strstr(text, "ssh ") == text ? strlen("ssh ") : 0), ours));
         cr_assert_str_eq(ours, theirs, "%s", text);
     }
 }

@@ -26,12 +26,13 @@ struct run {
     uint64_t failing_ms;
 };
 
-static bool has(const char *text, const char *part)
+static bool contains(const char *text, const char *part)
 {
     return strstr(text, part) != NULL;
 }
 
-static const struct node *node_after(const struct world *world, const char *text, const char *words)
+static const struct node *node_named_after(const struct world *world, const char *text,
+                                           const char *words)
 {
     return &world->nodes[strstr(text, words)[strlen(words) + strlen("node")] - 'a'];
 }
@@ -42,47 +43,47 @@ static bool ending_is_true(struct run *run, const char *text)
 {
     struct world *world = &run->world;
     const struct node *node = world->login;
-    run->warns_of_timer = has(text, "a later login removes them");
-    if (has(text, "could not be reached") != (node == NULL))
+    run->warns_of_timer = contains(text, "a later login removes them");
+    if (contains(text, "could not be reached") != (node == NULL))
         return false;
-    if (has(text, "Its worker may still run"))
+    if (contains(text, "Its worker may still run"))
         return true;
-    if (has(text, "are deleted") && node->home->has_folder)
+    if (contains(text, "are deleted") && node->home->has_folder)
         return false;
-    if (has(text, "are kept") && !node->home->has_folder)
+    if (contains(text, "are kept") && !node->home->has_folder)
         return false;
-    world->met[MET_STRAY] += has(text, "may still run") && world_has_worker(world);
-    return has(text, "may still run") ? !node->has_worker : !world_has_worker(world);
+    world->met[MET_STRAY] += contains(text, "may still run") && world_has_worker(world);
+    return contains(text, "may still run") ? !node->has_worker : !world_has_worker(world);
 }
 
 /* Returns whether a message is true of the simulated host. An unknown message counts as false. */
-static bool is_true(struct run *run, const char *text)
+static bool message_is_true(struct run *run, const char *text)
 {
     const struct world *world = &run->world;
     const struct node *node = world->login;
-    if (run->orders.order == GM_LIFE_QUIT && has(text, "files"))
-        return has(text, "removed the files") || has(text, "were killed") ||
+    if (run->orders.order == GM_LIFE_QUIT && contains(text, "files"))
+        return contains(text, "removed the files") || contains(text, "were killed") ||
                ending_is_true(run, text);
-    if (has(text, "while its worker runs on"))
-        return node_after(world, text, "has reached ") == node &&
-               node_after(world, text, "runs on ")->has_worker;
-    if (has(text, "no sign of life"))
-        return node_after(world, text, "has reached ") == node &&
-               node_after(world, text, "started on ") != node;
-    if (has(text, "its worker has ended"))
+    if (contains(text, "while its worker runs on"))
+        return node_named_after(world, text, "has reached ") == node &&
+               node_named_after(world, text, "runs on ")->has_worker;
+    if (contains(text, "no sign of life"))
+        return node_named_after(world, text, "has reached ") == node &&
+               node_named_after(world, text, "started on ") != node;
+    if (contains(text, "its worker has ended"))
         return !node->has_worker;
-    if (has(text, "removed the files"))
+    if (contains(text, "removed the files"))
         return world->removed_count > 0;
-    if (has(text, "were killed"))
+    if (contains(text, "were killed"))
         return node->was_killed;
-    if (has(text, "logind"))
+    if (contains(text, "logind"))
         return world->logind_kills;
-    if (has(text, "it has restarted"))
+    if (contains(text, "it has restarted"))
         return node->boot > 0;
-    if (has(text, "the tunnel is back"))
+    if (contains(text, "the tunnel is back"))
         return world->has_tunnel;
-    return (has(text, "; trying again") || has(text, "it is given up: ")) &&
-           run->event.result.status != GM_OK && has(text, run->event.result.text);
+    return (contains(text, "; trying again") || contains(text, "it is given up: ")) &&
+           run->event.result.status != GM_OK && contains(text, run->event.result.text);
 }
 
 static void notes_check(struct run *run)
@@ -90,8 +91,8 @@ static void notes_check(struct run *run)
     bool tells_removal = false;
     for (size_t i = 0; i < run->orders.note_count; i++) {
         const char *text = run->orders.notes[i].text;
-        world_expect(&run->world, is_true(run, text), FALSE_CLAIM, text);
-        tells_removal |= has(text, "removed the files");
+        world_expect(&run->world, message_is_true(run, text), FALSE_CLAIM, text);
+        tells_removal |= contains(text, "removed the files");
     }
     world_expect(&run->world, tells_removal || run->world.removed_count == 0, NO_LIMIT,
                  "expired data are removed without a word");
@@ -148,13 +149,13 @@ static void supervision_check(struct run *run)
 
 /* ---- oracle 2: every worker has a time limit ---- */
 
-static void aftermath_check(struct run *run)
+static void cleanup_check(struct run *run)
 {
     struct world *world = &run->world;
     const struct node *last = world->login;
     world->trouble_ticks = 0;
     world->crashing_until_ms = 0;
-    world_pass(world, LIMIT_MS + 20 * MINUTE_MS);
+    world_time_advance(world, LIMIT_MS + 20 * MINUTE_MS);
     world_expect(world, !world_has_worker(world), NO_LIMIT, "a worker outlives its 12 hours");
     if (last != NULL && last->home->has_folder && world->is_serving)
         world_expect(world, run->warns_of_timer, NO_LIMIT, "data stay, and no message says so");
@@ -170,18 +171,19 @@ static void step_print(const struct run *run)
         printf("           %s\n", run->orders.notes[i].text);
 }
 
-static void life_live(struct run *run, uint64_t seed, enum plant plant, unsigned *met, bool prints)
+static void life_simulate(struct run *run, uint64_t seed, enum plant plant, unsigned *met,
+                          bool prints)
 {
     const uint64_t times = plant == PLANT_FAST_CLOCK ? CLOCK_TIMES : 1;
     struct world *world = &run->world;
     *run = (struct run){.is_lasting = seed % 4 == 0};
-    world_draw(world, seed, plant, met);
+    world_init_random(world, seed, plant, met);
     run->life = (struct gm_life){.has_broker = true, .has_base = seed % 3 == 0};
     for (unsigned steps = 0; run->orders.order != GM_LIFE_QUIT && world->broken == HOLDS; steps++) {
         const bool was_lost = run->life.is_lost;
         cr_assert_lt(steps, STEPS_MAX, "GM_LIFE_SEED=%" PRIu64 ": the life does not end", seed);
         run->last_order = run->orders.order;
-        world_obey(world, &run->orders, &run->event);
+        world_orders_execute(world, &run->orders, &run->event);
         run->event.is_lasting = run->is_lasting && plant != PLANT_NOT_LASTING;
         gm_life_step(&run->life, &run->event, world->now_ms * times, &run->orders);
         run->orders.due_ms /= times;
@@ -196,7 +198,7 @@ static void life_live(struct run *run, uint64_t seed, enum plant plant, unsigned
         met[MET_LOST_BUT_DRAINED] +=
             was_lost && run->last_order == GM_LIFE_DRAIN && run->event.result.status == GM_OK;
     }
-    aftermath_check(run);
+    cleanup_check(run);
 }
 
 Test(life, the_oracles_hold_through_every_trouble)
@@ -207,7 +209,7 @@ Test(life, the_oracles_hold_through_every_trouble)
     const unsigned count = replay != NULL ? 1 : gm_trials(300000, 10000, 5000);
     unsigned met[MET_COUNT] = {0};
     for (uint64_t seed = first; seed < first + count; seed++) {
-        life_live(&run, seed, PLANT_NONE, met, replay != NULL);
+        life_simulate(&run, seed, PLANT_NONE, met, replay != NULL);
         cr_assert_eq(run.world.broken, HOLDS, "GM_LIFE_SEED=%" PRIu64 " breaks oracle %d: %s", seed,
                      run.world.broken, run.world.why);
     }
@@ -237,7 +239,7 @@ Test(life, each_oracle_notices_a_planted_fault)
         uint64_t seed = 0;
         do {
             cr_assert_lt(seed++, 5000, "the fault %d goes unnoticed", faults[i].plant);
-            life_live(&run, seed, faults[i].plant, met, false);
+            life_simulate(&run, seed, faults[i].plant, met, false);
         } while (run.world.broken != faults[i].oracle);
     }
 }

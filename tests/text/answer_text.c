@@ -9,7 +9,7 @@
 
 enum { PROMPT_MAX = 256 };
 
-static bool parts_grow(const struct gm_answer_text *text, json_t *before[GM_PART_CALL])
+static bool parts_only_grew(const struct gm_answer_text *text, json_t *before[GM_PART_CALL])
 {
     bool grown = true;
     for (enum gm_answer_part part = GM_PART_CONTENT; part < GM_PART_CALL; part++) {
@@ -35,10 +35,10 @@ static bool answer_print(const struct gm_token_io *speech, enum gm_answer_kind k
     gm_answer_text_init(&text, speech, kind, prompt, count);
     for (size_t i = 0; i < json_array_size(answer); i++) {
         gm_answer_text_add(&text, (uint32_t)json_integer_value(json_array_get(answer, i)));
-        good &= parts_grow(&text, before);
+        good &= parts_only_grew(&text, before);
     }
     json_t *message = gm_answer_text_end(&text);
-    good &= parts_grow(&text, before) && json_dumpf(message, stdout, JSON_ENSURE_ASCII) == 0;
+    good &= parts_only_grew(&text, before) && json_dumpf(message, stdout, JSON_ENSURE_ASCII) == 0;
     (void)putchar('\n');
     json_decref(message);
     json_decref(before[GM_PART_CONTENT]);

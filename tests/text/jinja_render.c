@@ -5,7 +5,7 @@
 
 #include "text/jinja/jinja.h"
 
-static json_t *answer(const json_t *source, const json_t *variables)
+static json_t *render_result_json(const json_t *source, const json_t *variables)
 {
     struct gm_bytes bytes = {(const uint8_t *)json_string_value(source),
                              json_string_length(source)};
@@ -37,7 +37,8 @@ int main(void)
     while (getline(&line, &capacity, stdin) > 0) {
         json_t *request = json_loads(line, JSON_ALLOW_NUL, NULL);
         json_t *reply =
-            request ? answer(json_array_get(request, 0), json_array_get(request, 1)) : NULL;
+            request ? render_result_json(json_array_get(request, 0), json_array_get(request, 1))
+                    : NULL;
         if (!reply || json_dumpf(reply, stdout, 0) != 0 || puts("") < 0 || fflush(stdout) != 0)
             return 1;
         json_decref(request);

@@ -9,7 +9,7 @@
 
 enum { FIRST_ID = 3, NAME_MAX_BYTES = 1024, NAMES = 12, TEXT_BYTES = 5000 };
 
-static uint32_t draw(uint64_t *seed, uint32_t count)
+static uint32_t random_below(uint64_t *seed, uint32_t count)
 {
     *seed = *seed * 6364136223846793005U + 1442695040888963407U;
     return (uint32_t)(*seed >> 33) % count;
@@ -38,7 +38,7 @@ static enum gm_status tokenizer_make(json_t *names, struct gm_tokenizer **out, s
 
 /* Returns the length of the longest added token that `text` begins with, or 0 if none. `id` gets
    the first such token. */
-static size_t longest_at(const json_t *names, const char *text, uint32_t *id)
+static size_t longest_match_at(const json_t *names, const char *text, uint32_t *id)
 {
     size_t longest = 0;
     for (uint32_t i = 0; i < json_array_size(names); i++) {
@@ -54,14 +54,14 @@ static size_t longest_at(const json_t *names, const char *text, uint32_t *id)
 
 /* Returns where the text may be split: the last position between a letter and a full stop that no
    added token reaches from before. */
-static size_t part_expected(const json_t *names, const char *text)
+static size_t expected_split_offset(const json_t *names, const char *text)
 {
     size_t part = 0, reach = 0;
     uint32_t id;
     for (size_t at = 0; text[at] != '\0'; at++) {
         if (at > reach && text[at] == '.' && text[at - 1] != '.')
             part = at;
-        const size_t end = at + longest_at(names, text + at, &id);
+        const size_t end = at + longest_match_at(names, text + at, &id);
         reach = end > reach ? end : reach;
     }
     return part;
@@ -72,7 +72,7 @@ static void ids_check(const json_t *names, const char *text, const struct gm_buf
     size_t count = 0;
     for (size_t at = 0; text[at] != '\0'; count++) {
         uint32_t id = text[at] == '.' ? 2 : (uint32_t)(text[at] - 'a');
-        const size_t size = longest_at(names, text + at, &id);
+        const size_t size = longest_match_at(names, text + at, &id);
         if (4 * count >= ids->size_bytes || gm_load_u32(ids->data + 4 * count) != id)
             cr_assert(false, "byte %zu: expected token %u", at, id);
         at += size > 0 ? size : 1;
@@ -90,10 +90,10 @@ Test(added_tokens, are_the_leftmost_longest_matches)
         struct gm_buf ids;
         json_t *names = json_array();
         for (size_t i = 0; i < TEXT_BYTES; i++)
-            text[i] = "ab.aaaaaaaaa"[draw(&seed, round % 2 == 0 ? 3 : 12)];
+            text[i] = "ab.aaaaaaaaa"[random_below(&seed, round % 2 == 0 ? 3 : 12)];
         for (size_t i = 0; i < NAMES; i++) {
-            const uint32_t size = 1 + draw(&seed, i < round % NAMES ? NAME_MAX_BYTES : 7);
-            const uint32_t at = i == 0 ? TEXT_BYTES - size : draw(&seed, TEXT_BYTES - size);
+            const uint32_t size = 1 + random_below(&seed, i < round % NAMES ? NAME_MAX_BYTES : 7);
+            const uint32_t at = i == 0 ? TEXT_BYTES - size : random_below(&seed, TEXT_BYTES - size);
             (void)json_array_append_new(names, json_stringn(text + at, size));
         }
         const struct gm_bytes bytes = {(const uint8_t *)text, TEXT_BYTES};
@@ -101,7 +101,8 @@ Test(added_tokens, are_the_leftmost_longest_matches)
         gm_buf_init(&ids, SIZE_MAX);
         cr_assert_eq(gm_tokenizer_encode(tokenizer, bytes, true, &ids, &err), GM_OK);
         ids_check(names, text, &ids);
-        cr_assert_eq(gm_tokenizer_split_point(tokenizer, bytes), part_expected(names, text));
+        cr_assert_eq(gm_tokenizer_split_point(tokenizer, bytes),
+                     expected_split_offset(names, text));
         gm_buf_fini(&ids);
         gm_tokenizer_free(tokenizer);
         json_decref(names);

@@ -31,7 +31,7 @@ static struct gm_bytes bytes_of(const char *text)
 }
 
 /* Returns the sample's text, with brackets around the parts that count in the loss. */
-static const char *shown(const struct gm_text_sample *passage)
+static const char *sample_with_brackets(const struct gm_text_sample *passage)
 {
     static char out[4096];
     size_t size = 0, next = 0;
@@ -67,7 +67,7 @@ static void chat_check(const char *template, const struct said *said, size_t cou
                                                said[i].role == GM_ROLE_ASSISTANT};
     gm_text_sample_init(&passage);
     const enum gm_status status = gm_chat_write(format, messages, count, asks, &passage, &err);
-    cr_assert_str_eq(status == GM_OK ? shown(&passage) : err.text, expected);
+    cr_assert_str_eq(status == GM_OK ? sample_with_brackets(&passage) : err.text, expected);
     gm_text_sample_fini(&passage);
 }
 

@@ -16,7 +16,7 @@ static void note_read(void *ctx, const json_t *object, const char *key)
     gm_buf_append(&reads, note, (size_t)size);
 }
 
-static void forget(void)
+static void results_free(void)
 {
     gm_buf_fini(&text);
     gm_buf_fini(&spans);
@@ -27,7 +27,7 @@ static void forget(void)
    with a NUL. */
 static enum gm_status render(const char *source, json_t *variables)
 {
-    forget();
+    results_free();
     gm_buf_init(&text, SIZE_MAX);
     gm_buf_init(&spans, SIZE_MAX);
     gm_buf_init(&reads, 256);
@@ -44,7 +44,7 @@ static enum gm_status render(const char *source, json_t *variables)
     return status;
 }
 
-static void fails(const char *source, enum gm_status status, const char *message)
+static void render_failure_expect(const char *source, enum gm_status status, const char *message)
 {
     json_t *variables = json_pack("{s:[i]}", "list", 1);
     cr_assert_eq(render(source, variables), status, "%.200s: %s", source, err.text);
@@ -69,35 +69,39 @@ Test(jinja, texts_are_those_of_jinja2)
 
 Test(jinja, an_error_names_its_line_and_cause)
 {
-    fails("\n{{ 1 + }}", GM_INVALID, "line 2: expected an expression, found }}");
-    fails("{% if 1 %}\n{% endfor %}", GM_INVALID, "line 2: expected endif, found endfor");
-    fails("{{ 'a }}", GM_INVALID, "a string is not closed");
-    fails("{% break %}", GM_INVALID, "outside a loop");
-    fails("\xff", GM_INVALID, "UTF-8");
-    fails("{# \n #}\n{{ a.b }}", GM_INVALID, "line 3: 'a' is undefined");
-    fails("{{ 'a' + {}.b }}", GM_INVALID, "'dict object' has no attribute 'b'");
-    fails("{{ 'a' + list }}", GM_INVALID, "for +: 'str' and 'list'");
-    fails("{{ list.append(1) }}", GM_INVALID, "unsafe");
-    fails("{{ namespace(_a=1)._a }}", GM_INVALID, "underscore");
-    fails("{{ 1 // 0 }}", GM_INVALID, "division by zero");
-    fails("{{ raise_exception('Roles must\nalternate') }}", GM_INVALID, "");
+    render_failure_expect("\n{{ 1 + }}", GM_INVALID, "line 2: expected an expression, found }}");
+    render_failure_expect("{% if 1 %}\n{% endfor %}", GM_INVALID,
+                          "line 2: expected endif, found endfor");
+    render_failure_expect("{{ 'a }}", GM_INVALID, "a string is not closed");
+    render_failure_expect("{% break %}", GM_INVALID, "outside a loop");
+    render_failure_expect("\xff", GM_INVALID, "UTF-8");
+    render_failure_expect("{# \n #}\n{{ a.b }}", GM_INVALID, "line 3: 'a' is undefined");
+    render_failure_expect("{{ 'a' + {}.b }}", GM_INVALID, "'dict object' has no attribute 'b'");
+    render_failure_expect("{{ 'a' + list }}", GM_INVALID, "for +: 'str' and 'list'");
+    render_failure_expect("{{ list.append(1) }}", GM_INVALID, "unsafe");
+    render_failure_expect("{{ namespace(_a=1)._a }}", GM_INVALID, "underscore");
+    render_failure_expect("{{ 1 // 0 }}", GM_INVALID, "division by zero");
+    render_failure_expect("{{ raise_exception('Roles must\nalternate') }}", GM_INVALID, "");
     cr_assert_str_eq(err.text, "Roles must alternate");
     cr_assert_str_eq((char *)text.data, ">");
 }
 
 Test(jinja, what_is_missing_is_refused_by_name)
 {
-    fails("\n{% include 'x' %}", GM_UNSUPPORTED, "line 2: the tag 'include' is not supported");
-    fails("{{ 1|wordwrap }}", GM_UNSUPPORTED, "'wordwrap'");
-    fails("{% if 1 %}\n{{ 1|wordwrap }}{% endif %}", GM_UNSUPPORTED, "line 2: the filter");
-    fails("{{ 'a'.zfill is defined }}", GM_UNSUPPORTED, "'zfill'");
-    fails("{{ ''.__class__ }}", GM_UNSUPPORTED, "'__class__'");
-    fails("{{ 'ß'|upper }}", GM_UNSUPPORTED, "U+00DF");
-    fails("{{ 2 ** 64 }}", GM_UNSUPPORTED, "64 bits");
-    fails("{{ list|select }}", GM_UNSUPPORTED, "printing a generator");
-    fails("{% macro m() %}{{ varargs }}{% endmacro %}", GM_UNSUPPORTED, "'varargs'");
-    fails("{% set a %}{% generation %}{% endgeneration %}{% endset %}", GM_UNSUPPORTED,
-          "generation");
+    render_failure_expect("\n{% include 'x' %}", GM_UNSUPPORTED,
+                          "line 2: the tag 'include' is not supported");
+    render_failure_expect("{{ 1|wordwrap }}", GM_UNSUPPORTED, "'wordwrap'");
+    render_failure_expect("{% if 1 %}\n{{ 1|wordwrap }}{% endif %}", GM_UNSUPPORTED,
+                          "line 2: the filter");
+    render_failure_expect("{{ 'a'.zfill is defined }}", GM_UNSUPPORTED, "'zfill'");
+    render_failure_expect("{{ ''.__class__ }}", GM_UNSUPPORTED, "'__class__'");
+    render_failure_expect("{{ 'ß'|upper }}", GM_UNSUPPORTED, "U+00DF");
+    render_failure_expect("{{ 2 ** 64 }}", GM_UNSUPPORTED, "64 bits");
+    render_failure_expect("{{ list|select }}", GM_UNSUPPORTED, "printing a generator");
+    render_failure_expect("{% macro m() %}{{ varargs }}{% endmacro %}", GM_UNSUPPORTED,
+                          "'varargs'");
+    render_failure_expect("{% set a %}{% generation %}{% endgeneration %}{% endset %}",
+                          GM_UNSUPPORTED, "generation");
 }
 
 #define OFTEN(body)                                                                                \
@@ -105,20 +109,20 @@ Test(jinja, what_is_missing_is_refused_by_name)
 
 Test(jinja, a_hostile_template_meets_a_limit)
 {
-    fails(OFTEN("{% for j in range(99999) %}{% endfor %}"), GM_LIMIT, "steps");
-    fails("{% set s = 'a' * 99999 %}" OFTEN("{{ 'b' in s }}"), GM_LIMIT, "steps");
-    fails(OFTEN("{% set n.v = n.v ~ n.v %}"), GM_LIMIT, "memory");
-    fails("{% set s = 'a' * 999 %}" OFTEN("{{ s }}"), GM_LIMIT, "output");
-    fails(OFTEN("{% set n.l = [n.l] %}") "{{ n.l }}", GM_LIMIT, "nesting");
-    fails("{% macro m() %}{{ m() }}{% endmacro %}{{ m() }}", GM_LIMIT, "nesting");
-    fails("{{ range(100001) }}", GM_LIMIT, "range");
+    render_failure_expect(OFTEN("{% for j in range(99999) %}{% endfor %}"), GM_LIMIT, "steps");
+    render_failure_expect("{% set s = 'a' * 99999 %}" OFTEN("{{ 'b' in s }}"), GM_LIMIT, "steps");
+    render_failure_expect(OFTEN("{% set n.v = n.v ~ n.v %}"), GM_LIMIT, "memory");
+    render_failure_expect("{% set s = 'a' * 999 %}" OFTEN("{{ s }}"), GM_LIMIT, "output");
+    render_failure_expect(OFTEN("{% set n.l = [n.l] %}") "{{ n.l }}", GM_LIMIT, "nesting");
+    render_failure_expect("{% macro m() %}{{ m() }}{% endmacro %}{{ m() }}", GM_LIMIT, "nesting");
+    render_failure_expect("{{ range(100001) }}", GM_LIMIT, "range");
     static char source[600 << 10] = "{{";
     memset(source + 2, '(', 5000);
     memset(source + 5002, ')', 5000);
     memset(source + 10002, '}', 2);
-    fails(source, GM_LIMIT, "nesting");
+    render_failure_expect(source, GM_LIMIT, "nesting");
     memset(source, 'a', sizeof source - 1);
-    fails(source, GM_LIMIT, "512 KiB");
+    render_failure_expect(source, GM_LIMIT, "512 KiB");
 }
 
 Test(jinja, limits_grow_with_the_conversation)

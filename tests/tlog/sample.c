@@ -45,7 +45,7 @@ static void must(enum gm_status status, const struct gm_error *err)
     exit(EXIT_FAILURE);
 }
 
-static int64_t draw(int64_t below)
+static int64_t random_below(int64_t below)
 {
     seed = seed * 6364136223846793005u + 1442695040888963407u;
     return (int64_t)((seed >> 33) % (uint64_t)below);
@@ -91,9 +91,10 @@ static void token_write(unsigned day, const struct gm_hash *entry, struct gm_byt
 }
 
 /* Logs a transfer between two accounts. With `fee`, a hundredth of it goes to the operator. */
-static void move(struct gm_buf *leaf, unsigned day, int from, int to, int64_t nano, bool fee)
+static void transfer_log(struct gm_buf *leaf, unsigned day, int from, int to, int64_t nano,
+                         bool fee)
 {
-    uint64_t token[4] = {day, (uint64_t)draw(INT32_MAX), (uint64_t)nano, leaf_count};
+    uint64_t token[4] = {day, (uint64_t)random_below(INT32_MAX), (uint64_t)nano, leaf_count};
     const struct gm_bytes bytes = {(const uint8_t *)token, sizeof token};
     const struct gm_hash entry = gm_sha256(&bytes, 1);
     const int64_t house = fee ? nano / 100 : 0;
@@ -142,21 +143,23 @@ static void day_write(unsigned day, uint64_t turn)
     seed = 1000 * (day < 3 ? 0 : turn) + day;
     if (day == 0) {
         terms_write(&leaf);
-        move(&leaf, day, OUTSIDE, FREE, 2000000000000, false);
+        transfer_log(&leaf, day, OUTSIDE, FREE, 2000000000000, false);
         for (int job = 0; job < JOBS; job++)
-            move(&leaf, day, FREE, JOB + job, 1 + draw(2000000000), false);
+            transfer_log(&leaf, day, FREE, JOB + job, 1 + random_below(2000000000), false);
     }
-    for (int64_t i = draw(90) + 9; i > 0; i--) {
-        int key = (int)draw(KEYS), job = JOB + (int)draw(JOBS);
+    for (int64_t i = random_below(90) + 9; i > 0; i--) {
+        int key = (int)random_below(KEYS), job = JOB + (int)random_below(JOBS);
         if (balances[job] > 0)
-            move(&leaf, day, job, HELD + key, 1 + draw(balances[job]), false);
-        if (balances[HELD + key] > 0 && draw(3) == 0)
-            move(&leaf, day, HELD + key, FREE + key, 1 + draw(balances[HELD + key]), true);
-        if (balances[FREE + key] > 0 && draw(5) == 0)
-            move(&leaf, day, FREE + key, OUTSIDE, 1 + draw(balances[FREE + key]), false);
+            transfer_log(&leaf, day, job, HELD + key, 1 + random_below(balances[job]), false);
+        if (balances[HELD + key] > 0 && random_below(3) == 0)
+            transfer_log(&leaf, day, HELD + key, FREE + key, 1 + random_below(balances[HELD + key]),
+                         true);
+        if (balances[FREE + key] > 0 && random_below(5) == 0)
+            transfer_log(&leaf, day, FREE + key, OUTSIDE, 1 + random_below(balances[FREE + key]),
+                         false);
     }
     if (day % 3 == 1 && balances[FREE] > 0)
-        move(&leaf, day, FREE, CHAIN, 1 + draw(balances[FREE]), false);
+        transfer_log(&leaf, day, FREE, CHAIN, 1 + random_below(balances[FREE]), false);
     for (int i = 0; i < ACCOUNTS; i++) {
         if (accounts[i].count > 0)
             rows[row_count++] = accounts[i];
@@ -169,7 +172,7 @@ static void day_write(unsigned day, uint64_t turn)
     gm_buf_fini(&leaf);
 }
 
-static void accounts_name(void)
+static void accounts_init(void)
 {
     const struct gm_chain_contract purse = {.chain = 8453, .decimals = 6, .address = {1}};
     accounts[CHAIN].account = gm_account_of_chain(&purse, (const uint8_t[20]){2});
@@ -197,7 +200,7 @@ static void history_write(unsigned days, uint64_t turn)
 {
     struct gm_error err = {0};
     char hex[GM_KEY_HEX_SIZE];
-    accounts_name();
+    accounts_init();
     must(gm_tlog_writer_open(folder, &writer, &err), &err);
     for (unsigned day = 0; day < days; day++)
         day_write(day, turn);
@@ -208,7 +211,7 @@ static void history_write(unsigned days, uint64_t turn)
 }
 
 /* Appends a leaf with another log's checkpoint, as brokers that share a market do. */
-static void other_note(const char *other)
+static void other_checkpoint_append(const char *other)
 {
     struct gm_error err = {0};
     struct gm_vkey vkey;
@@ -278,7 +281,7 @@ int main(int argc, char **argv)
     if (strcmp(argv[1], "write") == 0 && argc == 5)
         history_write((unsigned)strtoul(argv[3], NULL, 10), strtoul(argv[4], NULL, 10));
     else if (strcmp(argv[1], "note") == 0)
-        other_note(argv[3]);
+        other_checkpoint_append(argv[3]);
     else
         proofs_print(strtoul(argv[3], NULL, 10));
     return EXIT_SUCCESS;

@@ -4,8 +4,8 @@
 
 /* Adds terms with this price, signed by key number `who`. They require `needed` of the operators 1,
    2 and 3 to agree to the next terms, either none or two. */
-static enum gm_status add(struct gm_tlog_assent *assent, int who, uint64_t price, uint64_t from_s,
-                          uint64_t needed)
+static enum gm_status terms_add(struct gm_tlog_assent *assent, int who, uint64_t price,
+                                uint64_t from_s, uint64_t needed)
 {
     struct gm_terms_token terms = {.issued_s = 5, .from_s = from_s, .terms = {.price = price}};
     struct gm_key keys[5];
@@ -26,24 +26,26 @@ static enum gm_status add(struct gm_tlog_assent *assent, int who, uint64_t price
 Test(log_assent, asks_as_many_operators_as_the_terms_before_say)
 {
     struct gm_tlog_assent assent = {.count = 0};
-    cr_assert_eq(add(&assent, 0, 1, 10, 0), GM_OK);
+    cr_assert_eq(terms_add(&assent, 0, 1, 10, 0), GM_OK);
     /* The previous terms required no operator's assent. */
-    cr_assert_eq(add(&assent, 0, 2, 20, 2), GM_OK);
-    cr_assert_eq(add(&assent, 1, 3, 0, 2), GM_OK);
-    cr_assert_eq(add(&assent, 1, 3, 0, 2), GM_OK); /* A repeated signature counts only once. */
+    cr_assert_eq(terms_add(&assent, 0, 2, 20, 2), GM_OK);
+    cr_assert_eq(terms_add(&assent, 1, 3, 0, 2), GM_OK);
+    cr_assert_eq(terms_add(&assent, 1, 3, 0, 2),
+                 GM_OK); /* A repeated signature counts only once. */
     struct gm_tlog_assent one = assent;
-    cr_assert_eq(add(&one, 0, 3, 30, 2), GM_UNTRUSTED);
-    cr_assert_eq(add(&assent, 4, 3, 0, 2), GM_OK); /* Key 4 is no operator, so it does not count. */
+    cr_assert_eq(terms_add(&one, 0, 3, 30, 2), GM_UNTRUSTED);
+    cr_assert_eq(terms_add(&assent, 4, 3, 0, 2),
+                 GM_OK); /* Key 4 is no operator, so it does not count. */
     struct gm_tlog_assent stranger = assent;
-    cr_assert_eq(add(&stranger, 0, 3, 30, 2), GM_UNTRUSTED);
-    cr_assert_eq(add(&assent, 3, 3, 0, 2), GM_OK);
+    cr_assert_eq(terms_add(&stranger, 0, 3, 30, 2), GM_UNTRUSTED);
+    cr_assert_eq(terms_add(&assent, 3, 3, 0, 2), GM_OK);
     struct gm_tlog_assent other = assent;
     /* This price differs from the one signed. */
-    cr_assert_eq(add(&other, 0, 4, 30, 2), GM_UNTRUSTED);
+    cr_assert_eq(terms_add(&other, 0, 4, 30, 2), GM_UNTRUSTED);
     struct gm_tlog_assent nobody = assent;
     /* Dropping the operators also differs from what they signed. */
-    cr_assert_eq(add(&nobody, 0, 3, 30, 0), GM_UNTRUSTED);
-    cr_assert_eq(add(&assent, 0, 3, 30, 2), GM_OK);
+    cr_assert_eq(terms_add(&nobody, 0, 3, 30, 0), GM_UNTRUSTED);
+    cr_assert_eq(terms_add(&assent, 0, 3, 30, 2), GM_OK);
     /* The signatures are valid for one change only. */
-    cr_assert_eq(add(&assent, 0, 3, 40, 2), GM_UNTRUSTED);
+    cr_assert_eq(terms_add(&assent, 0, 3, 40, 2), GM_UNTRUSTED);
 }

@@ -8,7 +8,7 @@
 #define ABC "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
 #define A   "ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb"
 
-static bool find(struct gm_tlog_entries *entries, const char *hex)
+static bool entry_find_by_hex(struct gm_tlog_entries *entries, const char *hex)
 {
     struct gm_hash entry;
     cr_assert(gm_hash_from_hex(&entry, hex));
@@ -27,11 +27,11 @@ Test(entries, each_token_counts_once_and_a_missing_one_is_named)
     cr_assert_eq(gm_tlog_entries_read(&entries, paths, 2, &err), GM_OK, "%s", err.text);
     cr_assert_eq(entries.count, 2);
     cr_assert(!gm_tlog_entries_find(&entries, &(struct gm_hash){{1}}));
-    cr_assert(find(&entries, ABC));
+    cr_assert(entry_find_by_hex(&entries, ABC));
     cr_assert_eq(gm_tlog_entries_inclusion_check(&entries, &err), GM_UNTRUSTED);
     cr_assert(strstr(err.text, folder.path) && strstr(err.text, A) && strstr(err.text, "1 of 2"),
               "%s", err.text);
-    cr_assert(find(&entries, A));
+    cr_assert(entry_find_by_hex(&entries, A));
     cr_assert_eq(gm_tlog_entries_inclusion_check(&entries, NULL), GM_OK);
     gm_tlog_entries_fini(&entries);
     gm_folder_free(&files);

@@ -6,7 +6,7 @@
 
 static struct gm_leaf leaf; /* A leaf is too large for the stack. */
 
-static struct gm_tlog_row row(enum gm_account_kind kind, uint8_t id, int64_t change_nano)
+static struct gm_tlog_row row_make(enum gm_account_kind kind, uint8_t id, int64_t change_nano)
 {
     uint8_t bytes[32];
     memset(bytes, id, sizeof bytes);
@@ -27,8 +27,8 @@ Test(leaf, has_the_bytes_of_the_format)
 {
     char hex[512];
     struct gm_buf out;
-    const struct gm_tlog_row rows[] = {row(GM_ACCOUNT_OUTSIDE, 1, -500),
-                                       row(GM_ACCOUNT_OPERATOR, 1, 500)};
+    const struct gm_tlog_row rows[] = {row_make(GM_ACCOUNT_OUTSIDE, 1, -500),
+                                       row_make(GM_ACCOUNT_OPERATOR, 1, 500)};
     gm_buf_init(&out, GM_LEAF_BYTES_MAX);
     gm_leaf_put_day(&out, 20810, rows, 2, 0);
     gm_hex_encode(hex, out.data, out.size_bytes);
@@ -92,7 +92,7 @@ Test(leaf, a_day_of_the_longest_rows_fits_its_parts)
     cr_assert_eq(gm_leaf_day_part_count(rows, ROWS), 3u);
     cr_assert_eq(gm_leaf_day_part_count(rows, ROWS - 1), 2u);
     for (size_t i = 0; i < ROWS; i++) {
-        rows[i] = row(GM_ACCOUNT_HELD, 0, INT64_MIN);
+        rows[i] = row_make(GM_ACCOUNT_HELD, 0, INT64_MIN);
         rows[i].count = UINT64_MAX;
         rows[i].account.bytes[1] = (uint8_t)(i >> 8);
         rows[i].account.bytes[2] = (uint8_t)i;
@@ -120,7 +120,7 @@ Test(leaf, a_day_of_settlements_fits_its_parts)
         .chain = GM_CHAIN_SOLANA, .decimals = 9, .address = {1}};
     for (size_t i = 0; i < ROWS; i++) {
         const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {(uint8_t)(i >> 8), (uint8_t)i};
-        rows[i] = row(GM_ACCOUNT_OUTSIDE, 0, INT64_MIN);
+        rows[i] = row_make(GM_ACCOUNT_OUTSIDE, 0, INT64_MIN);
         rows[i].count = UINT64_MAX;
         if (i > 0)
             rows[i].account = gm_account_of_chain(&purse, address);
@@ -155,12 +155,17 @@ static enum gm_status day_add(uint64_t day, struct gm_tlog_row a, struct gm_tlog
 
 Test(books, add_up)
 {
-    struct gm_tlog_row outside = row(GM_ACCOUNT_OUTSIDE, 0, -70), job = row(GM_ACCOUNT_JOB, 9, 70);
+    struct gm_tlog_row outside = row_make(GM_ACCOUNT_OUTSIDE, 0, -70),
+                       job = row_make(GM_ACCOUNT_JOB, 9, 70);
     cr_assert_eq(day_add(5, outside, job, NULL), GM_OK);
-    cr_assert_eq(day_add(7, row(GM_ACCOUNT_FREE, 3, 60), row(GM_ACCOUNT_JOB, 9, -60), NULL), GM_OK);
+    cr_assert_eq(
+        day_add(7, row_make(GM_ACCOUNT_FREE, 3, 60), row_make(GM_ACCOUNT_JOB, 9, -60), NULL),
+        GM_OK);
     cr_assert_eq(gm_tlog_books_balance(&books, &job.account), 10);
     cr_assert_eq(books.totals_nano[GM_ACCOUNT_FREE], 60);
-    cr_assert_eq(day_add(8, row(GM_ACCOUNT_FREE, 2, 10), row(GM_ACCOUNT_JOB, 9, -10), NULL), GM_OK);
+    cr_assert_eq(
+        day_add(8, row_make(GM_ACCOUNT_FREE, 2, 10), row_make(GM_ACCOUNT_JOB, 9, -10), NULL),
+        GM_OK);
     cr_assert_eq(books.count, 3u, "an account at 0 is forgotten");
     cr_assert_eq(gm_tlog_books_balance(&books, &job.account), 0);
     gm_tlog_books_fini(&books);
@@ -168,24 +173,25 @@ Test(books, add_up)
 
 Test(books, name_the_rule_that_is_broken)
 {
-    const struct gm_tlog_row in = row(GM_ACCOUNT_OUTSIDE, 0, -70),
-                             out = row(GM_ACCOUNT_OUTSIDE, 0, 70);
-    struct gm_tlog_row twice = row(GM_ACCOUNT_FREE, 9, 70);
+    const struct gm_tlog_row in = row_make(GM_ACCOUNT_OUTSIDE, 0, -70),
+                             out = row_make(GM_ACCOUNT_OUTSIDE, 0, 70);
+    struct gm_tlog_row twice = row_make(GM_ACCOUNT_FREE, 9, 70);
     twice.count = 2;
     const struct {
         uint64_t day;
         struct gm_tlog_row a, b;
         const char *said;
     } wrong[] = {
-        {6, in, row(GM_ACCOUNT_FREE, 9, 71), "1970-01-07: the changes are 0.000000001 together"},
-        {5, in, row(GM_ACCOUNT_FREE, 9, 70), "1970-01-06: ended before"},
-        {6, out, row(GM_ACCOUNT_FREE, 8, -70), "is below zero, at -0.000000070"},
-        {6, in, row(GM_ACCOUNT_FREE, 9, INT64_MAX), "more credits than 64 bits hold"},
+        {6, in, row_make(GM_ACCOUNT_FREE, 9, 71),
+         "1970-01-07: the changes are 0.000000001 together"},
+        {5, in, row_make(GM_ACCOUNT_FREE, 9, 70), "1970-01-06: ended before"},
+        {6, out, row_make(GM_ACCOUNT_FREE, 8, -70), "is below zero, at -0.000000070"},
+        {6, in, row_make(GM_ACCOUNT_FREE, 9, INT64_MAX), "more credits than 64 bits hold"},
         {6, in, twice, "touched by 2 of 1 entries"},
     };
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         struct gm_error err = {0};
-        cr_assert_eq(day_add(5, in, row(GM_ACCOUNT_FREE, 9, 70), NULL), GM_OK);
+        cr_assert_eq(day_add(5, in, row_make(GM_ACCOUNT_FREE, 9, 70), NULL), GM_OK);
         cr_assert_eq(day_add(wrong[i].day, wrong[i].a, wrong[i].b, &err), GM_UNTRUSTED);
         cr_assert_not_null(strstr(err.text, wrong[i].said), "%s", err.text);
         gm_tlog_books_fini(&books);
@@ -197,7 +203,7 @@ Test(books, parts_of_a_day_follow_one_another)
     leaf = (struct gm_leaf){.kind = GM_LEAF_ENTRY};
     cr_assert_eq(gm_tlog_books_add(&books, &leaf, NULL), GM_OK);
     leaf = (struct gm_leaf){.kind = GM_LEAF_DAY, .day = 5, .parts = 2, .row_count = 1};
-    leaf.rows[0] = row(GM_ACCOUNT_OUTSIDE, 0, -1);
+    leaf.rows[0] = row_make(GM_ACCOUNT_OUTSIDE, 0, -1);
     cr_assert_eq(gm_tlog_books_add(&books, &leaf, NULL), GM_OK);
     const struct gm_tlog_books half = books;
     const struct {
@@ -216,7 +222,7 @@ Test(books, parts_of_a_day_follow_one_another)
         leaf.kind = next[i].kind;
         leaf.day = next[i].day;
         leaf.part = next[i].part;
-        leaf.rows[0] = row(next[i].account, 0, 1);
+        leaf.rows[0] = row_make(next[i].account, 0, 1);
         cr_assert_eq(gm_tlog_books_add(&books, &leaf, NULL), next[i].status, "%zu", i);
     }
     gm_tlog_books_fini(&books);

@@ -45,7 +45,7 @@ Test(merkle, gives_the_published_roots)
 }
 
 /* Returns the letter by which RFC 6962, 2.1.3 names this subtree of its 7-leaf example. */
-static char letter(struct gm_merkle_range range)
+static char rfc_subtree_letter(struct gm_merkle_range range)
 {
     static const struct gm_merkle_range of[] = {{0, 1}, {1, 2}, {2, 3}, {3, 4}, {4, 5}, {5, 6},
                                                 {0, 2}, {2, 4}, {4, 6}, {6, 7}, {0, 4}, {4, 7}};
@@ -56,11 +56,11 @@ static char letter(struct gm_merkle_range range)
     return '?';
 }
 
-static const char *letters(const struct gm_merkle_range *ranges, size_t count)
+static const char *rfc_proof_letters(const struct gm_merkle_range *ranges, size_t count)
 {
     static char text[GM_MERKLE_PROOF_MAX + 1];
     for (size_t i = 0; i < count; i++)
-        text[i] = letter(ranges[i]);
+        text[i] = rfc_subtree_letter(ranges[i]);
     text[count] = '\0';
     return text;
 }
@@ -70,13 +70,13 @@ Test(merkle, makes_the_proofs_of_the_rfc)
     struct gm_merkle_range ranges[GM_MERKLE_PROOF_MAX];
     /* Each string begins with the hash that the verifier already has: the leaf, or "k" for the old
        root of 4 leaves. */
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(0, 7, ranges)), "abhl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(3, 7, ranges)), "dcgl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(4, 7, ranges)), "efjk");
-    cr_assert_str_eq(letters(ranges, gm_merkle_inclusion_ranges(6, 7, ranges)), "jik");
-    cr_assert_str_eq(letters(ranges, gm_merkle_consistency_ranges(3, 7, ranges)), "cdgl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_consistency_ranges(4, 7, ranges)), "kl");
-    cr_assert_str_eq(letters(ranges, gm_merkle_consistency_ranges(6, 7, ranges)), "ijk");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_inclusion_ranges(0, 7, ranges)), "abhl");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_inclusion_ranges(3, 7, ranges)), "dcgl");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_inclusion_ranges(4, 7, ranges)), "efjk");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_inclusion_ranges(6, 7, ranges)), "jik");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_consistency_ranges(3, 7, ranges)), "cdgl");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_consistency_ranges(4, 7, ranges)), "kl");
+    cr_assert_str_eq(rfc_proof_letters(ranges, gm_merkle_consistency_ranges(6, 7, ranges)), "ijk");
 }
 
 Test(merkle, every_proof_leads_to_the_roots_and_none_with_another_hash)

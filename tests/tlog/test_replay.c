@@ -67,7 +67,7 @@ static enum gm_status day_count(void *ctx, const struct gm_tlog_books *books, st
     return GM_OK;
 }
 
-static enum gm_status run(const struct log *log, struct gm_error *err)
+static enum gm_status replay_run(const struct log *log, struct gm_error *err)
 {
     size_t ended = 0;
     replay.folder = log->public;
@@ -92,7 +92,7 @@ Test(replay, tells_balances_and_the_days_of_which_all_tokens_are_held)
     replay.held = gm_account_make(GM_ACCOUNT_HELD, KEY);
     cr_assert_eq(gm_tlog_entries_read(&replay.entries, (const char *[]){held.path}, 1, NULL),
                  GM_OK);
-    cr_assert(run(&log, NULL) == GM_OK && replay.day_count == 3);
+    cr_assert(replay_run(&log, NULL) == GM_OK && replay.day_count == 3);
     const struct gm_tlog_day *days = replay.days;
     cr_assert(days[0].day == 10 && days[0].free_nano == 5 && days[0].whole &&
               gm_account_compare(&days[0].whole_of, &replay.free) == 0);
@@ -110,7 +110,7 @@ Test(replay, names_the_leaf_that_breaks_a_rule_of_the_ledger)
     log_open(&log);
     day_add(&log, 10, "a", 5);
     day_add(&log, 11, "b", -6);
-    cr_assert(run(&log, &err) == GM_UNTRUSTED && strstr(err.text, "leaf 3") != NULL, "%s",
+    cr_assert(replay_run(&log, &err) == GM_UNTRUSTED && strstr(err.text, "leaf 3") != NULL, "%s",
               err.text);
     gm_tlog_replay_fini(&replay);
     log_close(&log);
@@ -140,7 +140,7 @@ Test(replay, finds_that_another_log_is_not_what_was_noted_of_it)
     leaf_add(&log);
     day_add(&log, 10, "c", 1);
     cr_assert_eq(gm_tlog_others_add(&replay.others, other.public, NULL), GM_OK);
-    cr_assert_eq(run(&log, &err), GM_UNTRUSTED);
+    cr_assert_eq(replay_run(&log, &err), GM_UNTRUSTED);
     cr_assert(strstr(err.text, "leaf 1") && strstr(err.text, "REWRITTEN"), "%s", err.text);
     gm_tlog_replay_fini(&replay);
     gm_buf_fini(&note);

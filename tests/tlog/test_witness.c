@@ -19,7 +19,7 @@ struct scene {
 };
 
 /* Replaces the log with another under the same key, with one leaf for each letter of `leaves`. */
-static void log_become(struct scene *s, const char *leaves)
+static void log_replace(struct scene *s, const char *leaves)
 {
     struct gm_tlog_writer *writer;
     (void)gm_folder_files(gm_folder_path(&s->folder, "public/tile"), 1);
@@ -32,12 +32,12 @@ static void log_become(struct scene *s, const char *leaves)
     gm_tlog_writer_close(writer);
 }
 
-static enum gm_status check(struct scene *s)
+static enum gm_status witness_check(struct scene *s)
 {
     return gm_witness_check(&s->witness, s->log, &s->vkey, &s->grown, &s->err);
 }
 
-static void restart(struct scene *s)
+static void witness_restart(struct scene *s)
 {
     gm_witness_close(&s->witness);
     cr_assert_eq(gm_witness_open(&s->witness, s->state.path, NULL), GM_OK);
@@ -50,14 +50,14 @@ static void scene_init(struct scene *s, const char *leaves)
     *s = (struct scene){.folder = gm_folder_new(), .state = gm_folder_new()};
     (void)snprintf(s->log, sizeof s->log, "%s/public", s->folder.path);
     gm_buf_init(&s->empty, GM_TLOG_NOTE_BYTES_MAX);
-    log_become(s, "");
+    log_replace(s, "");
     cr_assert_eq(gm_tlog_file_read(s->log, "checkpoint", &s->empty, NULL), GM_OK);
-    log_become(s, leaves);
+    log_replace(s, leaves);
     cr_assert_eq(gm_tlog_vkey_read(s->log, &s->vkey, NULL), GM_OK);
     cr_assert_eq(gm_witness_open(&s->witness, s->state.path, NULL), GM_OK);
-    cr_assert_eq(check(s), GM_OK, "%s", s->err.text);
+    cr_assert_eq(witness_check(s), GM_OK, "%s", s->err.text);
     cr_assert_eq(gm_witness_sign(&s->witness, SIGNED_S, &note, NULL), GM_OK);
-    restart(s);
+    witness_restart(s);
 }
 
 static void scene_fini(struct scene *s)
@@ -70,8 +70,8 @@ static void scene_fini(struct scene *s)
 
 static void expect_refusal(struct scene *s, const char *leaves, const char *text)
 {
-    log_become(s, leaves);
-    cr_assert_eq(check(s), GM_UNTRUSTED, "%s", leaves);
+    log_replace(s, leaves);
+    cr_assert_eq(witness_check(s), GM_UNTRUSTED, "%s", leaves);
     cr_assert_not_null(strstr(s->err.text, text), "%s", s->err.text);
     cr_assert_not_null(strstr(s->err.text, "2026-12-23T04:26:40Z"), "%s", s->err.text);
 }
@@ -84,16 +84,16 @@ Test(witness, cosigns_a_log_that_has_grown_with_the_key_that_it_published)
     struct gm_bytes note, text;
     uint64_t unix_s;
     scene_init(&s, "abc");
-    cr_assert(check(&s) == GM_OK && !s.grown);
-    log_become(&s, "abcde");
-    cr_assert(check(&s) == GM_OK && s.grown);
+    cr_assert(witness_check(&s) == GM_OK && !s.grown);
+    log_replace(&s, "abcde");
+    cr_assert(witness_check(&s) == GM_OK && s.grown);
     cr_assert_eq(gm_witness_sign(&s.witness, SIGNED_S + 5, &note, NULL), GM_OK);
     cr_assert_eq(gm_tlog_vkey_read(s.state.path, &published, NULL), GM_OK);
     cr_assert_eq(gm_note_open(note, &published, &text, &unix_s, NULL), GM_OK);
     cr_assert_eq(unix_s, SIGNED_S + 5);
     cr_assert(gm_checkpoint_open(&checkpoint, note, &s.vkey, NULL) == GM_OK &&
               checkpoint.size == 5);
-    cr_assert(check(&s) == GM_OK && !s.grown);
+    cr_assert(witness_check(&s) == GM_OK && !s.grown);
     scene_fini(&s);
 }
 
@@ -105,9 +105,9 @@ Test(witness, refuses_history_that_was_rewritten_or_cut_and_keeps_what_it_signed
     expect_refusal(&s, "aXcde", "REWRITTEN");
     expect_refusal(&s, "ab", "2 leaves, but 3");
     expect_refusal(&s, "", "0 leaves, but 3");
-    restart(&s);
-    log_become(&s, "abcd");
-    cr_assert(check(&s) == GM_OK && s.grown);
+    witness_restart(&s);
+    log_replace(&s, "abcd");
+    cr_assert(witness_check(&s) == GM_OK && s.grown);
     scene_fini(&s);
 }
 
@@ -115,13 +115,13 @@ Test(witness, follows_a_log_from_no_leaves_on_and_no_other_key)
 {
     struct scene s;
     scene_init(&s, "");
-    log_become(&s, "a");
-    cr_assert(check(&s) == GM_OK && s.grown);
+    log_replace(&s, "a");
+    cr_assert(witness_check(&s) == GM_OK && s.grown);
     cr_assert_eq(remove(gm_folder_path(&s.folder, "public/checkpoint")), 0);
-    cr_assert_eq(check(&s), GM_NOT_FOUND);
-    log_become(&s, "ab");
+    cr_assert_eq(witness_check(&s), GM_NOT_FOUND);
+    log_replace(&s, "ab");
     gm_vkey_make(&s.vkey, "another", GM_VKEY_LOG, &s.witness.self.key);
-    cr_assert_eq(check(&s), GM_UNTRUSTED);
+    cr_assert_eq(witness_check(&s), GM_UNTRUSTED);
     scene_fini(&s);
 }
 
@@ -130,7 +130,7 @@ Test(witness, returns_no_cosignature_that_it_could_not_store)
     struct scene s;
     struct gm_bytes note = {NULL, 0};
     scene_init(&s, "a");
-    cr_assert_eq(check(&s), GM_OK);
+    cr_assert_eq(witness_check(&s), GM_OK);
     gm_folder_free(&s.state);
     cr_assert_neq(gm_witness_sign(&s.witness, SIGNED_S, &note, NULL), GM_OK);
     cr_assert_null(note.data);

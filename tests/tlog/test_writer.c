@@ -15,7 +15,7 @@ enum { DONE, CANNOT, KILLED, NAMED_TOO_EARLY }; /* The exit codes of the child p
 static int changes_left = -1; /* The disk changes allowed before the kill, or -1 for no limit. */
 static bool unsynced;         /* Something has been written that a power cut would lose. */
 
-static void change(void)
+static void disk_change_count(void)
 {
     if (changes_left == 0)
         _exit(KILLED);
@@ -24,9 +24,9 @@ static void change(void)
 
 /* Counts a change that creates a name, such as a rename. The data and all earlier changes must have
    been synced by then. */
-static void naming(void)
+static void name_change_count(void)
 {
-    change();
+    disk_change_count();
     if (unsynced)
         _exit(NAMED_TOO_EARLY);
     unsynced = true;
@@ -50,7 +50,7 @@ ssize_t disk_write(int fd, const void *data, size_t size_bytes)
 {
     if (changes_left == 0)
         (void)libc_write(fd, data, size_bytes / 2);
-    change();
+    disk_change_count();
     unsynced = true;
     return libc_write(fd, data, size_bytes);
 }
@@ -64,14 +64,14 @@ int disk_fsync(int fd) /* A real fsync would only slow the test down. */
 
 int disk_rename(const char *from, const char *to)
 {
-    naming();
+    name_change_count();
     return libc_rename(from, to);
 }
 
 int disk_mkdir(const char *path, mode_t mode)
 {
     if (access(path, F_OK) != 0)
-        change();
+        disk_change_count();
     int rc = libc_mkdir(path, mode);
     unsynced |= rc == 0;
     return rc;
@@ -79,13 +79,13 @@ int disk_mkdir(const char *path, mode_t mode)
 
 int disk_unlink(const char *path)
 {
-    change();
+    disk_change_count();
     return libc_unlink(path);
 }
 
 int disk_rmdir(const char *path)
 {
-    change();
+    disk_change_count();
     return libc_rmdir(path);
 }
 
@@ -93,7 +93,7 @@ int disk_rmdir(const char *path)
 
 /* Appends `count` leaves. Each holds its index and the round in which it was added, since a lost
    leaf may be added again. */
-static void add(struct gm_tlog_writer *writer, unsigned count, unsigned round)
+static void leaves_add(struct gm_tlog_writer *writer, unsigned count, unsigned round)
 {
     while (count-- > 0) {
         const uint64_t leaf[] = {gm_tlog_writer_size(writer), round};
@@ -114,7 +114,8 @@ enum { LEAVES_MAX = 70000 };
 /* The round in which each leaf was added, or 0 if it has not been seen yet. */
 static uint32_t rounds[LEAVES_MAX];
 
-static enum gm_status take(void *ctx, uint64_t index, struct gm_bytes leaf, struct gm_error *err)
+static enum gm_status leaf_check(void *ctx, uint64_t index, struct gm_bytes leaf,
+                                 struct gm_error *err)
 {
     uint64_t said[2];
     (void)ctx;
@@ -128,8 +129,8 @@ static enum gm_status take(void *ctx, uint64_t index, struct gm_bytes leaf, stru
 }
 
 /* Reads and verifies the public log as an outsider would. */
-static enum gm_status look(const struct gm_folder *folder, struct gm_checkpoint *out,
-                           struct gm_error *err)
+static enum gm_status public_log_verify(const struct gm_folder *folder, struct gm_checkpoint *out,
+                                        struct gm_error *err)
 {
     const char *files = gm_folder_path(folder, "public");
     struct gm_vkey vkey;
@@ -139,10 +140,10 @@ static enum gm_status look(const struct gm_folder *folder, struct gm_checkpoint 
     if (status == GM_OK)
         status = gm_tlog_checkpoint_read(files, &vkey, &note, out, err);
     gm_buf_fini(&note);
-    return status == GM_OK ? gm_tlog_scan(files, out, take, NULL, err) : status;
+    return status == GM_OK ? gm_tlog_scan(files, out, leaf_check, NULL, err) : status;
 }
 
-static bool has(const struct gm_folder *folder, const char *name)
+static bool file_exists(const struct gm_folder *folder, const char *name)
 {
     return access(gm_folder_path(folder, name), F_OK) == 0;
 }
@@ -157,9 +158,9 @@ Test(log_writer, logs_of_1_to_70000_leaves)
     struct gm_error err = {0};
     struct gm_hash hash, root;
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
-        add(writer, (unsigned)(sizes[i] - gm_tlog_writer_size(writer)), 1);
+        leaves_add(writer, (unsigned)(sizes[i] - gm_tlog_writer_size(writer)), 1);
         cr_assert_eq(gm_tlog_writer_publish(writer, 1767225601999, &err), GM_OK, "%s", err.text);
-        cr_assert_eq(look(&folder, &checkpoint, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(public_log_verify(&folder, &checkpoint, &err), GM_OK, "%s", err.text);
         cr_assert_eq(checkpoint.size, sizes[i]);
         cr_assert_eq(checkpoint.unix_s, 1767225601u);
         cr_assert_eq(gm_tlog_range_read(gm_folder_path(&folder, "public"), sizes[i],
@@ -189,9 +190,9 @@ Test(log_writer, logs_of_1_to_70000_leaves)
     static const char *const gone[] = {"public/tile/0/000.p", "public/tile/1/000.p",
                                        "public/tile/entries/000.p", "public/tile/0/273"};
     for (size_t i = 0; i < sizeof there / sizeof *there; i++)
-        cr_assert(has(&folder, there[i]), "%s", there[i]);
+        cr_assert(file_exists(&folder, there[i]), "%s", there[i]);
     for (size_t i = 0; i < sizeof gone / sizeof *gone; i++)
-        cr_assert(!has(&folder, gone[i]), "%s", gone[i]);
+        cr_assert(!file_exists(&folder, gone[i]), "%s", gone[i]);
     gm_folder_free(&folder);
 }
 
@@ -226,7 +227,7 @@ Test(log_writer, a_file_that_is_changed_cut_or_gone_is_named)
     struct gm_folder folder = gm_folder_new();
     struct gm_tlog_writer *writer = reopen(NULL, &folder);
     struct gm_checkpoint checkpoint;
-    add(writer, 600, 1);
+    leaves_add(writer, 600, 1);
     cr_assert_eq(gm_tlog_writer_publish(writer, 0, NULL), GM_OK);
     gm_tlog_writer_close(writer);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
@@ -238,21 +239,23 @@ Test(log_writer, a_file_that_is_changed_cut_or_gone_is_named)
             size_t at = trial * file.size_bytes / 40;
             file.data[at] ^= 4;
             gm_folder_write(&folder, names[i], file.data, file.size_bytes);
-            cr_assert_neq(look(&folder, &checkpoint, &err), GM_OK, "%s, byte %zu", names[i], at);
+            cr_assert_neq(public_log_verify(&folder, &checkpoint, &err), GM_OK, "%s, byte %zu",
+                          names[i], at);
             cr_assert_not_null(strstr(err.text, names[i]), "%s: %s", names[i], err.text);
             file.data[at] ^= 4;
             gm_folder_write(&folder, names[i], file.data, at);
-            cr_assert_neq(look(&folder, &checkpoint, &err), GM_OK, "%s, cut at %zu", names[i], at);
+            cr_assert_neq(public_log_verify(&folder, &checkpoint, &err), GM_OK, "%s, cut at %zu",
+                          names[i], at);
             cr_assert_not_null(strstr(err.text, names[i]), "%s: %s", names[i], err.text);
         }
         struct gm_error err = {0};
         cr_assert_eq(unlink(gm_folder_path(&folder, names[i])), 0);
-        cr_assert_eq(look(&folder, &checkpoint, &err), GM_NOT_FOUND);
+        cr_assert_eq(public_log_verify(&folder, &checkpoint, &err), GM_NOT_FOUND);
         cr_assert_not_null(strstr(err.text, names[i]), "%s: %s", names[i], err.text);
         gm_folder_write(&folder, names[i], file.data, file.size_bytes);
         gm_buf_fini(&file);
     }
-    cr_assert_eq(look(&folder, &checkpoint, NULL), GM_OK);
+    cr_assert_eq(public_log_verify(&folder, &checkpoint, NULL), GM_OK);
 
     /* The writer must not continue from a damaged log either, or start a new one because its key is
        gone. */
@@ -280,7 +283,7 @@ static bool write_and_die(const struct gm_folder *folder, unsigned count, unsign
         if (gm_tlog_writer_open(folder->path, &writer, NULL) != GM_OK)
             _exit(CANNOT);
         for (int half = 0; half < 2; half++) {
-            add(writer, count, round);
+            leaves_add(writer, count, round);
             if (gm_tlog_writer_publish(writer, 0, NULL) != GM_OK)
                 _exit(CANNOT);
         }
@@ -295,12 +298,12 @@ static bool write_and_die(const struct gm_folder *folder, unsigned count, unsign
 
 /* Returns the log's size after such a child, and checks that every leaf that was ever signed is
    still there. */
-static uint64_t size_after(const struct gm_folder *folder, uint64_t before, unsigned count)
+static uint64_t verified_size(const struct gm_folder *folder, uint64_t before, unsigned count)
 {
     struct gm_checkpoint checkpoint = {.size = 0};
     struct gm_error err = {0};
-    if (has(folder, "log.key"))
-        cr_assert_eq(look(folder, &checkpoint, &err), GM_OK, "%s", err.text);
+    if (file_exists(folder, "log.key"))
+        cr_assert_eq(public_log_verify(folder, &checkpoint, &err), GM_OK, "%s", err.text);
     cr_assert(checkpoint.size == before || checkpoint.size == before + count ||
                   checkpoint.size == before + 2 * count,
               "%d leaves after %d", (int)checkpoint.size, (int)before);
@@ -320,16 +323,16 @@ Test(log_writer, killed_before_any_change_it_goes_on_from_the_last_checkpoint)
             if (before[i] > 0)
                 (void)write_and_die(&folder, before[i], 1, -1);
             killed = write_and_die(&folder, 3, 2, change_number);
-            uint64_t size = size_after(&folder, 2 * before[i], 3);
+            uint64_t size = verified_size(&folder, 2 * before[i], 3);
             cr_assert(!write_and_die(&folder, 3, 3, -1));
-            cr_assert_eq(size_after(&folder, size, 3), size + 6);
+            cr_assert_eq(verified_size(&folder, size, 3), size + 6);
             gm_folder_free(&folder);
         }
         cr_assert_gt(change_number, 15);
     }
 }
 
-static uint32_t draw(uint32_t *seed, uint32_t below)
+static uint32_t random_below(uint32_t *seed, uint32_t below)
 {
     *seed = *seed * 1664525 + 1013904223;
     return (*seed >> 8) % below;
@@ -342,9 +345,10 @@ Test(log_writer, killed_again_and_again_it_loses_nothing)
     uint32_t seed = 20261223;
     uint64_t size = 0;
     for (unsigned round = 1; round <= trials; round++) {
-        const unsigned count = draw(&seed, 4) == 0 ? draw(&seed, 300) : draw(&seed, 9);
-        (void)write_and_die(&folder, count, round, (int)draw(&seed, 40));
-        size = size_after(&folder, size, count);
+        const unsigned count =
+            random_below(&seed, 4) == 0 ? random_below(&seed, 300) : random_below(&seed, 9);
+        (void)write_and_die(&folder, count, round, (int)random_below(&seed, 40));
+        size = verified_size(&folder, size, count);
     }
     cr_assert_gt(size, 256u);
     gm_folder_free(&folder);

@@ -39,7 +39,7 @@ Test(chain, keccak_has_the_padding_that_ethereum_has)
                   "dc924469b334aed2a19fac7252e9961aea41f8d91996366029dbe0884229bf36");
 }
 
-static enum gm_status parse(uint64_t chain, const char *text, uint8_t *out)
+static enum gm_status address_parse(uint64_t chain, const char *text, uint8_t *out)
 {
     struct gm_error err = {.text = ""};
     const enum gm_status status = gm_chain_address_parse(chain, text, out, &err);
@@ -65,14 +65,14 @@ Test(chain, capital_letters_of_an_address_are_its_checksum)
     uint8_t address[GM_CHAIN_ADDRESS_MAX], again[GM_CHAIN_ADDRESS_MAX];
     char text[GM_CHAIN_ADDRESS_CHARS], small[GM_CHAIN_ADDRESS_CHARS] = "0x";
     for (size_t i = 0; i < sizeof right / sizeof *right; i++) {
-        cr_assert_eq(parse(8453, right[i], address), GM_OK);
+        cr_assert_eq(address_parse(8453, right[i], address), GM_OK);
         cr_assert_str_eq(gm_chain_address_text(text, 8453, address), right[i]);
         gm_hex_encode(small + 2, address, 20);
-        cr_assert_eq(parse(1, small, again), GM_OK);
+        cr_assert_eq(address_parse(1, small, again), GM_OK);
         cr_assert_arr_eq(again, address, sizeof address);
     }
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
-        cr_assert_eq(parse(8453, wrong[i], address), GM_INVALID, "%s", wrong[i]);
+        cr_assert_eq(address_parse(8453, wrong[i], address), GM_INVALID, "%s", wrong[i]);
 }
 
 /* The test addresses are USDC's mint and the first test key of RFC 8032. */
@@ -94,7 +94,7 @@ Test(chain, solana_has_addresses_in_base58)
     uint8_t address[GM_CHAIN_ADDRESS_MAX];
     char text[GM_CHAIN_ADDRESS_CHARS], hex[65];
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
-        cr_assert_eq(parse(GM_CHAIN_SOLANA, known[i].text, address), GM_OK);
+        cr_assert_eq(address_parse(GM_CHAIN_SOLANA, known[i].text, address), GM_OK);
         gm_hex_encode(hex, address, sizeof address);
         cr_assert_str_eq(hex, known[i].hex);
         cr_assert_str_eq(gm_chain_address_text(text, GM_CHAIN_SOLANA, address), known[i].text);
@@ -106,11 +106,11 @@ Test(chain, solana_has_addresses_in_base58)
         memset(address + first, 200, sizeof address - first);
         (void)gm_chain_address_text(text, GM_CHAIN_SOLANA, address);
         uint8_t again[GM_CHAIN_ADDRESS_MAX];
-        cr_assert_eq(parse(GM_CHAIN_SOLANA, text, again), first < 32 ? GM_OK : GM_INVALID);
+        cr_assert_eq(address_parse(GM_CHAIN_SOLANA, text, again), first < 32 ? GM_OK : GM_INVALID);
         cr_assert_arr_eq(again, address, sizeof address);
     }
     for (size_t i = 1; i < sizeof wrong / sizeof *wrong; i++)
-        cr_assert_eq(parse(GM_CHAIN_SOLANA, wrong[i], address), GM_INVALID, "%s", wrong[i]);
+        cr_assert_eq(address_parse(GM_CHAIN_SOLANA, wrong[i], address), GM_INVALID, "%s", wrong[i]);
 }
 
 Test(chain, an_account_names_contract_and_address_and_has_one_name)
@@ -127,7 +127,7 @@ Test(chain, an_account_names_contract_and_address_and_has_one_name)
         struct gm_account account, read;
         uint8_t address[GM_CHAIN_ADDRESS_MAX];
         cr_assert_eq(gm_chain_contract_parse(purses[i], &purse, NULL), GM_OK);
-        cr_assert_eq(parse(purse.chain, strrchr(texts[i], ':') + 1, address), GM_OK);
+        cr_assert_eq(address_parse(purse.chain, strrchr(texts[i], ':') + 1, address), GM_OK);
         account = gm_account_of_chain(&purse, address);
         cr_assert_str_eq(gm_account_text(text, &account), texts[i]);
         const uint8_t *there = gm_account_chain_decode(&account, &again);

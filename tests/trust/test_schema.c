@@ -60,7 +60,7 @@ static const struct gm_schema_field sample_fields[] = {
     GM_SCHEMA_END,
 };
 
-static enum gm_status decode(const char *bytes, size_t size_bytes, struct sample *out)
+static enum gm_status sample_decode(const char *bytes, size_t size_bytes, struct sample *out)
 {
     struct gm_cbor_reader reader;
     *out = (struct sample){0};
@@ -69,10 +69,10 @@ static enum gm_status decode(const char *bytes, size_t size_bytes, struct sample
     return gm_cbor_read_done(&reader);
 }
 
-static void both_ways(const struct sample *sample, const char *bytes, size_t size_bytes)
+static void round_trip_expect(const struct sample *sample, const char *bytes, size_t size_bytes)
 {
     struct sample back;
-    cr_assert_eq(decode(bytes, size_bytes, &back), GM_OK);
+    cr_assert_eq(sample_decode(bytes, size_bytes, &back), GM_OK);
     for (int i = 0; i < 2; i++) {
         struct gm_buf out;
         gm_buf_init(&out, 256);
@@ -88,7 +88,8 @@ static void both_ways(const struct sample *sample, const char *bytes, size_t siz
 
 Test(schema, what_is_zero_or_does_not_exist_is_left_out)
 {
-    both_ways(&(struct sample){.small = 1, .later = 7, .tag = {1}}, BYTES("\xa2\x00\x01\x01\x00"));
+    round_trip_expect(&(struct sample){.small = 1, .later = 7, .tag = {1}},
+                      BYTES("\xa2\x00\x01\x01\x00"));
 }
 
 Test(schema, the_table_decides_the_order)
@@ -105,11 +106,11 @@ Test(schema, the_table_decides_the_order)
                                   .high = 2,
                                   .on = true,
                                   .tagged = true};
-    both_ways(&sample, BYTES("\xa8\x00\x09\x01\x01\x02\x00\x03\x43xyz\x04\x42\x00\x00"
-                             "\x05\x86\x02\x01\x03\x04\x05\x19\x01\x00"
-                             "\x06\x84\x01\xf6\x02\x20"
-                             "\x07\x58\x20"
-                             "0123456789abcdef0123456789abcde\x00"));
+    round_trip_expect(&sample, BYTES("\xa8\x00\x09\x01\x01\x02\x00\x03\x43xyz\x04\x42\x00\x00"
+                                     "\x05\x86\x02\x01\x03\x04\x05\x19\x01\x00"
+                                     "\x06\x84\x01\xf6\x02\x20"
+                                     "\x07\x58\x20"
+                                     "0123456789abcdef0123456789abcde\x00"));
 }
 
 Test(schema, a_reader_refuses_what_the_table_does_not_allow)
@@ -135,7 +136,7 @@ Test(schema, a_reader_refuses_what_the_table_does_not_allow)
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct sample sample;
-        cr_assert_eq(decode(cases[i].bytes, cases[i].size_bytes, &sample), GM_INVALID, "%s",
+        cr_assert_eq(sample_decode(cases[i].bytes, cases[i].size_bytes, &sample), GM_INVALID, "%s",
                      cases[i].why);
     }
 }

@@ -7,7 +7,7 @@
 
 #include <windows.h>
 
-static int game_run(void)
+static int fullscreen_window_run(void)
 {
     const HWND window = CreateWindowExW(0, L"STATIC", L"game", WS_POPUP | WS_VISIBLE, 0, 0,
                                         GetSystemMetrics(SM_CXSCREEN),
@@ -24,7 +24,7 @@ int main(int argc, char **argv)
     const char *what = argc == 2 ? argv[1] : "";
     const HWND worker = FindWindowW(L"Gradmill", L"Gradmill worker");
     if (strcmp(what, "game") == 0)
-        return game_run();
+        return fullscreen_window_run();
     if (worker == NULL)
         return 1;
     if (strcmp(what, "crash") == 0) {

@@ -178,7 +178,7 @@ Test(holds, a_folder_is_whole_while_it_waits_for_a_file)
 
 /* Checks through the Windows API, and not our own wrappers, that the ACL has a single entry, for
    the owner. */
-static void is_owners_alone(HANDLE handle)
+static void owner_only_acl_check(HANDLE handle)
 {
     PSECURITY_DESCRIPTOR descriptor;
     PSID owner;
@@ -197,7 +197,7 @@ static void is_owners_alone(HANDLE handle)
 
 /* Returns security attributes for an SDDL string. They are freed only when the test's process
    ends. */
-static SECURITY_ATTRIBUTES rights_of(const char *text)
+static SECURITY_ATTRIBUTES security_attributes_parse(const char *text)
 {
     SECURITY_ATTRIBUTES rights = {.nLength = sizeof rights};
     cr_assert(ConvertStringSecurityDescriptorToSecurityDescriptorA(
@@ -209,7 +209,7 @@ Test(rights, a_key_in_a_folder_that_everybody_may_read_is_private_and_other_file
 {
     char *scratch = folder_new();
     const char *folder = IN(scratch, "public");
-    SECURITY_ATTRIBUTES everybody = rights_of("D:P(A;OICI;FA;;;WD)");
+    SECURITY_ATTRIBUTES everybody = security_attributes_parse("D:P(A;OICI;FA;;;WD)");
     struct gm_file_info info;
     cr_assert(CreateDirectoryW(WIDE(folder), &everybody));
     OK(gm_file_write(IN(folder, "key"), 0600, (struct gm_bytes){(const uint8_t *)"x", 1}, &err));
@@ -238,7 +238,7 @@ Test(rights, a_list_is_private_unless_a_stranger_may_read_write_or_change_it)
         {"D:(A;;FA;;;SY)(A;;WD;;;WD)", false, true},
     };
     for (size_t i = 0; i < ARRAYSIZE(rows); i++) {
-        SECURITY_ATTRIBUTES rights = rights_of(rows[i].list);
+        SECURITY_ATTRIBUTES rights = security_attributes_parse(rows[i].list);
         struct gm_file_info info;
         HANDLE event = CreateEventA(&rights, FALSE, FALSE, "gradmill-test-rights");
         gm_security_describe(event, &info);
@@ -262,13 +262,13 @@ Test(rights, a_control_pipe_is_its_users_alone_and_an_impostors_is_refused)
     gm_file_close(&file);
     (void)snprintf(name, sizeof name, "\\\\.\\pipe\\gradmill-%s", letters);
     HANDLE pipe = CreateFileA(name, GENERIC_READ, 0, NULL, OPEN_EXISTING, 0, NULL);
-    is_owners_alone(pipe);
+    owner_only_acl_check(pipe);
     cr_assert(CloseHandle(pipe));
     gm_channel_server_free(server); /* The server leaves its file behind, as a killed one would. */
 
     /* Wine lets any process give a pipe another owner, but Windows allows that only with
        privileges. */
-    SECURITY_ATTRIBUTES guests = rights_of("O:BGD:(A;;FA;;;WD)");
+    SECURITY_ATTRIBUTES guests = security_attributes_parse("O:BGD:(A;;FA;;;WD)");
     pipe = CreateNamedPipeA(name, PIPE_ACCESS_DUPLEX, 0, 1, 0, 0, 0, &guests);
     const bool has_impostor = pipe != INVALID_HANDLE_VALUE;
     cr_assert(has_impostor ||

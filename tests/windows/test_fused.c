@@ -23,7 +23,7 @@ __attribute__((target("fma"))) static double machine_fma(double a, double b, dou
     return __builtin_fma(a, b, c);
 }
 
-static uint64_t draw(uint64_t *state)
+static uint64_t random_next(uint64_t *state)
 {
     *state = *state * 6364136223846793005u + 1442695040888963407u;
     return *state >> 32;
@@ -34,12 +34,13 @@ static uint64_t draw(uint64_t *state)
 static double number_draw(uint64_t *state, int digits, int exponent)
 {
     double significand = 1;
-    for (uint64_t terms = draw(state) % 4; terms > 0; terms--)
-        significand += ldexp(draw(state) % 2 ? 1 : -1, -(int)(draw(state) % (uint64_t)digits));
-    return ldexp(draw(state) % 2 ? significand : -significand, exponent);
+    for (uint64_t terms = random_next(state) % 4; terms > 0; terms--)
+        significand +=
+            ldexp(random_next(state) % 2 ? 1 : -1, -(int)(random_next(state) % (uint64_t)digits));
+    return ldexp(random_next(state) % 2 ? significand : -significand, exponent);
 }
 
-static bool same(double a, double b)
+static bool doubles_match(double a, double b)
 {
     return memcmp(&a, &b, sizeof a) == 0 || (isnan(a) && isnan(b));
 }
@@ -59,12 +60,15 @@ Test(fused, floats_of_every_size_give_the_bits_of_the_instruction)
         cr_skip_test("this CPU has no fused multiply-add");
     uint64_t state = 1;
     for (int i = 0; i < ROUNDS; i++) {
-        const int size = (int)(draw(&state) % 290) - 160;
+        const int size = (int)(random_next(&state) % 290) - 160;
         const float a = (float)number_draw(&state, 24, size / 2);
         const float b = (float)number_draw(&state, 24, size - size / 2);
-        const float c = (float)number_draw(&state, 24, size + (int)(draw(&state) % 100) - 50);
-        cr_assert(same(library_fmaf(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a, b, c);
-        cr_assert(same(gm_fmaf_emulate(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a, b, c);
+        const float c =
+            (float)number_draw(&state, 24, size + (int)(random_next(&state) % 100) - 50);
+        cr_assert(doubles_match(library_fmaf(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a, b,
+                  c);
+        cr_assert(doubles_match(gm_fmaf_emulate(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a,
+                  b, c);
     }
 }
 
@@ -75,11 +79,13 @@ Test(fused, doubles_in_the_range_of_such_products_do_too)
         cr_skip_test("this CPU has no fused multiply-add");
     uint64_t state = 1;
     for (int i = 0; i < ROUNDS; i++) {
-        const int size = (int)(draw(&state) % 560) - 300;
+        const int size = (int)(random_next(&state) % 560) - 300;
         const double a = number_draw(&state, 53, size / 2);
         const double b = number_draw(&state, 53, size - size / 2);
-        const double c = number_draw(&state, 53, size + (int)(draw(&state) % 240) - 120);
-        cr_assert(same(library_fma(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a, b, c);
-        cr_assert(same(gm_fma_emulate(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a, b, c);
+        const double c = number_draw(&state, 53, size + (int)(random_next(&state) % 240) - 120);
+        cr_assert(doubles_match(library_fma(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a, b,
+                  c);
+        cr_assert(doubles_match(gm_fma_emulate(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a,
+                  b, c);
     }
 }

@@ -132,7 +132,7 @@ __attribute__((constructor)) static void role_play(void)
 /* ---- children ---- */
 
 /* Gives the child `input`, and collects its output until every writer has closed that. */
-static void child_talk(struct gm_child *child, struct gm_bytes input, struct gm_buf *output)
+static void child_io_exchange(struct gm_child *child, struct gm_bytes input, struct gm_buf *output)
 {
     gm_buf_init(output, 2 * FLOOD_BYTES);
     while (child->output != 0) {
@@ -149,10 +149,10 @@ static void child_talk(struct gm_child *child, struct gm_bytes input, struct gm_
     gm_child_pipes_close(child);
 }
 
-static void child_says(struct gm_child *child, const char *expected)
+static void child_output_expect(struct gm_child *child, const char *expected)
 {
     struct gm_buf output;
-    child_talk(child, (struct gm_bytes){0}, &output);
+    child_io_exchange(child, (struct gm_bytes){0}, &output);
     gm_buf_append(&output, "", 1);
     cr_assert_str_eq((const char *)output.data, expected, "%s", (const char *)output.data);
     gm_buf_fini(&output);
@@ -168,8 +168,9 @@ Test(child, arguments_and_variables_arrive_as_they_were_in_utf_8)
         .output = GM_CHILD_ALL_TO_PIPE};
     struct gm_child child;
     OK(gm_child_spawn(&child, &setup, &err));
-    child_says(&child, "<><a b><\"><C:\\a b\\><\\\\\"x><a\\b><*><\xe4\xb8\xad\xf0\x9f\x98\x80>"
-                       "\xd0\xb6 \xe4\xb8\xad\n");
+    child_output_expect(&child,
+                        "<><a b><\"><C:\\a b\\><\\\\\"x><a\\b><*><\xe4\xb8\xad\xf0\x9f\x98\x80>"
+                        "\xd0\xb6 \xe4\xb8\xad\n");
     cr_assert_eq(gm_child_wait(&child), 0);
 }
 
@@ -180,7 +181,7 @@ Test(child, every_byte_passes_its_standard_streams_also_beyond_what_a_pipe_holds
     for (size_t i = 0; i < FLOOD_BYTES; i++)
         flood[i] = (uint8_t)(i % 7 == 0 ? '\r' : i % 251);
     struct gm_child child = child_start(WORDS("copy"), NULL);
-    child_talk(&child, (struct gm_bytes){flood, FLOOD_BYTES}, &output);
+    child_io_exchange(&child, (struct gm_bytes){flood, FLOOD_BYTES}, &output);
     cr_assert_eq(output.size_bytes, FLOOD_BYTES + 6);
     cr_assert_arr_eq(output.data, flood, FLOOD_BYTES);
     cr_assert_arr_eq(output.data + FLOOD_BYTES, "error\n", 6);
@@ -192,7 +193,8 @@ Test(child, killing_the_group_ends_what_an_ended_child_has_left_behind)
     struct gm_child child = child_start(WORDS("orphan"), NULL);
     cr_assert(gm_child_wait(&child) == 0 && child.group != 0);
     gm_child_kill_group(&child);
-    child_says(&child, ""); /* The output reaches its end only once the orphan has been killed. */
+    child_output_expect(&child,
+                        ""); /* The output reaches its end only once the orphan has been killed. */
 }
 
 Test(child, a_log_is_appended_to)
@@ -206,7 +208,7 @@ Test(child, a_log_is_appended_to)
     gm_scratch_remove(folder);
 }
 
-static int stopped_code(const char *role)
+static int exit_code_after_stop(const char *role)
 {
     const atomic_bool stop = true;
     struct gm_child child = child_start(WORDS(role), NULL);
@@ -221,21 +223,22 @@ static int stopped_code(const char *role)
 
 Test(child, a_request_to_stop_needs_no_console_and_ends_a_program_that_does_not_listen)
 {
-    cr_assert_eq(stopped_code("listen"), 10 + GM_STOP_TERMINATE);
-    cr_assert_eq(stopped_code("stubborn"), 75);
-    cr_assert_eq(stopped_code("sleep"), 128 + 15);
+    cr_assert_eq(exit_code_after_stop("listen"), 10 + GM_STOP_TERMINATE);
+    cr_assert_eq(exit_code_after_stop("stubborn"), 75);
+    cr_assert_eq(exit_code_after_stop("sleep"), 128 + 15);
 }
 
 Test(console, letters_beyond_ascii_are_shown_and_read)
 {
     struct gm_child child = child_start(WORDS("console"), NULL);
-    child_says(&child, "e9 436, sequences 1, terminals 101, wide 1, \xc3\xa4\xe4\xb8\xad\n");
+    child_output_expect(&child,
+                        "e9 436, sequences 1, terminals 101, wide 1, \xc3\xa4\xe4\xb8\xad\n");
 }
 
 /* ---- where programs and DLLs are loaded from ---- */
 
 /* Copies a file into a new folder, which becomes the current one. */
-static char *planted(const char *from, const char *name)
+static char *file_plant_in_cwd(const char *from, const char *name)
 {
     char *folder = folder_new();
     cr_assert(CopyFileA(from, IN(folder, name), TRUE) && SetCurrentDirectoryA(folder));
@@ -245,7 +248,7 @@ static char *planted(const char *from, const char *name)
 Test(code, a_program_is_found_on_the_path_and_never_in_the_current_folder)
 {
     const char *const words[] = {"planted", "--role", "words", "a", NULL};
-    char *folder = planted(_pgmptr, "planted.exe");
+    char *folder = file_plant_in_cwd(_pgmptr, "planted.exe");
     struct gm_buf output;
     gm_buf_init(&output, 100);
     cr_assert_eq(_putenv_s("PATH", ";.;C:\\none"), 0);
@@ -260,7 +263,7 @@ Test(code, a_program_is_found_on_the_path_and_never_in_the_current_folder)
 /* This program's own file serves as the DLL, and Windows' default search order would load it. */
 Test(code, a_dll_in_the_current_folder_or_on_the_path_is_not_loaded)
 {
-    char *folder = planted(_pgmptr, "planted.dll");
+    char *folder = file_plant_in_cwd(_pgmptr, "planted.dll");
     void (*function)(void);
     cr_assert_eq(_putenv_s("PATH", folder), 0);
     cr_assert_null(gm_library_open("planted.dll"));

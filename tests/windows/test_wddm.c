@@ -95,7 +95,7 @@ static void uses_reset(void)
 
 /* Sets up a desktop with thirty small programs and a compositor, and a worker that fills the
    GPU. */
-static void begin(void)
+static void desktop_setup(void)
 {
     card_register();
     for (unsigned i = 0; i < 30; i++)
@@ -107,7 +107,7 @@ static void begin(void)
     cr_assert_str_eq(gm_sensors_source(sensors), "WDDM");
 }
 
-static enum gm_limits_answer after(int seconds)
+static enum gm_limits_answer rival_poll_for(int seconds)
 {
     enum gm_limits_answer answer = GM_LIMITS_UNKNOWN;
     for (; seconds > 0; seconds--, now_ms += 1000) {
@@ -119,11 +119,11 @@ static enum gm_limits_answer after(int seconds)
 
 Test(wddm, a_desktop_a_video_and_another_cards_game_leave_the_card_to_the_worker)
 {
-    begin();
+    desktop_setup();
     use_add(program_start("Player.exe"), OURS, 300, "VideoDecode", 80);
     use_add(program_start("Game.exe"), OTHER, 6000, "3D", 95);
     for (int i = 0; i < 30; i++) {
-        cr_assert_eq(after(1), GM_LIMITS_NO, "after %d s, for \"%s\"", i, name);
+        cr_assert_eq(rival_poll_for(1), GM_LIMITS_NO, "after %d s, for \"%s\"", i, name);
         cr_assert(reading.has_others && reading.others == 0);
     }
     cr_assert_eq(reading.memory_used_bytes, (3600 + 3200 + 4000 + 300) * MIB);
@@ -133,18 +133,18 @@ Test(wddm, a_desktop_a_video_and_another_cards_game_leave_the_card_to_the_worker
 
 Test(wddm, a_game_gets_the_card_by_its_load_or_while_paused_by_its_memory)
 {
-    begin();
+    desktop_setup();
     const unsigned game = program_start("Spi\u00e9l.exe");
-    cr_assert_eq(after(5), GM_LIMITS_NO);
+    cr_assert_eq(rival_poll_for(5), GM_LIMITS_NO);
     use_add(game, OURS, 100, "3D", 40);
-    cr_assert_eq(after(4), GM_LIMITS_YES);
+    cr_assert_eq(rival_poll_for(4), GM_LIMITS_YES);
     cr_assert_str_eq(name, "Spi\u00e9l.exe");
     cr_assert_eq(reading.others, 1);
     uses_reset();
     use_add(game, OURS, 2000, "3D", 0);
-    cr_assert_eq(after(40), GM_LIMITS_YES);
+    cr_assert_eq(rival_poll_for(40), GM_LIMITS_YES);
     uses_reset();
-    cr_assert_eq(after(31), GM_LIMITS_NO);
+    cr_assert_eq(rival_poll_for(31), GM_LIMITS_NO);
     cr_assert_eq(gm_rival_find_by_name("", "blender,spi\u00e9l", name), GM_LIMITS_YES);
     cr_assert_eq(gm_rival_find_by_name("", "blender,spi", name), GM_LIMITS_NO);
 }
@@ -152,14 +152,14 @@ Test(wddm, a_game_gets_the_card_by_its_load_or_while_paused_by_its_memory)
 Test(wddm, nothing_is_guessed_without_counters)
 {
     struct gm_device_info elsewhere = card;
-    begin();
+    desktop_setup();
     cr_assert(SetEnvironmentVariableA("GM_FAKE_PDH", NULL));
-    cr_assert_eq(after(8), GM_LIMITS_UNKNOWN);
+    cr_assert_eq(rival_poll_for(8), GM_LIMITS_UNKNOWN);
     cr_assert(!reading.has_others);
     uses_reset();
-    cr_assert_eq(after(1), GM_LIMITS_NO);
+    cr_assert_eq(rival_poll_for(1), GM_LIMITS_NO);
     gm_sensors_close(sensors);
     elsewhere.pci[11] = '0';
     cr_assert_eq(gm_sensors_open(&elsewhere, "/sys", &sensors, NULL), GM_OK);
-    cr_assert_eq(after(1), GM_LIMITS_UNKNOWN);
+    cr_assert_eq(rival_poll_for(1), GM_LIMITS_UNKNOWN);
 }

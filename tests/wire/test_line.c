@@ -62,7 +62,7 @@ struct told {
     int count;
 };
 
-static void line_told(void *ctx, const char *text)
+static void message_record(void *ctx, const char *text)
 {
     struct told *told = ctx;
     (void)pthread_mutex_lock(&told->lock);
@@ -72,7 +72,7 @@ static void line_told(void *ctx, const char *text)
     (void)pthread_mutex_unlock(&told->lock);
 }
 
-static const char *told_line(struct told *told, int index)
+static const char *message_await(struct told *told, int index)
 {
     (void)pthread_mutex_lock(&told->lock);
     while (told->count <= index)
@@ -98,18 +98,18 @@ Test(line, a_refused_connection_is_told_at_once_and_so_is_its_return)
     struct gm_client_config config = {.address = net.address,
                                       .key = &net.worker,
                                       .broker = net.key.public_key,
-                                      .tell = line_told,
+                                      .tell = message_record,
                                       .tell_ctx = &told};
     cr_assert_eq(gm_client_open(&config, &client, NULL), GM_OK);
     cr_assert_eq(pthread_create(&asker, NULL, ask_main, client), 0);
-    const char *line = told_line(&told, 0);
+    const char *line = message_await(&told, 0);
     char refused[1024];
     (void)snprintf(refused, sizeof refused, "again: %s: Connection refused",
                    net.address + strlen("tcp://"));
     cr_assert_eq(strncmp(line, net.address, strlen(net.address)), 0, "%s", line);
     cr_assert_not_null(strstr(line, refused), "%s", line);
     net_reopen(&net);
-    cr_assert_not_null(strstr(told_line(&told, 1), "connected"), "%s", told.lines[1]);
+    cr_assert_not_null(strstr(message_await(&told, 1), "connected"), "%s", told.lines[1]);
     cr_assert_eq(pthread_join(asker, NULL), 0);
     gm_client_close(client);
     cr_assert_eq(told.count, 2, "once each, however often it was tried");
@@ -241,7 +241,7 @@ Test(line, blobs_come_from_a_standby_that_does_not_name_itself)
     net_close(&second);
 }
 
-static void desk_open(struct net *net, uint32_t desk, const char *brokers)
+static void partition_broker_open(struct net *net, uint32_t desk, const char *brokers)
 {
     if (net->server != NULL)
         net_shut(net);
@@ -262,8 +262,8 @@ Test(line, who_was_at_a_desk_follows_it_to_another_broker)
     (void)snprintf(list, sizeof list, "%s,%s,%s", nets[0].address, nets[1].address,
                    nets[2].address);
     net_shut(&nets[2]);
-    desk_open(&nets[0], 1, list);
-    desk_open(&nets[1], 2, list);
+    partition_broker_open(&nets[0], 1, list);
+    partition_broker_open(&nets[1], 2, list);
     struct gm_client *client = net_client(&nets[0], "");
     cr_assert_eq(gm_client_partition(client, &desks), 0);
     net_ask_job(client, GM_PORT_CONTROL, 1);
@@ -274,7 +274,7 @@ Test(line, who_was_at_a_desk_follows_it_to_another_broker)
     net_ask_job(client, GM_PORT_BLOBS, 3);
     cr_assert_eq(net_heard(&nets[1], 2), 2);
     net_shut(&nets[1]);
-    desk_open(&nets[2], 2, list);
+    partition_broker_open(&nets[2], 2, list);
     ask_after_loss(client, GM_PORT_CONTROL, 4);
     ask_after_loss(client, GM_PORT_BLOBS, 5);
     cr_assert_eq(net_heard(&nets[2], 2), 2);
@@ -295,7 +295,7 @@ Test(line, every_desk_is_found_when_no_broker_names_itself)
     for (uint32_t i = 0; i < 3; i++) {
         (void)snprintf(lists[i], sizeof lists[i], "%s,%s", nets[(i + 1) % 3].address,
                        nets[(i + 2) % 3].address);
-        desk_open(&nets[i], i + 1, lists[i]);
+        partition_broker_open(&nets[i], i + 1, lists[i]);
     }
     struct gm_client *client = net_client(&nets[0], "");
     for (const char *desk = "1323121"; *desk != '\0'; desk++) {

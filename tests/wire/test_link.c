@@ -14,7 +14,7 @@ static struct {
     bool closed, ended;
 } script;
 
-static void stream_move(struct gm_stream *stream, enum gm_direction direction, nng_iov bytes)
+static void fake_io_start(struct gm_stream *stream, enum gm_direction direction, nng_iov bytes)
 {
     (void)stream;
     cr_assert(!script.closed && script.pending[direction].iov_len == 0);
@@ -33,7 +33,7 @@ static void link_ended(void *ctx)
     script.ended = true;
 }
 
-static void move_complete(enum gm_direction direction, size_t size_bytes)
+static void fake_io_complete(enum gm_direction direction, size_t size_bytes)
 {
     script.pending[direction].iov_len = 0;
     script.stream.moved[direction](script.stream.ctx, size_bytes);
@@ -45,7 +45,7 @@ static void writes_complete(void)
         cr_assert(script.sent_bytes + bytes->iov_len < sizeof script.sent);
         memcpy(script.sent + script.sent_bytes, bytes->iov_buf, bytes->iov_len);
         script.sent_bytes += bytes->iov_len;
-        move_complete(GM_SEND, bytes->iov_len);
+        fake_io_complete(GM_SEND, bytes->iov_len);
     }
 }
 
@@ -70,17 +70,17 @@ static const char *answer_to(const char *bytes)
     static const struct gm_link_events events = {.ended = link_ended};
     struct gm_link *link;
     script.stream =
-        (struct gm_stream){.move = stream_move, .close = stream_close, .free = stream_close};
+        (struct gm_stream){.move = fake_io_start, .close = stream_close, .free = stream_close};
     cr_assert_eq(gm_link_new(&script.stream, GM_LINK_REPLIES, 0, &events, NULL, &link), GM_OK);
     gm_link_start(link);
     for (; *bytes != '\0' && !script.closed; bytes++) {
         *(char *)script.pending[GM_RECEIVE].iov_buf = *bytes;
-        move_complete(GM_RECEIVE, 1);
+        fake_io_complete(GM_RECEIVE, 1);
     }
     writes_complete();
     cr_assert(script.closed);
     if (script.pending[GM_RECEIVE].iov_len > 0)
-        move_complete(GM_RECEIVE, 0);
+        fake_io_complete(GM_RECEIVE, 0);
     cr_assert(script.ended);
     gm_link_free(link);
     return script.sent;

@@ -111,7 +111,7 @@ struct trial {
     char told[2 * GM_ERROR_TEXT_SIZE];
 };
 
-static void failure_told(void *ctx, const char *text)
+static void failure_message_record(void *ctx, const char *text)
 {
     struct trial *trial = ctx;
     (void)snprintf(trial->told, sizeof trial->told, "%s", text);
@@ -129,7 +129,7 @@ static void connect_through(const struct net *net, const char *credentials,
     const struct gm_client_config config = {.address = net->address,
                                             .key = &net->worker,
                                             .broker = net->key.public_key,
-                                            .tell = failure_told,
+                                            .tell = failure_message_record,
                                             .tell_ctx = &trial,
                                             .proxy = url};
     cr_assert_eq(gm_client_open(&config, &trial.client, NULL), GM_OK);

@@ -14,7 +14,7 @@ enum { TRIES = 5, LOOK_MS = 10 };
 
 static const char program[] = "/usr/bin/tinyproxy";
 
-static struct sockaddr_in address_free(void)
+static struct sockaddr_in free_address_find(void)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t size = sizeof at;
@@ -40,9 +40,9 @@ static bool listening_await(pid_t pid, const struct sockaddr_in *at)
     return false;
 }
 
-static bool start(struct tinyproxy *proxy, const char *settings)
+static bool proxy_start(struct tinyproxy *proxy, const char *settings)
 {
-    const struct sockaddr_in at = address_free();
+    const struct sockaddr_in at = free_address_find();
     FILE *file = tmpfile();
     cr_assert_not_null(file);
     proxy->port = ntohs(at.sin_port);
@@ -68,7 +68,7 @@ void tinyproxy_open(struct tinyproxy *proxy, const char *settings)
 {
     if (access(program, X_OK) != 0)
         cr_skip_test("no tinyproxy");
-    for (int tries = 1; !start(proxy, settings); tries++)
+    for (int tries = 1; !proxy_start(proxy, settings); tries++)
         cr_assert_lt(tries, TRIES, "tinyproxy does not start");
 }
 

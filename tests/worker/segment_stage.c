@@ -8,7 +8,7 @@
 
 enum { TASKS = 3 }; /* Each step has two gradient tasks and the update. */
 
-static struct gm_hash name_of(uint32_t index, uint32_t what)
+static struct gm_hash fake_hash(uint32_t index, uint32_t what)
 {
     const uint32_t words[] = {index, what};
     return gm_blake3(words, sizeof words);
@@ -67,7 +67,7 @@ static void actions_note(struct run *run)
         commit_note(run, &did->ask->commit);
 }
 
-void happen(struct run *run, struct gm_worker_event event)
+void segment_event_send(struct run *run, struct gm_worker_event event)
 {
     if (event.number == 0)
         event.number = run->number;
@@ -130,7 +130,8 @@ void run_open(struct run *run, enum gm_segment_purpose purpose, uint32_t count, 
     run_lease(run, purpose, count, audit_ppm, segment_bytes);
     cr_assert(run->stage.did.run && run->stage.did.segment.active);
     const struct gm_worker_opened opened = {&run->recipe, run->cost};
-    happen(run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    segment_event_send(
+        run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
     cr_assert(run->stepping);
 }
 
@@ -145,10 +146,10 @@ void run_close(struct run *run)
 void step_done(struct run *run, uint64_t after_ms)
 {
     const uint32_t index = run->computed++;
-    const struct gm_hash attestations[TASKS] = {name_of(index, 0), name_of(index, 1),
-                                                name_of(index, 2)};
-    const struct gm_hash state = name_of(index, 3);
-    const struct gm_worker_stepped stepped = {.commit = {.trace = name_of(index, 4),
+    const struct gm_hash attestations[TASKS] = {fake_hash(index, 0), fake_hash(index, 1),
+                                                fake_hash(index, 2)};
+    const struct gm_hash state = fake_hash(index, 3);
+    const struct gm_worker_stepped stepped = {.commit = {.trace = fake_hash(index, 4),
                                                          .state = gm_state_root(&state, 1),
                                                          .task_count = TASKS,
                                                          .attestations = attestations},
@@ -159,38 +160,42 @@ void step_done(struct run *run, uint64_t after_ms)
     run->stepping = false;
     run->chains[index + 1] = gm_segment_chain_add(&run->chains[index], &stepped.commit);
     run->stage.now_ms += after_ms;
-    happen(run, (struct gm_worker_event){.kind = GM_WORKER_STEP_DONE, .stepped = &stepped});
+    segment_event_send(run,
+                       (struct gm_worker_event){.kind = GM_WORKER_STEP_DONE, .stepped = &stepped});
 }
 
 void device_fails(struct run *run, enum gm_status status)
 {
     run->stepping = run->proving = false;
-    happen(run, (struct gm_worker_event){
-                    .kind = GM_WORKER_TASK_FAILED, .status = status, .text = "it failed"});
+    segment_event_send(run, (struct gm_worker_event){.kind = GM_WORKER_TASK_FAILED,
+                                                     .status = status,
+                                                     .text = "it failed"});
 }
 
 void evidence_made(struct run *run)
 {
-    const struct gm_worker_answer blob = {name_of(run->query.number, 5), EVIDENCE_BYTES};
+    const struct gm_worker_answer blob = {fake_hash(run->query.number, 5), EVIDENCE_BYTES};
     cr_assert(run->proving);
     run->proving = false;
-    happen(run, (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_MADE, .answer = &blob});
+    segment_event_send(run,
+                       (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_MADE, .answer = &blob});
 }
 
-void evidence_moves(struct run *run)
+void evidence_transfer_complete(struct run *run)
 {
     const struct gm_message ok = {.type = GM_MESSAGE_OK};
     const bool told = run->telling;
     cr_assert(run->telling || run->uploading);
     run->delivered += run->uploading;
     run->telling = run->uploading = false;
-    happen(run, told ? (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_REPLY, .message = &ok}
-                     : (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_SENT});
+    segment_event_send(
+        run, told ? (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_REPLY, .message = &ok}
+                  : (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_SENT});
 }
 
 /* ---- the broker ---- */
 
-struct gm_segment_draw draw_of(const struct run *run, uint32_t index)
+struct gm_segment_draw audit_draw_of(const struct run *run, uint32_t index)
 {
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
     nonce_of(run, index + 1, nonce);
@@ -210,7 +215,7 @@ void query_add(struct run *run, enum gm_query_kind kind, uint32_t index,
     for (uint32_t i = 0; i < draw->count; i++) {
         struct gm_challenge_token challenge = {.worker =
                                                    gm_key_thumbprint(&run->stage.key.public_key),
-                                               .attestation = name_of(index, draw->tasks[i]),
+                                               .attestation = fake_hash(index, draw->tasks[i]),
                                                .samples = 8,
                                                .kind = GM_CHALLENGE_TILES};
         memcpy(challenge.lease, run->stage.lease.lease, sizeof challenge.lease);
@@ -225,10 +230,10 @@ void query_add(struct run *run, enum gm_query_kind kind, uint32_t index,
         gm_buf_fini(&tokens[i]);
 }
 
-struct gm_message committed_make(struct run *run)
+struct gm_message commit_reply_make(struct run *run)
 {
     for (; run->stored < run->sent; run->stored++) {
-        const struct gm_segment_draw draw = draw_of(run, run->stored);
+        const struct gm_segment_draw draw = audit_draw_of(run, run->stored);
         if (draw.count > 0)
             query_add(run, GM_QUERY_AUDIT, run->stored, &draw);
     }
@@ -244,23 +249,23 @@ void commit_answer(struct run *run, struct gm_message message)
     run->commit_number = 0;
     if (message.type == GM_MESSAGE_COMMITTED)
         message.committed.queries = gm_buf_view(&run->queries);
-    happen(run, (struct gm_worker_event){
-                    .kind = GM_WORKER_REPLY, .number = number, .message = &message});
+    segment_event_send(run, (struct gm_worker_event){
+                                .kind = GM_WORKER_REPLY, .number = number, .message = &message});
 }
 
-void committed(struct run *run)
+void commit_accept(struct run *run)
 {
-    commit_answer(run, committed_make(run));
+    commit_answer(run, commit_reply_make(run));
 }
 
-struct gm_attestation attested(struct run *run)
+struct gm_attestation attestation_await(struct run *run)
 {
     struct gm_attestation attestation;
     while (run->proving || run->commit_number != 0) {
         if (run->proving)
             evidence_made(run);
         else
-            committed(run);
+            commit_accept(run);
     }
     asks(&run->stage, GM_MESSAGE_ATTEST);
     cr_assert_eq(gm_attestation_open(&attestation, run->stage.did.ask->attest.token, NULL), GM_OK);

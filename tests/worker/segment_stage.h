@@ -44,24 +44,24 @@ void run_close(struct run *run);
 
 /* Passes the worker an event, by default about the segment, and records the actions that it
    takes. */
-void happen(struct run *run, struct gm_worker_event event);
+void segment_event_send(struct run *run, struct gm_worker_event event);
 void wait_ms(struct run *run, uint64_t ms);
 void step_done(struct run *run, uint64_t after_ms);
 void device_fails(struct run *run, enum gm_status status);
 void evidence_made(struct run *run);
 /* Completes the announcement or upload that is in progress on the evidence channel. */
-void evidence_moves(struct run *run);
+void evidence_transfer_complete(struct run *run);
 
 /* Adds a query with challenges for the tasks of `draw`. */
 void query_add(struct run *run, enum gm_query_kind kind, uint32_t index,
                const struct gm_segment_draw *draw);
-struct gm_segment_draw draw_of(const struct run *run, uint32_t index);
+struct gm_segment_draw audit_draw_of(const struct run *run, uint32_t index);
 /* Returns an honest broker's reply to the unanswered COMMIT, and counts its steps as stored. */
-struct gm_message committed_make(struct run *run);
+struct gm_message commit_reply_make(struct run *run);
 void commit_answer(struct run *run, struct gm_message message);
-void committed(struct run *run);
+void commit_accept(struct run *run);
 /* Answers commits and completes the device's evidence until the worker signs its result, and
    returns that attestation. No step is run. */
-struct gm_attestation attested(struct run *run);
+struct gm_attestation attestation_await(struct run *run);
 
 #endif

@@ -62,7 +62,7 @@ static void whole_send(const struct shelf *shelf, int fd)
     all_send(fd, shelf->blob.data, shelf->blob.size_bytes);
 }
 
-static void question_answer(struct shelf *shelf, int fd)
+static void request_serve(struct shelf *shelf, int fd)
 {
     const enum shelf_fault fault = (enum shelf_fault)atomic_load(&shelf->fault);
     char head[HEAD_SIZE + 1] = "", line[300];
@@ -97,11 +97,11 @@ static void *shelf_main(void *ctx)
 {
     struct shelf *shelf = ctx;
     for (int fd; (fd = accept(shelf->listener, NULL, NULL)) >= 0; (void)close(fd))
-        question_answer(shelf, fd);
+        request_serve(shelf, fd);
     return NULL;
 }
 
-void shelf_open(struct shelf *shelf)
+void fake_bucket_open(struct shelf *shelf)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t length = sizeof address;
@@ -115,7 +115,7 @@ void shelf_open(struct shelf *shelf)
     cr_assert_eq(pthread_create(&shelf->thread, NULL, shelf_main, shelf), 0);
 }
 
-void shelf_close(struct shelf *shelf)
+void fake_bucket_close(struct shelf *shelf)
 {
     (void)shutdown(shelf->listener, SHUT_RDWR);
     (void)pthread_join(shelf->thread, NULL);

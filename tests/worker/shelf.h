@@ -29,7 +29,7 @@ struct shelf {
     pthread_t thread;
 };
 
-void shelf_open(struct shelf *shelf);
-void shelf_close(struct shelf *shelf);
+void fake_bucket_open(struct shelf *shelf);
+void fake_bucket_close(struct shelf *shelf);
 
 #endif

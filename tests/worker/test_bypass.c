@@ -27,7 +27,7 @@ struct way {
     atomic_uint tellings;
 };
 
-static void told_note(void *ctx, const char *text)
+static void message_record(void *ctx, const char *text)
 {
     struct way *way = ctx;
     (void)snprintf(way->told, sizeof way->told, "%s", text);
@@ -36,31 +36,32 @@ static void told_note(void *ctx, const char *text)
 
 /* Sets up a broker, a bucket and a client. `broker` is the address at which the worker believes its
    broker to be. */
-static void way_open(struct way *way, const char *broker)
+static void fixture_open(struct way *way, const char *broker)
 {
     struct gm_curl curl;
     if (gm_curl_load(&curl, NULL) != GM_OK)
         cr_skip_test("no libcurl");
     memset(way, 0, sizeof *way);
     depot_open(&way->depot);
-    shelf_open(&way->shelf);
+    fake_bucket_open(&way->shelf);
     way->root = depot_blob(&way->depot.blobs, BLOB_BYTES, 7);
     way->shelf.blob = gm_buf_view(blobs_find(&way->depot.blobs, &way->root));
     way->depot.url = way->shelf.url;
     way->transfer =
         (struct gm_transfer){.client = depot_client(&way->depot, ""), .patience_ms = 60000};
-    cr_assert_eq(gm_s3_direct_open(broker, told_note, way, &way->transfer.bypass, NULL), GM_OK);
+    cr_assert_eq(gm_s3_direct_open(broker, message_record, way, &way->transfer.bypass, NULL),
+                 GM_OK);
 }
 
-static void way_close(struct way *way)
+static void fixture_close(struct way *way)
 {
     gm_client_close(way->transfer.client);
     gm_s3_direct_close(way->transfer.bypass);
-    shelf_close(&way->shelf);
+    fake_bucket_close(&way->shelf);
     depot_close(&way->depot);
 }
 
-static void blob_comes(struct way *way)
+static void blob_fetch_check(struct way *way)
 {
     struct gm_error err = {.text = ""};
     struct gm_buf out;
@@ -78,8 +79,8 @@ Test(bypass, a_blob_comes_from_where_the_broker_says_it_is)
     struct gm_blob_store *store;
     struct gm_error err = {.text = ""};
     bool held;
-    way_open(&way, "tcp://127.0.0.1:7700");
-    blob_comes(&way);
+    fixture_open(&way, "tcp://127.0.0.1:7700");
+    blob_fetch_check(&way);
     cr_assert_eq(way.depot.pieces_given, 0, "none by the broker");
     cr_assert_gt(atomic_load(&way.shelf.asked), 1, "on several ways");
     cr_assert_not(atomic_load(&way.shelf.told), "nobody says who he is");
@@ -90,7 +91,7 @@ Test(bypass, a_blob_comes_from_where_the_broker_says_it_is)
     cr_assert_eq(way.depot.pieces_given, 0);
     gm_blob_store_close(store);
     gm_folder_free(&folder);
-    way_close(&way);
+    fixture_close(&way);
 }
 
 Test(bypass, whatever_is_wrong_there_the_broker_gives_the_rest)
@@ -102,9 +103,9 @@ Test(bypass, whatever_is_wrong_there_the_broker_gives_the_rest)
     };
     for (int fault = SHELF_REFUSES; fault < SHELF_FAULTS; fault++) {
         static struct way way;
-        way_open(&way, "tcp://127.0.0.1:7700");
+        fixture_open(&way, "tcp://127.0.0.1:7700");
         atomic_store(&way.shelf.fault, fault);
-        blob_comes(&way);
+        blob_fetch_check(&way);
         cr_assert_gt(way.depot.pieces_given, 0);
         cr_assert_eq(atomic_load(&way.shelf.sent_on), 0, "nobody follows");
         cr_assert_eq(atomic_load(&way.tellings), 1, "several ways, one trouble");
@@ -112,9 +113,9 @@ Test(bypass, whatever_is_wrong_there_the_broker_gives_the_rest)
         cr_assert_null(strstr(way.told, "signature"), "an address is a key: %s", way.told);
         /* After a failure, the worker must not ask the bucket for the next blob. */
         const unsigned asked = atomic_load(&way.shelf.asked);
-        blob_comes(&way);
+        blob_fetch_check(&way);
         cr_assert_eq(atomic_load(&way.shelf.asked), asked);
-        way_close(&way);
+        fixture_close(&way);
     }
 }
 
@@ -122,11 +123,11 @@ Test(bypass, a_broker_elsewhere_opens_no_way_into_this_network)
 {
     static struct way way;
     /* This address is reserved for documentation, so nobody has it. */
-    way_open(&way, "tcp://192.0.2.1:7700");
-    blob_comes(&way);
+    fixture_open(&way, "tcp://192.0.2.1:7700");
+    blob_fetch_check(&way);
     cr_assert_eq(atomic_load(&way.shelf.asked), 0);
     cr_assert_eq(way.depot.pieces_given, PIECES);
-    way_close(&way);
+    fixture_close(&way);
 }
 
 /* The proxy would connect to any address, so the guard against local addresses must check the URL
@@ -139,7 +140,7 @@ Test(bypass, a_proxy_carries_downloads_but_opens_no_way_into_this_network)
     tinyproxy_open(&proxy, "BasicAuth me secret");
     (void)snprintf(url, sizeof url, "me:secret@%s", proxy.name);
     for (int near = 0; near < 2; near++) {
-        way_open(&way, near ? "tcp://127.0.0.1:7700" : "tcp://192.0.2.1:7700");
+        fixture_open(&way, near ? "tcp://127.0.0.1:7700" : "tcp://192.0.2.1:7700");
         gm_client_close(way.transfer.client);
         (void)snprintf(broker, sizeof broker, "tcp://127.0.0.1:%u",
                        gm_server_port(way.depot.server, GM_PORT_CONTROL));
@@ -148,12 +149,12 @@ Test(bypass, a_proxy_carries_downloads_but_opens_no_way_into_this_network)
                                                 .broker = way.depot.key.public_key,
                                                 .proxy = url};
         cr_assert_eq(gm_client_open(&config, &way.transfer.client, NULL), GM_OK);
-        blob_comes(&way);
+        blob_fetch_check(&way);
         cr_assert_eq(way.depot.pieces_given, near ? 0 : PIECES, "%s", way.told);
         cr_assert_eq(atomic_load(&way.shelf.asked) > 0, near == 1);
         cr_assert(near || strstr(way.told, "a proxy is not asked") != NULL, "%s", way.told);
         cr_assert_gt(gm_client_traffic(way.transfer.client).received_bytes, BLOB_BYTES);
-        way_close(&way);
+        fixture_close(&way);
     }
     tinyproxy_close(&proxy);
     cr_assert(gm_address_guard_allows_proxied("https://192.0.2.1:9000/a", false));
@@ -168,18 +169,18 @@ Test(bypass, what_is_no_address_is_not_tried)
     static const char *const urls[] = {"ftp://127.0.0.1/a", "file:///etc/hostname", "http://a b/",
                                        "http://me@127.0.0.1/a", "https://\r\nHost: a"};
     static struct way way;
-    way_open(&way, "tcp://127.0.0.1:7700");
+    fixture_open(&way, "tcp://127.0.0.1:7700");
     for (size_t i = 0; i < sizeof urls / sizeof *urls; i++) {
         way.depot.url = urls[i];
         way.depot.pieces_given = 0;
-        blob_comes(&way);
+        blob_fetch_check(&way);
         cr_assert_eq(way.depot.pieces_given, PIECES, "%s", urls[i]);
     }
     cr_assert_eq(atomic_load(&way.tellings), 0);
-    way_close(&way);
+    fixture_close(&way);
 }
 
-static void near_is(const char *text, bool near, bool allowed)
+static void local_address_expect(const char *text, bool near, bool allowed)
 {
     struct sockaddr_in in = {.sin_family = AF_INET};
     struct sockaddr_in6 in6 = {.sin6_family = AF_INET6};
@@ -203,9 +204,9 @@ Test(bypass, near_is_what_only_the_own_network_reaches)
         "127.0.0.1",  "10.1.2.3", "172.16.0.1", "172.31.255.255",  "0.0.0.0", "192.168.0.1",
         "100.64.0.1", "::1",      "::",         "::ffff:10.0.0.1", "fd00::1"};
     for (size_t i = 0; i < sizeof far / sizeof *far; i++)
-        near_is(far[i], false, true);
+        local_address_expect(far[i], false, true);
     for (size_t i = 0; i < sizeof near / sizeof *near; i++)
-        near_is(near[i], true, true);
-    near_is("169.254.1.1", true, false);
-    near_is("fe80::1", true, false);
+        local_address_expect(near[i], true, true);
+    local_address_expect("169.254.1.1", true, false);
+    local_address_expect("fe80::1", true, false);
 }

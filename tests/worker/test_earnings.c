@@ -12,31 +12,31 @@ static struct gm_earnings earnings;
 static struct gm_key key;
 static struct gm_buf token;
 
-static void begin(void)
+static void fixture_open(void)
 {
     gm_earnings_init(&earnings);
     gm_key_from_seed(&key, (const uint8_t[GM_KEY_SIZE]){1});
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
 }
 
-static void keep(enum gm_status signing)
+static void token_add(enum gm_status signing)
 {
     cr_assert_eq(signing, GM_OK);
     gm_earnings_add(&earnings, gm_buf_view(&token));
     token.size_bytes = 0;
 }
 
-static void result(uint8_t id, uint64_t flops)
+static void attestation_add(uint8_t id, uint64_t flops)
 {
     const struct gm_attestation said = {
         .software = "gradmill",
         .version = "0.1.0",
         .work = {.lease = {id}, .profile = "exact-f32/1", .flops = flops},
         .time = {.root_ns = 10, .device_busy_ns = 10}};
-    keep(gm_attestation_sign(&said, &key, &token, NULL));
+    token_add(gm_attestation_sign(&said, &key, &token, NULL));
 }
 
-static enum gm_status verdict(uint8_t id, enum gm_finding finding)
+static enum gm_status verdict_sign(uint8_t id, enum gm_finding finding)
 {
     const bool audited = finding == GM_FINDING_AUDITED || finding == GM_FINDING_FRAUD;
     const struct gm_verdict_token said = {.lease = {id},
@@ -48,12 +48,12 @@ static enum gm_status verdict(uint8_t id, enum gm_finding finding)
 
 Test(earnings, only_accepted_tasks_count)
 {
-    begin();
+    fixture_open();
     for (uint8_t id = 1; id <= (uint8_t)GM_FINDING_SILENT; id++)
-        result(id, GM_COST_UNIT);
+        attestation_add(id, GM_COST_UNIT);
     cr_assert_eq(gm_earnings_sum(&earnings).operations, 0);
     for (uint8_t id = GM_FINDING_SILENT; id > 0; id--)
-        keep(verdict(id, (enum gm_finding)id));
+        token_add(verdict_sign(id, (enum gm_finding)id));
     const struct gm_earnings_sum sum = gm_earnings_sum(&earnings);
     cr_assert(sum.accepted == 3 && sum.operations == 3 * GM_COST_UNIT && sum.busy_ns == 30);
     gm_buf_fini(&token);
@@ -61,14 +61,14 @@ Test(earnings, only_accepted_tasks_count)
 
 Test(earnings, a_damaged_or_repeated_verdict_does_not_count)
 {
-    begin();
-    result(1, GM_COST_UNIT);
-    cr_assert_eq(verdict(1, GM_FINDING_ACCEPTED), GM_OK);
+    fixture_open();
+    attestation_add(1, GM_COST_UNIT);
+    cr_assert_eq(verdict_sign(1, GM_FINDING_ACCEPTED), GM_OK);
     token.data[token.size_bytes - 1] ^= 1;
-    keep(GM_OK);
+    token_add(GM_OK);
     cr_assert_eq(gm_earnings_sum(&earnings).accepted, 0);
-    keep(verdict(1, GM_FINDING_ACCEPTED));
-    keep(verdict(1, GM_FINDING_ACCEPTED));
+    token_add(verdict_sign(1, GM_FINDING_ACCEPTED));
+    token_add(verdict_sign(1, GM_FINDING_ACCEPTED));
     const struct gm_earnings_sum sum = gm_earnings_sum(&earnings);
     cr_assert(sum.accepted == 1 && sum.operations == GM_COST_UNIT && sum.busy_ns == 10);
     gm_buf_fini(&token);
@@ -76,9 +76,9 @@ Test(earnings, a_damaged_or_repeated_verdict_does_not_count)
 
 Test(earnings, a_verdict_without_its_result_is_of_an_earlier_run)
 {
-    begin();
+    fixture_open();
     /* This verdict was fetched after a restart, so its result is unknown. */
-    keep(verdict(3, GM_FINDING_ACCEPTED));
+    token_add(verdict_sign(3, GM_FINDING_ACCEPTED));
     cr_assert_eq(gm_earnings_sum(&earnings).earlier, 1);
     gm_buf_fini(&token);
 }

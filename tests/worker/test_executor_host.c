@@ -41,12 +41,12 @@ static void tear_down(void)
     blobs_fini(&the.blobs);
 }
 
-static enum gm_status load(uint32_t t, bool host)
+static enum gm_status tensor_load(uint32_t t, bool host)
 {
     return gm_executor_load_input(the.executor, &the.roots[t], &the.input, host, NULL);
 }
 
-static enum gm_status move(uint32_t t, bool host)
+static enum gm_status tensor_move(uint32_t t, bool host)
 {
     struct gm_node reader = {.op = GM_OP_RELU, .input_count = 1};
     const struct gm_program program = {
@@ -54,15 +54,15 @@ static enum gm_status move(uint32_t t, bool host)
     return gm_executor_move(the.executor, &the.roots[t], &program, 0, host, NULL);
 }
 
-static const struct gm_cached_tensor *find(uint32_t t)
+static const struct gm_cached_tensor *cached_tensor_find(uint32_t t)
 {
     return gm_tensor_cache_find(&the.executor->tensors, &the.roots[t], &the.input.desc);
 }
 
-static void expect(uint32_t t, bool host)
+static void tensor_location_expect(uint32_t t, bool host)
 {
-    cr_assert_not_null(find(t));
-    cr_assert_eq(find(t)->buffer->host, host);
+    cr_assert_not_null(cached_tensor_find(t));
+    cr_assert_eq(cached_tensor_find(t)->buffer->host, host);
     cr_assert_eq(gm_executor_get(the.executor, &the.roots[t], &the.input.desc, the.data, NULL),
                  GM_OK);
     for (uint32_t i = 0; i < COUNT; i += 1001)
@@ -72,33 +72,33 @@ static void expect(uint32_t t, bool host)
 Test(executor_host, a_full_host_evicts_only_host_tensors_that_nobody_holds)
 {
     set_up();
-    cr_assert_eq(load(0, false), GM_OK);
+    cr_assert_eq(tensor_load(0, false), GM_OK);
     gm_executor_release(the.executor, &the.roots[0], &the.input.desc);
-    cr_assert_eq(load(1, true), GM_OK);
-    cr_assert_eq(load(2, true), GM_OK);
-    cr_assert_eq(load(3, true), GM_LIMIT);
+    cr_assert_eq(tensor_load(1, true), GM_OK);
+    cr_assert_eq(tensor_load(2, true), GM_OK);
+    cr_assert_eq(tensor_load(3, true), GM_LIMIT);
     gm_executor_release(the.executor, &the.roots[1], &the.input.desc);
-    cr_assert_eq(load(3, true), GM_OK);
-    cr_assert_null(find(1));
-    expect(0, false);
-    expect(2, true);
-    expect(3, true);
+    cr_assert_eq(tensor_load(3, true), GM_OK);
+    cr_assert_null(cached_tensor_find(1));
+    tensor_location_expect(0, false);
+    tensor_location_expect(2, true);
+    tensor_location_expect(3, true);
     tear_down();
 }
 
 Test(executor_host, a_tensor_moves_with_its_holds_and_frees_its_old_room)
 {
     set_up();
-    cr_assert_eq(load(0, false), GM_OK);
-    cr_assert_eq(load(1, true), GM_OK);
-    cr_assert_eq(load(2, true), GM_OK);
+    cr_assert_eq(tensor_load(0, false), GM_OK);
+    cr_assert_eq(tensor_load(1, true), GM_OK);
+    cr_assert_eq(tensor_load(2, true), GM_OK);
     const uint64_t reads = the.blobs.reads;
-    cr_assert_eq(move(0, true), GM_LIMIT);
-    expect(0, false);
-    cr_assert_eq(move(1, false), GM_OK);
-    cr_assert_eq(move(0, true), GM_OK);
-    expect(0, true);
-    expect(1, false);
+    cr_assert_eq(tensor_move(0, true), GM_LIMIT);
+    tensor_location_expect(0, false);
+    cr_assert_eq(tensor_move(1, false), GM_OK);
+    cr_assert_eq(tensor_move(0, true), GM_OK);
+    tensor_location_expect(0, true);
+    tensor_location_expect(1, false);
     cr_assert_eq(the.blobs.reads, reads);
     for (int host = 0; host < 2; host++)
         cr_assert_not(gm_tensor_cache_drop_one(&the.executor->tensors, host, true));

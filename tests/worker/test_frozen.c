@@ -19,14 +19,14 @@ struct way {
     struct gm_transfer transfer;
 };
 
-static void way_open(struct way *way)
+static void connection_open(struct way *way)
 {
     way->client = depot_client(&way->depot, "");
     way->transfer = (struct gm_transfer){
         .client = way->client, .patience_ms = PATIENCE_MS, .stop = &way->depot.stop};
 }
 
-static void way_close(struct way *way)
+static void connection_close(struct way *way)
 {
     gm_client_close(way->client);
     depot_close(&way->depot);
@@ -87,8 +87,8 @@ static uint64_t weight_get(struct process *process, struct way *way, uint32_t nu
 }
 
 /* Corrupts or removes a cached weight's file, as a failing disk might. */
-static void weight_hurt(struct way *way, const struct gm_folder *folder, uint32_t number,
-                        bool remove_it)
+static void weight_file_damage(struct way *way, const struct gm_folder *folder, uint32_t number,
+                               bool remove_it)
 {
     struct gm_input input;
     char hex[GM_HASH_HEX_SIZE];
@@ -109,27 +109,27 @@ Test(source, frozen_weights_come_once_and_again_only_when_the_disk_lost_them)
     static struct process process;
     struct gm_folder folder = gm_folder_new();
     depot_open(&way.depot);
-    way_open(&way);
+    connection_open(&way);
     process_begin(&process, &way, &folder);
     cr_assert_eq(weight_get(&process, &way, 0), PIECES);
     cr_assert_eq(weight_get(&process, &way, 1), PIECES);
     cr_assert_eq(weight_get(&process, &way, 0), 0, "the next job on the same model");
-    weight_hurt(&way, &folder, 1, false);
+    weight_file_damage(&way, &folder, 1, false);
     cr_assert_eq(weight_get(&process, &way, 1), PIECES, "changed while the worker runs");
-    weight_hurt(&way, &folder, 0, true);
+    weight_file_damage(&way, &folder, 0, true);
     cr_assert_eq(weight_get(&process, &way, 0), PIECES, "removed while the worker runs");
     process_end(&process);
 
     process_begin(&process, &way, &folder);
     cr_assert_eq(weight_get(&process, &way, 0), 0, "the next process");
     process_end(&process);
-    weight_hurt(&way, &folder, 0, false);
-    weight_hurt(&way, &folder, 1, true);
+    weight_file_damage(&way, &folder, 0, false);
+    weight_file_damage(&way, &folder, 1, true);
     process_begin(&process, &way, &folder);
     cr_assert_eq(weight_get(&process, &way, 0), PIECES, "changed between two processes");
     cr_assert_eq(weight_get(&process, &way, 1), PIECES, "removed between them");
     process_end(&process);
-    way_close(&way);
+    connection_close(&way);
     gm_folder_free(&folder);
 }
 
@@ -142,7 +142,7 @@ Test(source, half_of_a_weight_is_not_fetched_again_by_the_next_process)
     struct gm_folder folder = gm_folder_new();
     depot_open(&way.depot);
     const struct gm_hash large = depot_blob(&way.depot.blobs, LARGE_BYTES, 1);
-    way_open(&way);
+    connection_open(&way);
     process_begin(&process, &way, &folder);
     /* Stop the download after the Merkle tree and two pieces. */
     way.depot.stop_at = way.depot.heard + 4;
@@ -157,7 +157,7 @@ Test(source, half_of_a_weight_is_not_fetched_again_by_the_next_process)
                  "%s", err.text);
     cr_assert_eq(way.depot.pieces_given, 6, "each came once");
     process_end(&process);
-    way_close(&way);
+    connection_close(&way);
     gm_folder_free(&folder);
 }
 
@@ -181,7 +181,7 @@ Test(source, who_has_the_model_fetches_nothing_of_it)
     uint32_t asked = 0;
     struct gm_folder folder = gm_folder_new();
     depot_open(&way.depot);
-    way_open(&way);
+    connection_open(&way);
     process_begin(&process, &way, &folder);
     process.market.models = (struct gm_source_models){model_read, &asked};
     cr_assert_eq(weight_get(&process, &way, 4), PIECES, "it is another model");
@@ -189,6 +189,6 @@ Test(source, who_has_the_model_fetches_nothing_of_it)
     cr_assert_eq(weight_get(&process, &way, 4), 0);
     cr_assert_eq(asked, 2, "what was fetched is not looked for");
     process_end(&process);
-    way_close(&way);
+    connection_close(&way);
     gm_folder_free(&folder);
 }

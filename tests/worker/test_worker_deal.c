@@ -16,7 +16,7 @@ static void price_set(struct stage *stage, uint64_t price_min)
     stage->did.ask = ask;
 }
 
-static void offered(struct stage *stage, uint8_t name, uint64_t price)
+static void lease_offer(struct stage *stage, uint8_t name, uint64_t price)
 {
     lease_make(stage, name);
     stage->lease.price = price;
@@ -30,19 +30,19 @@ Test(deal, a_price_that_rises_while_it_asks_declines_the_lease_and_is_then_asked
     greeted(&stage);
     cr_assert_eq(stage.did.ask->lease_ask.price_min, 0);
     price_set(&stage, 50);
-    offered(&stage, 1, 49);
+    lease_offer(&stage, 1, 49);
     asks(&stage, GM_MESSAGE_RELEASE);
     cr_assert(stage.did.ask->release.declined && !stage.did.run && !stage.did.end);
     answer(&stage, ok);
     cr_assert_eq(stage.did.ask->lease_ask.price_min, 50);
     cr_assert_eq(gm_worker_returned_count(stage.worker), 0);
     price_set(&stage, 49);
-    offered(&stage, 2, 49);
+    lease_offer(&stage, 2, 49);
     cr_assert(stage.did.run);
     stage_close(&stage);
 }
 
-static void asking_open(struct stage *stage, struct gm_policy *policy)
+static void ask_policy_stage_open(struct stage *stage, struct gm_policy *policy)
 {
     cr_assert_eq(
         gm_policy_parse("rules", gm_message_text("ask ./decide"), gm_key_public_load, policy, NULL),
@@ -53,7 +53,7 @@ static void asking_open(struct stage *stage, struct gm_policy *policy)
 
 /* Has the policy's external program decline a lease with this status. Returns whether the worker
    logs that as a warning. */
-static bool program_ends(struct stage *stage, enum gm_status status, const char *text)
+static bool policy_program_declines(struct stage *stage, enum gm_status status, const char *text)
 {
     leased(stage, 1);
     step(stage, (struct gm_worker_event){.kind = GM_WORKER_TASK_FAILED,
@@ -74,8 +74,8 @@ Test(deal, a_refusal_is_named_in_place_of_the_brokers_guess_while_the_job_is_wit
     struct stage stage;
     struct gm_policy policy;
     none.lease_none.reason = gm_message_text("this device has just failed or stalled");
-    asking_open(&stage, &policy);
-    cr_assert_not(program_ends(&stage, GM_REFUSED, "./decide wants 2: leaves"));
+    ask_policy_stage_open(&stage, &policy);
+    cr_assert_not(policy_program_declines(&stage, GM_REFUSED, "./decide wants 2: leaves"));
     answer(&stage, none);
     cr_assert_null(stage.did.text);
     cr_assert_not_null(strstr(gm_worker_hindrance(stage.worker), "./decide wants 2"));
@@ -90,16 +90,16 @@ Test(deal, a_program_that_cannot_start_or_keeps_failing_is_a_trouble_until_it_an
 {
     struct stage stage;
     struct gm_policy policy;
-    asking_open(&stage, &policy);
-    cr_assert(program_ends(&stage, GM_NOT_FOUND, "it cannot be started"));
+    ask_policy_stage_open(&stage, &policy);
+    cr_assert(policy_program_declines(&stage, GM_NOT_FOUND, "it cannot be started"));
     cr_assert_str_eq(gm_worker_policy_trouble(stage.worker), "it cannot be started");
     one_lease(&stage, 2);
     for (int i = 0; i < 3; i++) {
         cr_assert_str_empty(gm_worker_policy_trouble(stage.worker));
-        cr_assert(program_ends(&stage, GM_INVALID, "it ended with 1"));
+        cr_assert(policy_program_declines(&stage, GM_INVALID, "it ended with 1"));
     }
     cr_assert_str_eq(gm_worker_policy_trouble(stage.worker), "it ended with 1");
-    (void)program_ends(&stage, GM_REFUSED, "it wants 2: leaves");
+    (void)policy_program_declines(&stage, GM_REFUSED, "it wants 2: leaves");
     cr_assert_str_empty(gm_worker_policy_trouble(stage.worker));
     stage_close(&stage);
 }

@@ -18,7 +18,7 @@ static void proof_open(struct stage *stage)
 
 /* Grants the lease for the proof's chain of matmuls as requested, except that it has `steps`
    steps. */
-static void chain_leased(struct stage *stage, uint64_t steps)
+static void chain_lease_grant(struct stage *stage, uint64_t steps)
 {
     lease_make(stage, 1);
     seeded_task_set(
@@ -34,7 +34,7 @@ static void chain_leased(struct stage *stage, uint64_t steps)
 static void proof_computed(struct stage *stage)
 {
     proof_open(stage);
-    chain_leased(stage, proof.chain.steps);
+    chain_lease_grant(stage, proof.chain.steps);
     cr_assert(stage->did.run);
     (void)computed(stage, false);
 }
@@ -51,19 +51,19 @@ static void proof_uploaded(struct stage *stage)
     uploaded(stage);
 }
 
-static void verdict(struct stage *stage, enum gm_verdict_state state)
+static void verdict_reply(struct stage *stage, enum gm_verdict_state state)
 {
     answer(stage, (struct gm_message){.type = GM_MESSAGE_VERDICT, .verdict = {.state = state}});
 }
 
 /* Checks that the worker soon asks for the verdict, and not for another lease. */
-static void verdict_asked(struct stage *stage)
+static void verdict_request_expect(struct stage *stage)
 {
     (void)asked_again_after(stage);
     asks(stage, GM_MESSAGE_VERDICT_ASK);
 }
 
-static void ended_for(struct stage *stage, enum gm_status status, const char *why)
+static void end_reason_expect(struct stage *stage, enum gm_status status, const char *why)
 {
     for (int i = 0; i < 100 && !stage->did.end; i++)
         tick_after(stage, 10);
@@ -83,15 +83,15 @@ Test(worker_prove, asks_for_a_challenge_and_ends_when_it_is_judged)
     stage_close(&stage);
 
     proof_uploaded(&stage);
-    verdict(&stage, GM_VERDICT_PENDING);
+    verdict_reply(&stage, GM_VERDICT_PENDING);
     asks(&stage, GM_MESSAGE_VERDICT_ASK);
     for (int i = 0; i < 100; i++) {
-        verdict(&stage, GM_VERDICT_PENDING);
-        verdict_asked(&stage);
+        verdict_reply(&stage, GM_VERDICT_PENDING);
+        verdict_request_expect(&stage);
     }
     refuse(&stage, GM_BUSY, 100); /* The broker is shutting down, but will come back. */
-    verdict_asked(&stage);
-    verdict(&stage, GM_VERDICT_ACCEPTED);
+    verdict_request_expect(&stage);
+    verdict_reply(&stage, GM_VERDICT_ACCEPTED);
     ended(&stage, GM_OK);
     stage_close(&stage);
 }
@@ -109,7 +109,7 @@ Test(worker_prove, no_heartbeat_is_sent_for_it)
 {
     struct stage stage;
     proof_open(&stage);
-    chain_leased(&stage, proof.chain.steps);
+    chain_lease_grant(&stage, proof.chain.steps);
     for (int i = 0; i < 100; i++) {
         tick_after(&stage, 1000);
         cr_assert_not(stage.did.heartbeat);
@@ -121,7 +121,7 @@ Test(worker_prove, does_no_other_work_than_it_asked_for)
 {
     struct stage stage;
     proof_open(&stage);
-    chain_leased(&stage, proof.chain.steps + 1);
+    chain_lease_grant(&stage, proof.chain.steps + 1);
     ended(&stage, GM_UNTRUSTED);
     stage_close(&stage);
 
@@ -132,7 +132,7 @@ Test(worker_prove, does_no_other_work_than_it_asked_for)
     stage_close(&stage);
 }
 
-static void lost(struct stage *stage)
+static void connection_lose(struct stage *stage)
 {
     step(stage, (struct gm_worker_event){.kind = GM_WORKER_UNREACHED,
                                          .number = stage->did.number,
@@ -144,7 +144,7 @@ Test(worker_prove, outlives_a_broker_that_is_started_anew)
 {
     struct stage stage;
     proof_computed(&stage);
-    lost(&stage);
+    connection_lose(&stage);
     (void)asked_again_after(&stage);
     asks(&stage, GM_MESSAGE_ATTEST);
     refuse(&stage, GM_BUSY, 100);
@@ -153,10 +153,10 @@ Test(worker_prove, outlives_a_broker_that_is_started_anew)
     stage_close(&stage);
 
     proof_uploaded(&stage);
-    verdict(&stage, GM_VERDICT_PENDING);
-    lost(&stage);
-    verdict_asked(&stage);
-    verdict(&stage, GM_VERDICT_ACCEPTED);
+    verdict_reply(&stage, GM_VERDICT_PENDING);
+    connection_lose(&stage);
+    verdict_request_expect(&stage);
+    verdict_reply(&stage, GM_VERDICT_ACCEPTED);
     ended(&stage, GM_OK);
     stage_close(&stage);
 }
@@ -170,19 +170,19 @@ Test(worker_prove, says_why_it_was_not_challenged)
     answer(&stage, (struct gm_message){
                        .type = GM_MESSAGE_LEASE_NONE,
                        .lease_none = {.retry_ms = 5000, .reason = gm_message_text("too many")}});
-    ended_for(&stage, GM_BUSY, "the broker gives no challenge: too many");
+    end_reason_expect(&stage, GM_BUSY, "the broker gives no challenge: too many");
     stage_close(&stage);
 
     static const enum gm_status statuses[] = {GM_REFUSED, GM_UNSUPPORTED, GM_INVALID};
     for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
         proof_open(&stage);
         refuse(&stage, statuses[i], 0);
-        ended_for(&stage, statuses[i], "the broker gives no challenge: because");
+        end_reason_expect(&stage, statuses[i], "the broker gives no challenge: because");
         stage_close(&stage);
     }
     proof_open(&stage);
     unreached(&stage);
-    ended_for(&stage, GM_TIMEOUT, "no answer");
+    end_reason_expect(&stage, GM_TIMEOUT, "no answer");
     stage_close(&stage);
 }
 
@@ -192,20 +192,20 @@ Test(worker_prove, says_what_the_broker_made_of_it)
     struct stage stage;
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         proof_uploaded(&stage);
-        verdict(&stage, states[i]);
-        ended_for(&stage, GM_REFUSED, "the broker does not accept the proof");
+        verdict_reply(&stage, states[i]);
+        end_reason_expect(&stage, GM_REFUSED, "the broker does not accept the proof");
         stage_close(&stage);
     }
     proof_computed(&stage);
     refuse(&stage, GM_STALE, 0);
-    ended_for(&stage, GM_STALE, "the broker says: because");
+    end_reason_expect(&stage, GM_STALE, "the broker says: because");
     stage_close(&stage);
 
     proof_uploaded(&stage);
-    verdict(&stage, GM_VERDICT_PENDING);
+    verdict_reply(&stage, GM_VERDICT_PENDING);
     stage.now_ms += 400000;
-    verdict(&stage, GM_VERDICT_PENDING);
-    ended_for(&stage, GM_TIMEOUT, "the broker has not checked the answer");
+    verdict_reply(&stage, GM_VERDICT_PENDING);
+    end_reason_expect(&stage, GM_TIMEOUT, "the broker has not checked the answer");
     stage_close(&stage);
 }
 
@@ -215,20 +215,20 @@ Test(worker_prove, gives_up_a_broker_that_is_gone)
     proof_computed(&stage);
     uint64_t start_ms = stage.now_ms;
     while (stage.did.ask->type == GM_MESSAGE_ATTEST) {
-        lost(&stage);
+        connection_lose(&stage);
         (void)asked_again_after(&stage);
     }
     asks(&stage, GM_MESSAGE_RELEASE);
     cr_assert_lt(stage.now_ms - start_ms, 60000);
-    lost(&stage);
-    ended_for(&stage, GM_PEER, "reset");
+    connection_lose(&stage);
+    end_reason_expect(&stage, GM_PEER, "reset");
     stage_close(&stage);
 
     proof_computed(&stage);
     unreached(&stage);
     asks(&stage, GM_MESSAGE_RELEASE);
     unreached(&stage);
-    ended_for(&stage, GM_TIMEOUT, "no answer");
+    end_reason_expect(&stage, GM_TIMEOUT, "no answer");
     stage_close(&stage);
 }
 
@@ -244,7 +244,7 @@ Test(worker_prove, gives_the_lease_back_when_its_device_fails)
     asks(&stage, GM_MESSAGE_RELEASE);
     /* The broker is unreachable too, but the reported reason must be the device's failure. */
     unreached(&stage);
-    ended_for(&stage, GM_UNTRUSTED, "a wrong result");
+    end_reason_expect(&stage, GM_UNTRUSTED, "a wrong result");
     stage_close(&stage);
 }
 

@@ -6,12 +6,13 @@
 
 enum { PLENTY = 1 << 20, SOME_PPM = 20000 };
 
-static void say(struct run *run, enum gm_worker_event_kind kind)
+static void event_send(struct run *run, enum gm_worker_event_kind kind)
 {
-    happen(run, (struct gm_worker_event){.kind = kind});
+    segment_event_send(run, (struct gm_worker_event){.kind = kind});
 }
 
-static void released(const struct run *run, enum gm_release_reason reason, const char *text)
+static void lease_release_expect(const struct run *run, enum gm_release_reason reason,
+                                 const char *text)
 {
     asks(&run->stage, GM_MESSAGE_RELEASE);
     cr_assert_eq(run->stage.did.ask->release.reason, reason);
@@ -19,12 +20,13 @@ static void released(const struct run *run, enum gm_release_reason reason, const
     cr_assert_not_null(strstr(run->stage.did.text, text), "%s", run->stage.did.text);
 }
 
-static void commit_missed(struct run *run)
+static void commit_timeout_inject(struct run *run)
 {
     const uint64_t number = run->commit_number;
     run->commit_number = 0;
-    happen(run, (struct gm_worker_event){
-                    .kind = GM_WORKER_UNREACHED, .number = number, .status = GM_TIMEOUT});
+    segment_event_send(run, (struct gm_worker_event){.kind = GM_WORKER_UNREACHED,
+                                                     .number = number,
+                                                     .status = GM_TIMEOUT});
 }
 
 static struct gm_message error_make(enum gm_status status)
@@ -35,19 +37,20 @@ static struct gm_message error_make(enum gm_status status)
 
 /* Advances the worker until it uploads the state from a host copy and frees the device. Returns
    that upload's number. */
-static uint64_t turn_passed(struct run *run)
+static uint64_t state_upload_begin(struct run *run)
 {
     receipted(&run->stage);
     const uint64_t number = run->stage.did.number;
-    happen(run, (struct gm_worker_event){.kind = GM_WORKER_UPLOAD_FREE, .number = number});
+    segment_event_send(run,
+                       (struct gm_worker_event){.kind = GM_WORKER_UPLOAD_FREE, .number = number});
     cr_assert(run->stage.did.pass != NULL && run->stage.did.upload);
     return number;
 }
 
-static void evidence_all_moves(struct run *run)
+static void evidence_transfers_complete(struct run *run)
 {
     while (run->telling || run->uploading)
-        evidence_moves(run);
+        evidence_transfer_complete(run);
 }
 
 /* ---- the normal course of a segment ---- */
@@ -62,17 +65,18 @@ Test(worker_segment, long_steps_are_committed_at_once_and_the_next_segment_need_
         step_done(&run, 4000);
         cr_assert(run.sent == i && run.has_results == (i == 1));
         cr_assert_eq(run.stepping, i == 1, "the device goes on with a step, or with evidence");
-        committed(&run);
+        commit_accept(&run);
     }
-    cr_assert_eq(attested(&run).work.status, GM_WORK_DONE);
+    cr_assert_eq(attestation_await(&run).work.status, GM_WORK_DONE);
     cr_assert_not_null(strstr(run.stage.did.text, "ran 3 steps"), "%s", run.stage.did.text);
-    const uint64_t upload = turn_passed(&run);
+    const uint64_t upload = state_upload_begin(&run);
     cr_assert(run.stage.did.segment.state);
     cr_assert_arr_eq(run.stage.did.pass->continues, run.stage.lease.lease, GM_ID_BYTES);
     cr_assert_eq(gm_worker_held_bytes(run.stage.worker), STATE_BYTES + 3 * EVIDENCE_BYTES);
-    happen(&run, (struct gm_worker_event){.kind = GM_WORKER_UPLOAD_DONE, .number = upload});
+    segment_event_send(&run,
+                       (struct gm_worker_event){.kind = GM_WORKER_UPLOAD_DONE, .number = upload});
     cr_assert_null(run.stage.did.ask, "the evidence is not there yet");
-    evidence_all_moves(&run);
+    evidence_transfers_complete(&run);
     cr_assert_eq(run.delivered, 3);
     asks(&run.stage, GM_MESSAGE_UPLOADED);
     answer(&run.stage, (struct gm_message){.type = GM_MESSAGE_VERDICT,
@@ -91,7 +95,7 @@ Test(worker_segment, short_steps_are_grouped_and_only_drawn_ones_are_held)
         if (run.commit_number == 0)
             continue;
         commits++;
-        committed(&run);
+        commit_accept(&run);
         if (run.stepping && run.computed < 100)
             step_done(&run, 50);
         while (run.proving)
@@ -108,8 +112,8 @@ Test(worker_segment, a_replay_uploads_no_state)
     struct run run;
     run_open(&run, GM_SEGMENT_REPLAY, 1, 0, PLENTY);
     step_done(&run, 10);
-    (void)attested(&run);
-    (void)turn_passed(&run);
+    (void)attestation_await(&run);
+    (void)state_upload_begin(&run);
     cr_assert(!run.stage.did.segment.state);
     run_close(&run);
 }
@@ -122,7 +126,7 @@ Test(worker_segment, a_dispute_holds_its_last_step_and_polls_for_rounds)
     step_done(&run, 10);
     step_done(&run, 10);
     for (int round = 0; round < 4; round++) {
-        struct gm_message message = committed_make(&run);
+        struct gm_message message = commit_reply_make(&run);
         message.committed.more = 1;
         if (round >= 2)
             query_add(&run, round == 2 ? GM_QUERY_TRACE : GM_QUERY_TILE, 1,
@@ -134,7 +138,7 @@ Test(worker_segment, a_dispute_holds_its_last_step_and_polls_for_rounds)
         cr_assert_eq(run.keep_step, FIRST_STEP + 1);
         wait_ms(&run, 500);
     }
-    (void)attested(&run);
+    (void)attestation_await(&run);
     run_close(&run);
 }
 
@@ -153,7 +157,7 @@ Test(worker_segment, it_commits_early_and_then_waits_when_memory_runs_short)
     wait_ms(&run, 1);
     step_done(&run, 1);
     cr_assert(!run.stepping);
-    committed(&run);
+    commit_accept(&run);
     cr_assert_eq(run.sent, 6, "these do not wait for the second to pass");
     run_close(&run);
 }
@@ -164,14 +168,14 @@ Test(worker_segment, it_stops_computing_when_it_owes_much_evidence)
     run_open(&run, GM_SEGMENT_TRAIN, 100, GM_PPM, PLENTY);
     while (run.stepping) {
         step_done(&run, 1000);
-        committed(&run);
+        commit_accept(&run);
         while (run.proving)
             evidence_made(&run);
     }
     cr_assert_eq(run.computed, GM_SEGMENT_QUERIES_MAX / 2);
     wait_ms(&run, 10000);
     cr_assert(run.commit_number != 0 && run.sent == run.stored, "it shows that it is there");
-    evidence_all_moves(&run);
+    evidence_transfers_complete(&run);
     cr_assert(run.stepping);
     run_close(&run);
 }
@@ -181,7 +185,7 @@ Test(worker_segment, after_a_segment_that_does_not_fit_it_asks_for_shards)
     struct run run;
     run_lease(&run, GM_SEGMENT_TRAIN, 5, SOME_PPM, PLENTY);
     device_fails(&run, GM_NO_MEMORY);
-    released(&run, GM_RELEASE_FAILURE, "it failed");
+    lease_release_expect(&run, GM_RELEASE_FAILURE, "it failed");
     answer(&run.stage, (struct gm_message){.type = GM_MESSAGE_OK});
     answer(&run.stage, (struct gm_message){.type = GM_MESSAGE_HELLO_OK});
     cr_assert_eq(run.stage.did.ask->lease_ask.segment_bytes, 0);
@@ -199,17 +203,17 @@ Test(worker_segment, an_outage_costs_only_time_even_for_a_worker_that_drains)
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
     for (int second = 0; second < 100; second++) {
         if (second == 10)
-            say(&run, GM_WORKER_DRAIN);
+            event_send(&run, GM_WORKER_DRAIN);
         if (run.stepping)
             step_done(&run, 0);
         if (second % 2 == 0)
-            commit_missed(&run);
+            commit_timeout_inject(&run);
         else
             commit_answer(&run, error_make(GM_BUSY));
         wait_ms(&run, 1000);
         cr_assert(run.has_results && run.sent == run.computed);
     }
-    cr_assert_eq(attested(&run).work.record_count, 11);
+    cr_assert_eq(attestation_await(&run).work.record_count, 11);
     unreached(&run.stage);
     (void)asked_again_after(&run.stage);
     asks(&run.stage, GM_MESSAGE_ATTEST);
@@ -220,10 +224,10 @@ Test(worker_segment, a_worker_that_drains_does_not_wait_for_ever)
 {
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
-    say(&run, GM_WORKER_DRAIN);
+    event_send(&run, GM_WORKER_DRAIN);
     step_done(&run, 200000);
-    commit_missed(&run);
-    released(&run, GM_RELEASE_DRAIN, "");
+    commit_timeout_inject(&run);
+    lease_release_expect(&run, GM_RELEASE_DRAIN, "");
     run_close(&run);
 }
 
@@ -246,22 +250,24 @@ Test(worker_segment, what_the_broker_has_lost_is_sent_again_once)
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 1, GM_PPM, PLENTY);
     step_done(&run, 10);
-    (void)attested(&run);
-    uint64_t upload = turn_passed(&run);
-    evidence_moves(&run);
+    (void)attestation_await(&run);
+    uint64_t upload = state_upload_begin(&run);
+    evidence_transfer_complete(&run);
     run.uploading = false;
-    happen(&run, (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_SENT, .status = GM_PEER});
+    segment_event_send(
+        &run, (struct gm_worker_event){.kind = GM_WORKER_EVIDENCE_SENT, .status = GM_PEER});
     wait_ms(&run, 1000);
     cr_assert(run.telling, "a failed upload is announced again");
     for (uint32_t time = 1; time <= 2; time++) {
-        evidence_all_moves(&run);
+        evidence_transfers_complete(&run);
         cr_assert_eq(run.delivered, time);
-        happen(&run, (struct gm_worker_event){.kind = GM_WORKER_UPLOAD_DONE, .number = upload});
+        segment_event_send(
+            &run, (struct gm_worker_event){.kind = GM_WORKER_UPLOAD_DONE, .number = upload});
         asks(&run.stage, GM_MESSAGE_UPLOADED);
         const struct gm_message lost = error_make(GM_NOT_FOUND);
-        happen(&run, (struct gm_worker_event){.kind = GM_WORKER_REPLY,
-                                              .number = run.stage.did.number,
-                                              .message = &lost});
+        segment_event_send(&run, (struct gm_worker_event){.kind = GM_WORKER_REPLY,
+                                                          .number = run.stage.did.number,
+                                                          .message = &lost});
         cr_assert_eq(run.stage.did.upload, time == 1);
         upload = run.stage.did.number;
     }
@@ -279,15 +285,15 @@ Test(worker_segment, the_owner_ends_a_segment_without_losing_its_steps)
         struct run run;
         run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
         step_done(&run, 10);
-        say(&run, words[i]);
+        event_send(&run, words[i]);
         cr_assert_eq(run.stage.did.segment.abandon, i >= 2);
         if (i >= 2)
             device_fails(&run, GM_CANCELLED);
         else
             step_done(&run, 10);
         cr_assert(!run.stepping);
-        cr_assert_eq(attested(&run).work.record_count, i >= 2 ? 1 : 2);
-        say(&run, words[i]);
+        cr_assert_eq(attestation_await(&run).work.record_count, i >= 2 ? 1 : 2);
+        event_send(&run, words[i]);
         cr_assert(gm_worker_lease_held(run.stage.worker) && !run.stage.did.stop);
         run_close(&run);
     }
@@ -297,8 +303,8 @@ Test(worker_segment, a_pause_within_a_step_does_not_end_it)
 {
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, 0, PLENTY);
-    say(&run, GM_WORKER_LAST);
-    say(&run, GM_WORKER_RESUME);
+    event_send(&run, GM_WORKER_LAST);
+    event_send(&run, GM_WORKER_RESUME);
     step_done(&run, 10);
     cr_assert(run.stepping);
     run_close(&run);
@@ -308,8 +314,8 @@ Test(worker_segment, without_a_step_it_is_released)
 {
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
-    say(&run, GM_WORKER_SUSPEND);
-    released(&run, GM_RELEASE_SUSPEND, "suspended");
+    event_send(&run, GM_WORKER_SUSPEND);
+    lease_release_expect(&run, GM_RELEASE_SUSPEND, "suspended");
     run_close(&run);
 }
 
@@ -318,11 +324,11 @@ Test(worker_segment, the_broker_may_have_it_finished)
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
     step_done(&run, 10);
-    struct gm_message message = committed_make(&run);
+    struct gm_message message = commit_reply_make(&run);
     message.committed.finish = 1;
     commit_answer(&run, message);
     step_done(&run, 10);
-    cr_assert_eq(attested(&run).work.record_count, 2);
+    cr_assert_eq(attestation_await(&run).work.record_count, 2);
     run_close(&run);
 }
 
@@ -332,8 +338,9 @@ Test(worker_segment, divergence_is_attested_even_of_the_first_step)
     struct run run;
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
     run.stepping = false;
-    happen(&run, (struct gm_worker_event){.kind = GM_WORKER_STEP_DONE, .stepped = &stepped});
-    cr_assert_eq(attested(&run).work.status, GM_WORK_DIVERGED);
+    segment_event_send(&run,
+                       (struct gm_worker_event){.kind = GM_WORKER_STEP_DONE, .stepped = &stepped});
+    cr_assert_eq(attestation_await(&run).work.status, GM_WORK_DIVERGED);
     run_close(&run);
 }
 
@@ -347,13 +354,13 @@ Test(worker_segment, a_failed_step_is_retried_or_ends_the_segment_and_a_lost_dev
     wait_ms(&run, 1000);
     cr_assert(run.stepping);
     device_fails(&run, GM_NO_MEMORY);
-    cr_assert_eq(attested(&run).work.record_count, 1);
+    cr_assert_eq(attestation_await(&run).work.record_count, 1);
     run_close(&run);
 
     run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
     step_done(&run, 10);
     device_fails(&run, GM_UNAVAILABLE);
-    released(&run, GM_RELEASE_FAILURE, "it failed");
+    lease_release_expect(&run, GM_RELEASE_FAILURE, "it failed");
     answer(&run.stage, (struct gm_message){.type = GM_MESSAGE_OK});
     cr_assert(run.stage.did.reopen);
     run_close(&run);
@@ -377,8 +384,8 @@ Test(worker_segment, only_the_committed_nonce_and_the_drawn_audits_are_answered)
         struct run run;
         run_open(&run, GM_SEGMENT_TRAIN, 5, i == 2 ? 0 : GM_PPM, PLENTY);
         step_done(&run, 10);
-        struct gm_segment_draw draw = draw_of(&run, 0);
-        struct gm_message message = committed_make(&run);
+        struct gm_segment_draw draw = audit_draw_of(&run, 0);
+        struct gm_message message = commit_reply_make(&run);
         run.queries.size_bytes = run.query_count = 0;
         message.committed.nonce[0] ^= i == 0;
         message.committed.count += i == 1;
@@ -387,7 +394,7 @@ Test(worker_segment, only_the_committed_nonce_and_the_drawn_audits_are_answered)
         run.stage.lease.lease[0] ^= i == 5;
         query_add(&run, i == 4 ? GM_QUERY_TILE : GM_QUERY_AUDIT, 0, &draw);
         commit_answer(&run, message);
-        released(&run, GM_RELEASE_FAILURE, why[i]);
+        lease_release_expect(&run, GM_RELEASE_FAILURE, why[i]);
         run_close(&run);
     }
 }
@@ -423,7 +430,8 @@ static void replica_open(struct run *run, enum gm_segment_purpose purpose)
     run->recipe.diloco = (struct gm_diloco){
         .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
     const struct gm_worker_opened opened = {&run->recipe, run->cost};
-    happen(run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    segment_event_send(
+        run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
     step_done(run, 10);
 }
 
@@ -432,18 +440,19 @@ Test(worker_segment, an_unfinished_replica_goes_back_once_its_audits_are_answere
     for (int drains = 0; drains < 2; drains++) {
         struct run run;
         replica_open(&run, GM_SEGMENT_TRAIN);
-        say(&run, drains ? GM_WORKER_DRAIN : GM_WORKER_SUSPEND);
+        event_send(&run, drains ? GM_WORKER_DRAIN : GM_WORKER_SUSPEND);
         step_done(&run, 10);
         while (run.proving || run.commit_number != 0) {
             if (run.proving)
                 evidence_made(&run);
             else
-                committed(&run);
+                commit_accept(&run);
         }
         cr_assert(run.telling && !run.stepping && !run.stage.did.segment.state);
-        evidence_all_moves(&run);
+        evidence_transfers_complete(&run);
         cr_assert_eq(run.delivered, run.query_count);
-        released(&run, drains ? GM_RELEASE_DRAIN : GM_RELEASE_SUSPEND, "lost without pay: 2 steps");
+        lease_release_expect(&run, drains ? GM_RELEASE_DRAIN : GM_RELEASE_SUSPEND,
+                             "lost without pay: 2 steps");
         cr_assert_not_null(strstr(run.stage.did.text, "from step 0 (round 1, replica 3)"));
         run_close(&run);
     }
@@ -453,7 +462,7 @@ Test(worker_segment, a_replica_goes_on_while_the_owner_lets_the_worker_keep_its_
 {
     struct run run;
     replica_open(&run, GM_SEGMENT_TRAIN);
-    say(&run, GM_WORKER_LAST);
+    event_send(&run, GM_WORKER_LAST);
     step_done(&run, 10);
     cr_assert(run.stepping && gm_worker_in_replica(run.stage.worker));
     run_close(&run);
@@ -464,12 +473,12 @@ Test(worker_segment, a_replica_that_the_broker_ends_or_that_is_replayed_is_attes
     for (int replay = 0; replay < 2; replay++) {
         struct run run;
         replica_open(&run, replay ? GM_SEGMENT_REPLAY : GM_SEGMENT_TRAIN);
-        struct gm_message message = committed_make(&run);
+        struct gm_message message = commit_reply_make(&run);
         message.committed.finish = !replay;
         commit_answer(&run, message);
-        say(&run, GM_WORKER_DRAIN);
+        event_send(&run, GM_WORKER_DRAIN);
         step_done(&run, 10);
-        cr_assert_eq(attested(&run).work.record_count, 2);
+        cr_assert_eq(attestation_await(&run).work.record_count, 2);
         cr_assert_not(run.stage.did.segment.state);
         run_close(&run);
     }
@@ -483,16 +492,17 @@ static void replica_open_with(struct run *run, enum gm_segment_purpose purpose, 
     run->recipe.diloco = (struct gm_diloco){
         .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
     const struct gm_worker_opened opened = {&run->recipe, run->cost};
-    happen(run,
-           (struct gm_worker_event){.kind = GM_WORKER_TICK, .due_ms = run->stage.now_ms + left_ms});
-    happen(run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    segment_event_send(run, (struct gm_worker_event){.kind = GM_WORKER_TICK,
+                                                     .due_ms = run->stage.now_ms + left_ms});
+    segment_event_send(
+        run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
 }
 
 Test(worker_segment, a_replica_that_the_benchmark_puts_past_the_end_is_declined)
 {
     struct run run;
     replica_open_with(&run, GM_SEGMENT_TRAIN, FIRST_STEP / 2 * 4000);
-    released(&run, GM_RELEASE_FAILURE, "s left, so it declines job");
+    lease_release_expect(&run, GM_RELEASE_FAILURE, "s left, so it declines job");
     cr_assert(run.stage.did.ask->release.declined && !run.stepping);
     run_close(&run);
 
@@ -511,9 +521,9 @@ Test(worker_segment, a_replica_goes_back_when_its_steps_are_too_slow_but_not_for
         step_done(&run, slow ? 9000 : 1000);
         cr_assert_eq(run.stepping, !slow);
         while (slow && run.commit_number != 0)
-            committed(&run);
+            commit_accept(&run);
         if (slow)
-            released(&run, GM_RELEASE_FAILURE, "the replica needs about");
+            lease_release_expect(&run, GM_RELEASE_FAILURE, "the replica needs about");
         run_close(&run);
     }
 }

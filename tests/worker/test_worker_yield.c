@@ -9,12 +9,13 @@ enum { PLENTY = 1 << 20, SOME_PPM = 20000, MINUTE_MS = 60000 };
 
 static const struct gm_message ok = {.type = GM_MESSAGE_OK};
 
-static void say(struct run *run, enum gm_worker_event_kind kind)
+static void event_send(struct run *run, enum gm_worker_event_kind kind)
 {
-    happen(run, (struct gm_worker_event){.kind = kind});
+    segment_event_send(run, (struct gm_worker_event){.kind = kind});
 }
 
-static void outcome(struct stage *stage, enum gm_worker_event_kind kind, uint64_t number)
+static void numbered_event_send(struct stage *stage, enum gm_worker_event_kind kind,
+                                uint64_t number)
 {
     step(stage, (struct gm_worker_event){.kind = kind, .number = number});
 }
@@ -22,7 +23,7 @@ static void outcome(struct stage *stage, enum gm_worker_event_kind kind, uint64_
 /* Tells the worker to yield to the owner's game during its second step, which it abandons. */
 static void game_starts(struct run *run)
 {
-    say(run, GM_WORKER_YIELD);
+    event_send(run, GM_WORKER_YIELD);
     cr_assert(run->stage.did.segment.abandon && !run->stage.did.close);
     device_fails(run, GM_CANCELLED);
 }
@@ -82,20 +83,20 @@ Test(yield, a_segment_answers_its_audit_and_uploads_from_ram_however_long_that_t
     game_starts(&run);
     cr_assert(gm_worker_yields_after_broker(run.stage.worker), "the commit may draw an audit");
     cr_assert_not(gm_worker_yields_after_audit(run.stage.worker));
-    committed(&run);
+    commit_accept(&run);
     cr_assert(run.proving && !run.stage.did.close);
     cr_assert(gm_worker_yields_after_audit(run.stage.worker));
-    cr_assert_eq(attested(&run).work.record_count, 1);
+    cr_assert_eq(attestation_await(&run).work.record_count, 1);
     cr_assert(run.stage.did.close && run.stage.did.saves_state, "it waits for the receipt");
     cr_assert_not(gm_worker_yields_after_audit(run.stage.worker));
     receipted(&run.stage);
     const uint64_t upload = run.stage.did.number;
-    outcome(&run.stage, GM_WORKER_UPLOAD_FREE, upload);
+    numbered_event_send(&run.stage, GM_WORKER_UPLOAD_FREE, upload);
     cr_assert(run.stage.did.segment.state && run.stage.did.pass->device == GM_WORKER_CLOSED);
     wait_ms(&run, 5 * MINUTE_MS);
     while (run.telling || run.uploading)
-        evidence_moves(&run);
-    outcome(&run.stage, GM_WORKER_UPLOAD_DONE, upload);
+        evidence_transfer_complete(&run);
+    numbered_event_send(&run.stage, GM_WORKER_UPLOAD_DONE, upload);
     asks(&run.stage, GM_MESSAGE_UPLOADED);
     cr_assert_eq(gm_worker_returned_count(run.stage.worker), 0);
     run_close(&run);
@@ -158,7 +159,7 @@ Test(yield, a_twin_saves_its_state_and_does_not_wait_for_a_silent_broker)
     struct run run;
     run_open(&run, GM_SEGMENT_REPLAY, 50, 0, PLENTY);
     step_done(&run, 10);
-    committed(&run);
+    commit_accept(&run);
     wait_ms(&run, 10000);
     cr_assert_neq(run.commit_number, 0);
     game_starts(&run);
@@ -177,10 +178,10 @@ Test(yield, an_audit_keeps_the_device_for_less_than_a_minute_but_for_a_pause_wit
         struct run run;
         run_open(&run, GM_SEGMENT_TRAIN, 50, SOME_PPM, PLENTY);
         step_done(&run, 10);
-        committed(&run);
+        commit_accept(&run);
         step_done(&run, 10);
         cr_assert(run.proving);
-        say(&run, yields ? GM_WORKER_YIELD : GM_WORKER_LEAVE);
+        event_send(&run, yields ? GM_WORKER_YIELD : GM_WORKER_LEAVE);
         wait_ms(&run, MINUTE_MS - 10000);
         cr_assert(!run.stage.did.stop && !run.stage.did.close);
         wait_ms(&run, 9000);
@@ -198,22 +199,23 @@ Test(yield, a_replica_sends_its_evidence_without_the_device_and_never_goes_on)
     run.recipe.diloco = (struct gm_diloco){
         .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
     const struct gm_worker_opened opened = {&run.recipe, run.cost};
-    happen(&run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    segment_event_send(
+        &run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
     step_done(&run, 10);
-    committed(&run);
+    commit_accept(&run);
     step_done(&run, 10);
-    say(&run, GM_WORKER_YIELD);
+    event_send(&run, GM_WORKER_YIELD);
     while (run.proving || run.commit_number != 0) {
         cr_assert_not(run.stage.did.close);
         if (run.proving)
             evidence_made(&run);
         else
-            committed(&run);
+            commit_accept(&run);
     }
     cr_assert(run.stage.did.close && !run.stage.did.saves_state && run.telling);
-    say(&run, GM_WORKER_RESUME);
+    event_send(&run, GM_WORKER_RESUME);
     while (run.telling || run.uploading)
-        evidence_moves(&run);
+        evidence_transfer_complete(&run);
     cr_assert(!run.stepping && run.delivered == run.query_count);
     asks(&run.stage, GM_MESSAGE_RELEASE);
     run_close(&run);
@@ -242,7 +244,7 @@ Test(yield, a_shard_is_answered_for_and_its_upload_moves_to_ram)
             cr_assert(stage.did.stop);
         }
         cr_assert(stage.did.upload && stage.did.from_ram && !stage.did.close);
-        outcome(&stage, GM_WORKER_UPLOAD_FREE, stage.did.number);
+        numbered_event_send(&stage, GM_WORKER_UPLOAD_FREE, stage.did.number);
         cr_assert(stage.did.close && stage.did.upload);
         uploaded(&stage);
         stage_close(&stage);
@@ -260,12 +262,12 @@ Test(yield, a_free_device_is_closed_by_a_worker_that_uploads_or_has_drained)
         leased(&stage, 1);
         (void)computed(&stage, false);
         receipted(&stage);
-        outcome(&stage, GM_WORKER_UPLOAD_FREE, stage.did.number);
+        numbered_event_send(&stage, GM_WORKER_UPLOAD_FREE, stage.did.number);
         const struct gm_worker_turn turn = *stage.did.pass;
         const uint64_t upload = stage.did.number;
         plain(&stage, GM_WORKER_DRAIN);
         if (drained) {
-            outcome(&stage, GM_WORKER_UPLOAD_DONE, upload);
+            numbered_event_send(&stage, GM_WORKER_UPLOAD_DONE, upload);
             answer(&stage, (struct gm_message){.type = GM_MESSAGE_VERDICT,
                                                .verdict.state = GM_VERDICT_ACCEPTED});
             ended(&stage, GM_OK);
@@ -296,7 +298,7 @@ Test(yield, a_device_that_is_being_opened_is_closed_again)
     stage_close(&stage);
 }
 
-static uint64_t tried_after_ms(struct stage *stage)
+static uint64_t reopen_delay_ms(struct stage *stage)
 {
     const uint64_t start_ms = stage->now_ms;
     while (!stage->did.reopen) {
@@ -324,7 +326,7 @@ Test(yield, a_card_that_does_not_open_is_named_once_and_tried_for_ever_unless_th
             plain(&stage, GM_WORKER_RESUME);
         }
         for (int i = 0; i < 200; i++) {
-            waits_ms[i] = tried_after_ms(&stage);
+            waits_ms[i] = reopen_delay_ms(&stage);
             step(&stage, (struct gm_worker_event){.kind = GM_WORKER_DEVICE_MISSING,
                                                   .number = stage.did.number,
                                                   .status = GM_UNAVAILABLE,

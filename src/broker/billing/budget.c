@@ -241,7 +241,7 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
 
 /* Returns the nano-credits reserved for the job's segments. With `resting`, it counts only those
    that wait for a dispute, a recheck, a mandatory replay or the job's next steps. */
-static uint64_t segments_cost(const struct gm_broker_job *job, bool resting)
+static uint64_t segments_reserved_nano(const struct gm_broker_job *job, bool resting)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -260,7 +260,7 @@ static uint64_t segments_cost(const struct gm_broker_job *job, bool resting)
 
 static uint64_t reserved_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    uint64_t sum = segments_cost(job, false);
+    uint64_t sum = segments_reserved_nano(job, false);
     for (size_t i = 0; i < job->task_count; i++)
         sum += task_cost(broker, job, job->tasks[i]);
     return sum;
@@ -279,7 +279,7 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
     return gm_u64_min(
         saturating_sub(budget_left_nano(broker, job), aside),
         saturating_sub(usable_budget_nano(broker, job),
-                       redo_limit_applies(job) ? aside - segments_cost(job, true) : 0));
+                       redo_limit_applies(job) ? aside - segments_reserved_nano(job, true) : 0));
 }
 
 /* Returns the operations of the shortest segment that would do a task of this kind, or 0 if the
@@ -385,7 +385,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
     /* The job lacks credits only once no work is under way, since that may cost less than was
        reserved for it. */
     const uint64_t need = next_task_cost_nano(broker, job);
-    const uint64_t held = segments_cost(job, true),
+    const uint64_t held = segments_reserved_nano(job, true),
                    there = saturating_sub(budget_left_nano(broker, job), held);
     const bool lacks = need != UINT64_MAX && need > gm_broker_spare_nano(broker, job) &&
                        reserved_nano(broker, job) == held;
@@ -494,7 +494,7 @@ static const char *refund_note(const struct gm_broker_job *job)
 enum gm_status gm_broker_budget_close(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t kept = gm_broker_job_over(job)
-                              ? segments_cost(job, false)
+                              ? segments_reserved_nano(job, false)
                               : reserved_nano(broker, job) + open_leases_pay_nano(broker, job);
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                                          gm_broker_account_free(broker, &job->owner),

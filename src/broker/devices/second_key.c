@@ -383,15 +383,16 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     const struct gm_key_public key = key_draw(
         &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL}, NULL);
     const double rate = best_slot_rate(broker, job, gm_broker_peer_find(broker, &key));
-    return gm_broker_second_due(segment) || gm_broker_replay_fits(broker, job, segment, rate)
+    return gm_broker_second_run_mandatory(segment) ||
+                   gm_broker_replay_fits(broker, job, segment, rate)
                ? key
                : nobody;
 }
 
 /* A mandatory replay has no deadline. If the worker drawn for it does not begin in time, that
    worker gets the maximum of strikes, so that the next draw prefers another one. */
-static void idler_strike(const struct gm_broker *broker, struct gm_broker_job *job,
-                         struct gm_broker_segment *segment)
+static void idle_checker_penalize(const struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_segment *segment)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     if (!segment->owed || segment->second == GM_BROKER_SECOND_REQUIRED)
@@ -495,11 +496,11 @@ void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *j
         struct gm_broker_segment *segment = job->segments.at[i];
         if (!gm_broker_second_run_wanted(broker, job, segment))
             continue;
-        idler_strike(broker, job, segment);
+        idle_checker_penalize(broker, job, segment);
         const struct gm_key_public key = checker_draw(broker, job, segment);
         job->news |= !gm_key_public_equal(&key, &segment->checker);
         segment->checker = key;
-        if (!gm_broker_second_due(segment) || supply->lacks_second)
+        if (!gm_broker_second_run_mandatory(segment) || supply->lacks_second)
             continue;
         supply->awaited = key;
         supply->lacks_second = !gm_broker_key_can_run(broker, job, &key);

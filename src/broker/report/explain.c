@@ -123,7 +123,7 @@ static void unreached_tell(const struct gm_broker *broker, const struct gm_broke
 {
     const struct gm_assurance known = gm_broker_assurance(broker, job);
     char text[GM_ASSURANCE_CHARS] = "";
-    gm_unreached_append(&known.unreached, text);
+    gm_unreached_text_append(&known.unreached, text);
     for (const char *at = text; *at != '\0'; at += strcspn(at, "\n") + 1)
         line_print(out, "%.*s", (int)strcspn(at, "\n"), at);
 }
@@ -285,7 +285,7 @@ static void worker_segments_explain(const struct gm_broker *broker, const struct
         const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
         unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE &&
                   own.at[i]->verdict == GM_VERDICT_PENDING;
-        stuck += gm_broker_second_due(segment) && segment->adopted &&
+        stuck += gm_broker_second_run_mandatory(segment) && segment->adopted &&
                  job->segments.supply.lacks_second &&
                  gm_broker_second_run_wanted(broker, job, segment);
         if (count++ >= SLOW_LINES_MAX)

@@ -207,7 +207,7 @@ static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker
                                       struct gm_broker_segment *second,
                                       struct gm_broker_segment *segment)
 {
-    const bool due = gm_broker_second_due(segment);
+    const bool due = gm_broker_second_run_mandatory(segment);
     const bool unpaid = due && !second->finish;
     /* A second key is not blamed for stopping at a difference, or first workers that differ and
        vanish could get it replaced. */
@@ -279,7 +279,7 @@ static bool second_run_may_come(const struct gm_broker *broker, const struct gm_
     const uint64_t now = broker->event->now.mono_ms;
     if (job->recheck.closing || !gm_broker_segment_is_in_weights(job, segment))
         return false;
-    if (gm_broker_second_due(segment) || job->segments.supply.mono_ms == 0 ||
+    if (gm_broker_second_run_mandatory(segment) || job->segments.supply.mono_ms == 0 ||
         !gm_broker_second_run_wanted(broker, job, segment))
         return true;
     if (!gm_broker_is_nobody(&segment->checker) ||

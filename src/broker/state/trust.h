@@ -24,8 +24,8 @@ void gm_broker_trust_fault(struct gm_broker_worker *worker);
 double gm_broker_weight(const struct gm_broker_worker *worker, uint64_t unix_ms);
 void gm_broker_weight_set(struct gm_broker_worker *worker, double flops, uint64_t unix_ms);
 
-/* The share of results that are owed a replay, because audits cannot reach enough of the job's
-   work. An `older` worker's draws take no large sums. */
+/* Returns the share of results, in ppm, that must be replayed because audits cannot reach enough of
+   the job's work. `older` asks about workers of earlier releases, whose audits skip large sums. */
 uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
                             bool older);
 

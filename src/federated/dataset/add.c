@@ -33,8 +33,8 @@ struct addition {
 
 /* Imports the arrays x and y for an exported model. The folder's graph.json says which types they
    have, and which ids and labels are valid. */
-static enum gm_status fields_take(struct addition *add, const char *x, const char *y,
-                                  struct gm_error *err)
+static enum gm_status exported_arrays_import(struct addition *add, const char *x, const char *y,
+                                             struct gm_error *err)
 {
     struct gm_model *model = NULL;
     char *path = gm_path_join(add->path, "graph.json");
@@ -43,7 +43,7 @@ static enum gm_status fields_take(struct addition *add, const char *x, const cha
     if (status == GM_OK && gm_exported_of(model) == NULL)
         status = gm_error_set(err, GM_INVALID, "%s: is no graph of an exported model", path);
     if (status == GM_OK)
-        status = gm_compose_layout_name(gm_exported_of(model), &add->layout, err);
+        status = gm_compose_layout_hash(gm_exported_of(model), &add->layout, err);
     if (status == GM_OK)
         status = gm_compose_fields_import(add->store, gm_exported_of(model), x, y, &add->data, err);
     gm_model_free(model);
@@ -63,7 +63,7 @@ static enum gm_status arrays_take(struct addition *add, struct gm_error *err)
     add->exported = gm_exported_is_file(add->path, "graph.json");
     enum gm_status status =
         x == NULL || y == NULL ? gm_error_no_memory_for(err, add->path)
-        : add->exported        ? fields_take(add, x, y, err)
+        : add->exported        ? exported_arrays_import(add, x, y, err)
                         : gm_dataset_import_arrays(add->store, x, y, &needs, &add->data, err);
     gm_mem_free(x);
     gm_mem_free(y);

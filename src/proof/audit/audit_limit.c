@@ -20,8 +20,8 @@ struct cost {
 
 /* Finds the cost of recomputing the tile, or one `part` of it. If q->limits.bounded is set, the
    planning is limited to `steps` steps. */
-static enum gm_status cost_find(const struct question *q, uint32_t part, uint64_t steps,
-                                struct cost *out, struct gm_error *err)
+static enum gm_status tile_cost_find(const struct question *q, uint32_t part, uint64_t steps,
+                                     struct cost *out, struct gm_error *err)
 {
     const uint64_t left = q->effort != NULL ? q->effort->limit - q->effort->spent : UINT64_MAX;
     struct gm_effort own = {.limit = q->limits.bounded ? gm_u64_min(steps, left) : left};
@@ -57,7 +57,7 @@ static enum gm_status sum_stages_fit(const struct question *q, bool large, bool 
            (count > 0 && (uint64_t)stages.count * stages.state_bytes <= GM_AUDIT_TILE_OPEN_MAX);
     for (uint64_t part = 0; part < count && *out; part++) {
         struct cost cost;
-        GM_TRY(cost_find(q, (uint32_t)part, GM_AUDIT_STAGES_STEPS_MAX / count, &cost, err));
+        GM_TRY(tile_cost_find(q, (uint32_t)part, GM_AUDIT_STAGES_STEPS_MAX / count, &cost, err));
         flops += cost.flops;
         *out = large ? cost.fits && flops <= GM_AUDIT_SUM_FLOPS_MAX : cost.exists;
     }
@@ -72,7 +72,7 @@ enum gm_status gm_audit_tile_classify(const struct gm_program *program,
     const struct question q = {
         program, tile, program->nodes[tile->node].output_first + tile->output, limits, effort};
     struct cost whole;
-    GM_TRY(cost_find(&q, GM_CONE_WHOLE, GM_AUDIT_TILE_STEPS_MAX, &whole, err));
+    GM_TRY(tile_cost_find(&q, GM_CONE_WHOLE, GM_AUDIT_TILE_STEPS_MAX, &whole, err));
     const bool large = whole.exists && !whole.fits && limits.large_sums &&
                        whole.leaf_bytes <= GM_AUDIT_SUM_OPEN_MAX;
     bool allowed = whole.fits;

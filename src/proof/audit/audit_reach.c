@@ -28,21 +28,21 @@ struct survey {
 
 /* Returns the next index below `count` to test. Stepping by the golden ratio spreads any number of
    samples evenly, and does not fall into step with a model's repeating layers. */
-static uint64_t place_next(struct survey *s, uint64_t count)
+static uint64_t sample_index_next(struct survey *s, uint64_t count)
 {
     s->place += UINT64_C(0x9e3779b97f4a7c15);
     return gm_u64_min((uint64_t)(ldexp((double)s->place, -64) * (double)count), count - 1);
 }
 
-static enum gm_status probe(struct survey *s, const struct gm_audit_group *group, double weight,
-                            struct gm_error *err)
+static enum gm_status sample_tile_classify(struct survey *s, const struct gm_audit_group *group,
+                                           double weight, struct gm_error *err)
 {
     const struct gm_program *program = s->view.program;
     struct gm_audit_tile tile = {.node = group->node};
     enum gm_audit_tile_class found = GM_AUDIT_TILE_TOO_EXPENSIVE;
-    if (!gm_effort_is_over(&s->effort)) {
-        gm_audit_group_chunk(&s->view, group, place_next(s, group->chunk_count), &tile.output,
-                             &tile.chunk);
+    if (!gm_effort_is_exhausted(&s->effort)) {
+        gm_audit_group_chunk(&s->view, group, sample_index_next(s, group->chunk_count),
+                             &tile.output, &tile.chunk);
         const gm_value value = program->nodes[tile.node].output_first + tile.output;
         tile.strip = (uint32_t)((s->place >> 32) % gm_cone_strips(program, value, tile.chunk));
         const enum gm_status status = gm_audit_tile_classify(
@@ -54,8 +54,8 @@ static enum gm_status probe(struct survey *s, const struct gm_audit_group *group
     return GM_OK;
 }
 
-static enum gm_status survey_run(struct survey *s, struct gm_audit_unreached *out,
-                                 struct gm_error *err)
+static enum gm_status unreached_share_estimate(struct survey *s, struct gm_audit_unreached *out,
+                                               struct gm_error *err)
 {
     const double all = (double)s->groups.groups[s->groups.count - 1].weight_end;
     const double turn = all / LIGHT_PART;
@@ -72,7 +72,7 @@ static enum gm_status survey_run(struct survey *s, struct gm_audit_unreached *ou
         }
         const uint32_t count = (uint32_t)ceil(weight * PROBES / all);
         for (uint32_t i = 0; i < count; i++)
-            GM_TRY(probe(s, group, weight / count, err));
+            GM_TRY(sample_tile_classify(s, group, weight / count, err));
     }
     out->ppm = (uint32_t)lround(fmin(1, s->unreached / all) * MILLION);
     out->older_ppm = (uint32_t)lround(fmin(1, (s->unreached + s->in_sums) / all) * MILLION);
@@ -87,7 +87,7 @@ enum gm_status gm_audit_unreached_find(const struct gm_program *program,
     GM_TRY(gm_audit_view_init(&s.view, program, err));
     enum gm_status status = gm_audit_groups_init(&s.groups, &s.view, err);
     if (status == GM_OK && s.groups.count > 0)
-        status = survey_run(&s, out, err);
+        status = unreached_share_estimate(&s, out, err);
     gm_audit_groups_fini(&s.groups);
     gm_audit_view_fini(&s.view);
     return status;

@@ -16,9 +16,9 @@ static bool chunk_exists(const struct gm_program *program, const struct gm_audit
                gm_audit_layout(&program->values[node->output_first + chunk->output]).tile_count;
 }
 
-static enum gm_status cost_check(const struct gm_program *program, gm_value value,
-                                 const struct gm_audit_tiles *tiles, struct gm_effort *effort,
-                                 struct gm_error *err)
+static enum gm_status chunk_cost_check(const struct gm_program *program, gm_value value,
+                                       const struct gm_audit_tiles *tiles, struct gm_effort *effort,
+                                       struct gm_error *err)
 {
     /* The per-tile limit on planning steps is off, because only one of the two workers in a dispute
        may support it. */
@@ -56,7 +56,7 @@ enum gm_status gm_audit_strips(const struct gm_program *program, const struct gm
         out->tiles[out->count] = *chunk;
         out->tiles[out->count].strip = out->count;
     }
-    const enum gm_status status = cost_check(program, value, out, effort, err);
+    const enum gm_status status = chunk_cost_check(program, value, out, effort, err);
     if (status != GM_OK)
         gm_audit_tiles_fini(out);
     return status;

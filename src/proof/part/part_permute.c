@@ -111,7 +111,7 @@ static struct rectangle rectangle_around(const struct gm_part *part, const struc
 /* Adds the operands that copy a box of x into a small tensor of its own. The box is read in slices
    along its outermost axis if that reads fewer elements, as for one attention head of several
    samples, and if enough operand slots are left. */
-static void box_take(struct gm_part *part, const struct axes *axes, struct box box)
+static void box_operands_add(struct gm_part *part, const struct axes *axes, struct box box)
 {
     uint32_t outer = 0;
     while (outer < INNER && box.first[outer] == box.last[outer])
@@ -155,7 +155,7 @@ static const float *element_in(const struct gm_part_operand *operand, void *cons
 
 /* Copies each wanted element of y from the operand that holds it. The operands were added in y's
    order, so the search for that operand only moves forwards. */
-static void compute(const struct gm_part *part, void *const *slots, void *out)
+static void permuted_region_compute(const struct gm_part *part, void *const *slots, void *out)
 {
     const struct axes axes = axes_of(part);
     const struct gm_region *w = &part->wanted;
@@ -189,8 +189,8 @@ void gm_part_permute(struct gm_part *part)
     while (first < end) {
         struct box box = box_cut(&axes, &first, end);
         if (box_narrow(part, &axes, &box))
-            box_take(part, &axes, box);
+            box_operands_add(part, &axes, box);
     }
-    part->compute = compute;
+    part->compute = permuted_region_compute;
     part->flops = FLOPS_PER_ELEMENT * gm_region_count(w);
 }

@@ -30,7 +30,7 @@ enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
     return gm_dataset_import_fields(store, x_path, y_path, needs, out, err);
 }
 
-enum gm_status gm_compose_layout_name(const struct gm_exported *graph, struct gm_hash *out,
+enum gm_status gm_compose_layout_hash(const struct gm_exported *graph, struct gm_hash *out,
                                       struct gm_error *err)
 {
     const json_t *root = graph->root;

@@ -15,7 +15,7 @@ enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
 
 /* Hashes the layout of the graph's input rows: their types, fields and columns. Graphs that differ
    only in their tensors and nodes get the same hash, and so can read the same records. */
-enum gm_status gm_compose_layout_name(const struct gm_exported *graph, struct gm_hash *out,
+enum gm_status gm_compose_layout_hash(const struct gm_exported *graph, struct gm_hash *out,
                                       struct gm_error *err) GM_MUST_USE;
 
 #endif

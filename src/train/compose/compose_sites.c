@@ -11,13 +11,13 @@
 
 /* Checks that a site's dataset was written for this graph. Equal shapes are not enough, since two
    fields, such as token ids and their mask, could have changed places. */
-static enum gm_status layout_fit(const struct gm_exported *graph, const struct gm_card *card,
-                                 struct gm_error *err)
+static enum gm_status dataset_layout_check(const struct gm_exported *graph,
+                                           const struct gm_card *card, struct gm_error *err)
 {
     struct gm_hash layout;
     struct gm_card wanted = {.x = graph->arrays[0], .y = graph->arrays[1]};
     char have[GM_CARD_TEXT_SIZE], want[GM_CARD_TEXT_SIZE];
-    GM_TRY(gm_compose_layout_name(graph, &layout, err));
+    GM_TRY(gm_compose_layout_hash(graph, &layout, err));
     const bool alike = strcmp(gm_card_schema(have, card), gm_card_schema(want, &wanted)) == 0;
     if (alike && memcmp(card->commitment.bytes, layout.bytes, GM_CARD_LAYOUT_BYTES) == 0)
         return GM_OK;
@@ -34,7 +34,7 @@ static enum gm_status site_dataset_check(const struct gm_composed *out, const st
                                          struct gm_error *err)
 {
     if (gm_exported_of(out->model) != NULL)
-        return layout_fit(gm_exported_of(out->model), card, err);
+        return dataset_layout_check(gm_exported_of(out->model), card, err);
     if (card->text || out->model->tokens)
         return card->text && out->model->tokens
                    ? GM_OK

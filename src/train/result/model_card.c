@@ -456,7 +456,7 @@ static void training_put(struct card *card, const struct gm_provenance *record)
 }
 
 /* The model card states no epsilon, since only each site knows its noise and its spent budget. */
-static void privacy_put(struct card *card, const struct gm_run_facts *run)
+static void privacy_section_put(struct card *card, const struct gm_run_facts *run)
 {
     const struct gm_recipe *recipe = run->federated;
     card_printf(
@@ -497,7 +497,7 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
         graph_put(&card);
     training_put(&card, record);
     if (run->federated != NULL)
-        privacy_put(&card, run);
+        privacy_section_put(&card, run);
     gm_json_free(config);
     return card_finish(&card, folder, err);
 }

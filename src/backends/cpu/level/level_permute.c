@@ -17,7 +17,7 @@ struct permute {
     size_t tile_count, tiles_per_item;
 };
 
-static GM_INLINE void run_copy(const float *x, size_t count, float *y)
+static GM_INLINE void floats_copy_canonical(const float *x, size_t count, float *y)
 {
     GM_INDEPENDENT
     for (size_t i = 0; i < count; i++)
@@ -26,15 +26,15 @@ static GM_INLINE void run_copy(const float *x, size_t count, float *y)
 
 /* Transposes a tile cell by cell. The inner loop runs along the matrix's shorter side, so that few
    sequential memory streams are active at a time. */
-static void cells_move(const struct permute *o, const float *x, size_t height, size_t width,
-                       float *y)
+static void tile_cells_transpose(const struct permute *o, const float *x, size_t height,
+                                 size_t width, float *y)
 {
     const size_t inner = o->inner, x_step = o->cols * inner, y_step = o->rows * inner;
     const bool along_x = o->cols < o->rows;
     for (size_t slow = 0; slow < (along_x ? height : width); slow++) {
         for (size_t fast = 0; fast < (along_x ? width : height); fast++) {
             const size_t i = along_x ? slow : fast, j = along_x ? fast : slow;
-            run_copy(x + i * x_step + j * inner, inner, y + j * y_step + i * inner);
+            floats_copy_canonical(x + i * x_step + j * inner, inner, y + j * y_step + i * inner);
         }
     }
 }
@@ -79,10 +79,10 @@ static void elements_transpose(const struct permute *o, const float *x, size_t h
     const bool is_one_run = height == o->rows;
     const size_t lines = is_one_run ? 1 : width, length = is_one_run ? height * width : height;
     for (size_t j = 0; j < lines; j++)
-        run_copy(tile + j * length, length, y + j * o->rows);
+        floats_copy_canonical(tile + j * length, length, y + j * o->rows);
 }
 
-static void tiles_item(void *ctx, size_t item, size_t thread)
+static void tiles_transpose(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct permute *o = ctx;
@@ -94,7 +94,7 @@ static void tiles_item(void *ctx, size_t item, size_t thread)
         const size_t width = (size_t)gm_u64_min(o->width, o->cols - left);
         const float *x = o->x + ((matrix * o->rows + top) * o->cols + left) * o->inner;
         float *y = o->y + ((matrix * o->cols + left) * o->rows + top) * o->inner;
-        (o->inner == 1 ? elements_transpose : cells_move)(o, x, height, width, y);
+        (o->inner == 1 ? elements_transpose : tile_cells_transpose)(o, x, height, width, y);
     }
 }
 
@@ -116,6 +116,6 @@ void GM_LEVEL(gm_cpu_permute_run)(const struct gm_cpu_call *call)
     o.tile_count =
         (size_t)gm_tensor_count(call->outputs) / (o.rows * o.cols * o.inner) * o.down * o.across;
     o.tiles_per_item = gm_rows_per_item(o.height * o.width * o.inner);
-    gm_pool_run(call->pool, (o.tile_count + o.tiles_per_item - 1) / o.tiles_per_item, tiles_item,
-                &o);
+    gm_pool_run(call->pool, (o.tile_count + o.tiles_per_item - 1) / o.tiles_per_item,
+                tiles_transpose, &o);
 }

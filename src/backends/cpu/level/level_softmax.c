@@ -8,26 +8,26 @@
 
 /* Returns exactly gm_f32_exp(difference), but skips arguments that underflow to 0. Masked scores
    are common, and each underflow would cost a slow microcode assist on Intel CPUs. */
-static GM_INLINE float weight(float difference)
+static GM_INLINE float exp_without_underflow(float difference)
 {
     const gm_u32 vanishes = difference < -104.0f;
     return gm_f32_select(vanishes, 0.0f, gm_f32_exp(gm_f32_select(vanishes, 0.0f, difference)));
 }
 
 /* Writes exp(x - m) to e, and prefetches the next row, which lies `ahead` elements after x. */
-static void weights_write(const float *x, size_t count, float m, size_t ahead, float *e)
+static void exponentials_write(const float *x, size_t count, float m, size_t ahead, float *e)
 {
     size_t at = 0;
     for (; at + GM_SPAN <= count; at += GM_SPAN) {
         gm_span_ahead(x + at, ahead);
         GM_SPAN_FOR(i)
         {
-            e[at + i] = weight(x[at + i] - m);
+            e[at + i] = exp_without_underflow(x[at + i] - m);
         }
     }
     GM_INDEPENDENT
     for (size_t i = at; i < count; i++)
-        e[i] = weight(x[i] - m);
+        e[i] = exp_without_underflow(x[i] - m);
 }
 
 static void forward_row(const struct gm_cpu_call *call, size_t row, size_t n, gm_u32 is_log)
@@ -41,7 +41,7 @@ static void forward_row(const struct gm_cpu_call *call, size_t row, size_t n, gm
     for (size_t first = 0; first < n; first += GM_SUM_BLOCK) {
         const size_t count = gm_row_block(n, first);
         float *e = is_log ? block : y + first;
-        weights_write(x + first, count, m, n, e);
+        exponentials_write(x + first, count, m, n, e);
         gm_row_sum_block(&sum, gm_sum_block(e, (gm_u32)count));
     }
     const float l = gm_row_sum_end(&sum), norm = gm_softmax_norm(l, is_log);
@@ -50,7 +50,7 @@ static void forward_row(const struct gm_cpu_call *call, size_t row, size_t n, gm
     if (is_log) {
         GM_INDEPENDENT
         for (size_t i = 0; i < n; i++)
-            y[i] = gm_softmax_y(x[i], m, norm, 1);
+            y[i] = gm_softmax_output(x[i], m, norm, 1);
     } else {
         for (size_t i = 0; i < n; i++)
             y[i] = gm_f32_canonical(GM_DIV(y[i], norm));
@@ -75,7 +75,7 @@ struct softmax {
     size_t rows, n, rows_per_item;
 };
 
-static void rows_item(void *ctx, size_t item, size_t thread)
+static void rows_compute(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct softmax *o = ctx;
@@ -95,5 +95,5 @@ void GM_LEVEL(gm_cpu_softmax_run)(const struct gm_cpu_call *call)
 {
     const size_t n = (size_t)gm_tensor_cols(call->inputs[0]);
     struct softmax o = {call, (size_t)gm_tensor_rows(call->inputs[0]), n, gm_rows_per_item(n)};
-    gm_pool_run(call->pool, (o.rows + o.rows_per_item - 1) / o.rows_per_item, rows_item, &o);
+    gm_pool_run(call->pool, (o.rows + o.rows_per_item - 1) / o.rows_per_item, rows_compute, &o);
 }

@@ -126,7 +126,7 @@ static bool will_check_segment(const struct gm_broker *broker, const struct gm_b
                               (!segment->adopted && !gm_broker_is_challenger(second)));
 }
 
-bool gm_broker_second_due(const struct gm_broker_segment *segment)
+bool gm_broker_second_run_mandatory(const struct gm_broker_segment *segment)
 {
     return segment->second == GM_BROKER_SECOND_REQUIRED ||
            (segment->owed && segment->second != GM_BROKER_SECOND_NONE &&

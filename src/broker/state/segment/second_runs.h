@@ -41,7 +41,7 @@ bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broke
 bool gm_broker_run_contradicted(const struct gm_broker_job *job,
                                 const struct gm_broker_segment *run);
 /* Returns whether the segment must wait, with no timeout, for another worker to repeat it. */
-bool gm_broker_second_due(const struct gm_broker_segment *segment);
+bool gm_broker_second_run_mandatory(const struct gm_broker_segment *segment);
 /* Returns whether another worker should now be given a lease to repeat the segment's steps. */
 bool gm_broker_second_run_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment);
